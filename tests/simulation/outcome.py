@@ -1,4 +1,4 @@
-"""What came of one command, as values."""
+"""The outcome of one command, as values."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from typing import TypeVar
 from zkprov.cli import COMMANDS
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
+from zkprov.model.errors import ZkprovError
+from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestion
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.documents import ChangeDocument, StatusDocument
 
@@ -19,6 +21,7 @@ T = TypeVar("T")
 
 _COMMAND = re.compile(r"(?:^|: )zkprov (.+)$")
 """As in `cli/common/suggested.py`: a command is a whole suggestion, or its end after a colon."""
+_END_OF_CLAUSE = re.compile(r"; | {2,}")
 
 
 def from_command_on(words: Sequence[str]) -> tuple[str, ...]:
@@ -90,21 +93,23 @@ class Outcome:
         return next((event for event in reversed(self.events) if event.kind == "step.failed"), None)
 
     @property
-    def suggestions(self) -> tuple[str, ...]:
-        """The lines under `next`, manual steps included. Two blanks separate a command from its purpose."""
+    def suggestions(self) -> Suggestions:
+        """What the command has under `next`, manual steps included."""
         if self.error is not None:
-            return tuple(getattr(self.error, "remedy", "").splitlines())
+            return self.error.next if isinstance(self.error, ZkprovError) else ()
         if self.refusal is not None:
-            return tuple("  ".join(filter(None, way)) for way in self.refusal.next)
-        if self.result is not None:
-            return self.result.next
-        return tuple(self.status.next) if self.status else ()
+            return tuple(Suggestion(command, purpose) for command, purpose in self.refusal.next)
+        document = self.result or self.status
+        lines = document.next if document else ()
+        return tuple(parse_suggestion(line) for line in lines)
 
     @property
     def commands(self) -> tuple[str, ...]:
         """The zkprov commands among the suggestions, in their order, without `zkprov` and without their purpose."""
-        parts = (part for line in self.suggestions for part in re.split(r" {2,}|; ", line))
-        return tuple(found[1] for part in parts if (found := _COMMAND.search(part)))
+        # a purpose or a manual step may name commands too
+        texts = [text for suggestion in self.suggestions for text in (suggestion.command, suggestion.purpose)]
+        clauses = [clause for text in texts for clause in _END_OF_CLAUSE.split(text)]
+        return tuple(match[1] for clause in clauses if (match := _COMMAND.search(clause)))
 
     def _last(self, kind: type[T]) -> T | None:
         for value in reversed(self.shown):

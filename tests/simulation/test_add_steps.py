@@ -39,12 +39,12 @@ def test_journal_and_ledger_name_the_step_that_acts(point: str, step: int) -> No
 
 
 @pytest.mark.parametrize("point", ["reconfig #2", "stop zk4", "set-aside zk4"])
-def test_while_a_joiner_is_taken_back_the_records_name_its_first_step(point: str) -> None:
+def test_while_a_joiner_is_removed_again_the_records_name_its_first_step(point: str) -> None:
     scene = Scene(*THREE, *JOINER_FAILS, f"at before {point}: kill")
     assert steps_in_records(scene) == (1, 1)
 
 
-def test_a_joiner_is_taken_back_in_this_order() -> None:
+def test_undoing_a_joiner_does_its_acts_in_a_fixed_order() -> None:
     scene = Scene(*THREE, *JOINER_FAILS)
     run = scene.last.result.run
     undone = events(scene, "undo")

@@ -86,7 +86,7 @@ def test_a_command_waits_until_no_run_has_the_lock(holders, paused, surveys, rep
     assert (len(parts.servers.taken), heard) == (surveys, reported)
 
 
-def test_it_waits_no_longer_than_its_limit():
+def test_a_command_waits_for_other_runs_no_longer_than_its_limit():
     parts = Parts()
     parts.servers.script = [healthy(3).ledger((1, 2, 3), lock_holder="ann run 1").survey]
     assert wait_for_others(parts.ensemble, 4.5, lambda _: None) == 0.0
@@ -104,7 +104,7 @@ def test_it_waits_no_longer_than_its_limit():
         (["refused"] * 20, [False] * 20, 1 + LOOKS),
     ],
 )
-def test_a_plan_that_another_run_spoils_is_made_again(made, others, plans):
+def test_a_plan_that_another_run_makes_stale_is_made_again(made, others, plans):
     left = list(made)
     seen = list(others)
     found = plan_between_runs(lambda: left.pop(0), "refused".__eq__, lambda: seen.pop(0), Parts().clock)
@@ -235,7 +235,7 @@ def test_the_first_entries_confirm_only_what_the_disks_show(disk):
     assert confirmed(Parts(), healthy(3).having(2, disk=disk)) == {1: version, 2: 0, 3: version}
 
 
-def test_so_does_a_later_entry():
+def test_a_later_ledger_entry_confirms_only_what_the_disk_shows():
     parts = Parts()
     unknown = healthy(3).ledger((1, 3), {}, ())
     ensure_ledger(parts.ensemble, parts.ledger, plan())

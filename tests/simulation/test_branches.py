@@ -24,7 +24,7 @@ BRANCHES = [
 
 
 @pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
-def test_finds_the_same_as_playing_each_alone(monkeypatch):
+def test_shared_beginnings_give_the_same_findings_as_playing_each_scenario_alone(monkeypatch):
     played_here = []
     here = os.getpid()
 

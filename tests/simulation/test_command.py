@@ -38,7 +38,7 @@ def recorded_runs(world, file):
     return [journal.with_killed_stopped(one) for one in journal.runs()]
 
 
-def test_gives_the_values_and_the_text_of_a_change(world):
+def test_the_outcome_has_the_values_and_the_text_of_a_change(world):
     outcome = run(Process(world), JournalFile(), ADD)
     assert (outcome.exit_code, outcome.result.state, outcome.step) == (0, State.DONE, len(outcome.plan.steps))
     assert outcome.text.index(outcome.plan.id) < outcome.text.index("write pause") < outcome.text.index("Done: ")
@@ -70,7 +70,7 @@ def test_an_error_has_its_exit_code_and_message(world):
     assert f"error: {outcome.error}" in outcome.text
 
 
-def test_names_the_suggested_commands(world):
+def test_the_outcome_names_the_suggested_commands(world):
     faults.crash(world, world.machines["zk1"])
     outcome = run(Process(world), JournalFile(), "status")
     assert outcome.verdict.lower() == "degraded"

@@ -102,7 +102,7 @@ def test_each_sample_reports_the_leader():
     assert reported == [(kind, 3, 1, "100000000") for kind in ("sample", "sample", "gates")]
 
 
-def test_of_two_leaders_none_is_reported():
+def test_with_two_leaders_the_event_names_no_leader():
     parts = Parts(Scene("healthy 3", "spare zk4, zk5, zk6, zk7", "outage zk4, zk5, zk6, zk7"))
     assert leader_fields(gates_of(parts).health())["leader"] is None
 

@@ -110,7 +110,7 @@ def test_another_failure_is_reported_at_once() -> None:
     assert [(event["gate"], event["verdict"]) for event in evidence_of(parts.events, "gate")] == failures
 
 
-def test_a_single_survey_is_no_sample() -> None:
+def test_a_wait_for_one_survey_emits_no_sample_event() -> None:
     parts = Parts()
     gates_of(parts).wait_until_passed()
     assert [event.kind for event in parts.events] == ["gates"]

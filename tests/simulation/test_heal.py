@@ -31,7 +31,7 @@ def test_abort_releases_the_hosts(scene: Scene, has_quorum: bool) -> None:
     outcome = scene.play("abort")
     assert outcome.result.state is State.ABORTED
     assert not scene.fenced and not scene.has_unfinished_run
-    assert any(f"abort {run} --ledger-only" in line for line in outcome.suggestions) is not has_quorum
+    assert any(f"abort {run} --ledger-only" in str(suggestion) for suggestion in outcome.suggestions) is not has_quorum
     if has_quorum:
         assert not truth.open_run(scene.world)
 

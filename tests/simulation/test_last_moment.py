@@ -152,7 +152,7 @@ def test_a_leader_whose_host_is_ready_late_hands_over_after_another_survey():
     assert parts.acts_on("zk3") == ["stop"]
 
 
-def test_it_does_not_hand_over_if_a_follower_has_died_meanwhile():
+def test_a_leader_does_not_hand_over_if_a_follower_has_died_meanwhile():
     parts = Parts()
     with pytest.raises(GateFailed, match="cannot hand over leadership"):
         hand_over_with(parts, ready_s=5.0, dead="zk2")

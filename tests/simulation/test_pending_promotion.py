@@ -113,7 +113,7 @@ def test_the_change_of_another_client_is_left_to_the_operator():
     assert promotion.elapsed_s < 10, "the run does not wait for its time limit"
 
 
-def test_one_quorum_must_be_proved():
+def test_no_joiner_is_restarted_unless_one_quorum_is_proved():
     promotion = Promotion(STUCK.having(4, disk=disk_of(4, members((4,), version=VERSION + 1))))
     with pytest.raises(NotHealthyError, match="a second quorum may be possible"):
         promotion.commit_pending()
@@ -145,7 +145,7 @@ def test_a_signal_ends_the_wait():
     assert promotion.acts_on("zk4") == []
 
 
-def test_the_joiner_of_a_living_run_is_left_to_that_run():
+def test_the_joiner_of_a_running_run_is_not_restarted_by_another_process():
     living = Promotion(STUCK)
     living.runner.begin(
         plan("4f1c00", ENSEMBLE, steps=(Step(1, StepKind.PROMOTE, 4, "zk4", BEFORE, AFTER, 1, ()),)), 1, 0

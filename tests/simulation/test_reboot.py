@@ -72,7 +72,7 @@ def test_does_not_wait_for_others_that_are_no_quorum() -> None:
     assert scene["zk1"].boots == 2
 
 
-def test_a_reboot_by_a_hook_is_enough(scene: Scene) -> None:
+def test_a_host_that_a_hook_has_rebooted_is_not_rebooted_again(scene: Scene) -> None:
     scene.world.hooks.add("before-reboot")
     assert scene.play(REBOOT, "at after hook before-reboot zk1: reboot zk1").exit_code == 0
     assert scene.acts == ["stop zk1"]
@@ -86,7 +86,7 @@ def test_does_not_reboot_if_another_member_has_died_during_the_hook(scene: Scene
     assert scene.acts == ["stop zk1", "start zk1"]
 
 
-def test_a_reboot_just_before_the_request_is_enough(scene: Scene) -> None:
+def test_a_host_that_rebooted_just_before_the_request_is_not_rebooted_again(scene: Scene) -> None:
     """The request of the killed attempt is carried out late, after the next attempt has seen the old boot."""
     scene.play(REBOOT, "at after note-reboot zk1: kill", "wait 15s")
     assert scene.play("resume", "at before note-reboot zk1: reboot zk1; wait 2m").exit_code == 0

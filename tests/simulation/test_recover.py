@@ -32,20 +32,20 @@ def ends_as_stale(scene: Scene, why: str) -> str:
     return error.remedy
 
 
-def test_ends_if_the_ensemble_serves_again() -> None:
+def test_a_recovery_ends_if_the_ensemble_serves_again() -> None:
     scene = killed_at(FENCED)
     scene.play("repair", "wait 15s")
     ends_as_stale(scene, "the ensemble serves again")
 
 
-def test_ends_if_a_destroyed_host_is_back() -> None:
+def test_a_recovery_ends_if_a_destroyed_host_is_back() -> None:
     scene = killed_at(FENCED)
     scene.play("start zk3", "crash zk3")
     ends_as_stale(scene, "zk3 was confirmed as destroyed, but has data now")
 
 
 @pytest.mark.parametrize("point", [FENCED, OTHER_MOVED])
-def test_ends_if_the_chosen_disk_has_changed(point: str) -> None:
+def test_a_recovery_ends_if_the_chosen_disk_has_changed(point: str) -> None:
     scene = killed_at(point)
     scene["zk2"].data.snapshot = scene["zk2"].data.last.zxid + 100
     remedy = ends_as_stale(scene, "the disk of zk2 has changed")
@@ -53,13 +53,13 @@ def test_ends_if_the_chosen_disk_has_changed(point: str) -> None:
 
 
 @pytest.mark.parametrize("point", [FENCED, OTHER_MOVED, FIRST_MOVED, FIRST_CONFIGURED])
-def test_its_own_changes_do_not_end_it(point: str) -> None:
+def test_a_recovery_is_not_ended_by_its_own_changes(point: str) -> None:
     scene = killed_at(point)
     assert scene.play(RECOVER).exit_code == 0
     assert scene.stage.members() == "{1,2}"
 
 
-def test_a_half_moved_disk_does_not_end_it() -> None:
+def test_a_recovery_is_not_ended_by_a_half_moved_disk() -> None:
     scene = killed_at("before set-aside zk2")
     first = scene["zk2"]
     first.files = {path: text for path, text in first.files.items() if not path.startswith(first.host.config_dir)}
@@ -78,7 +78,7 @@ def test_abort_ends_a_recovery_that_has_moved_nothing(meanwhile: str) -> None:
     ("point", "abort"),
     [(OTHER_MOVED, "abort"), (FIRST_CONFIGURED, "abort"), (FENCED, "abort 0a0a0a"), (FENCED, "abort --ledger-only")],
 )
-def test_abort_leaves_any_other_recovery(point: str, abort: str) -> None:
+def test_abort_does_not_end_any_other_recovery(point: str, abort: str) -> None:
     scene = killed_at(point)
     assert isinstance(scene.play(abort).error, BusyError), scene.last
     assert scene.fenced == ["zk1", "zk2"]

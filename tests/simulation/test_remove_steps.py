@@ -154,7 +154,7 @@ def test_a_pause_prevents_the_stop() -> None:
 
 
 class TestClients:
-    def test_they_get_time_to_leave(self) -> None:
+    def test_clients_get_time_to_leave_the_server(self) -> None:
         scene = Scene("healthy 4")
         zk1 = scene["zk1"]
         zk1.sessions = (CLIENT,)
@@ -165,20 +165,20 @@ class TestClients:
         assert results_of_steps(scene)[1].startswith("stopped and disabled; its data")
 
     @pytest.mark.parametrize(("count", "said"), [(1, "1 client session still"), (2, "2 client sessions still")])
-    def test_the_server_stops_after_that_time(self, count: int, said: str) -> None:
+    def test_the_server_stops_when_the_time_for_its_clients_is_over(self, count: int, said: str) -> None:
         scene = Scene("healthy 4")
         scene["zk1"].sessions = (CLIENT,) * count
         scene.play(f"{REMOVE} --drain 1.5s")
         assert len(events(scene, "draining")) == 2
         assert said in results_of_steps(scene)[1]
 
-    def test_those_of_other_servers_do_not_count(self) -> None:
+    def test_clients_of_other_servers_are_not_awaited(self) -> None:
         scene = Scene("healthy 4")
         scene["zk1"].sessions = (CLIENT,)
         scene.play("remove zk2 --no-backup")
         assert events(scene, "draining") == []
 
-    def test_a_server_that_is_down_is_not_asked_for_them(self) -> None:
+    def test_a_server_that_is_down_is_not_asked_for_its_clients(self) -> None:
         scene = Scene("healthy 4", REMOVE, "before step 2: crash zk1; wait 1s")
         assert results_of_steps(scene)[1].startswith("stopped and disabled; its data")
 
@@ -252,7 +252,7 @@ class TestAbort:
         assert scene.last.result.stands == "members {1,2,3} +4o; zk4 remains an observer"
         assert truth.ledger(scene.world).retired == ()
 
-    def test_of_a_replacement_leaves_the_new_voter(self) -> None:
+    def test_an_aborted_replacement_leaves_the_new_voter(self) -> None:
         scene = Scene("healthy 3", "spare zk4", "replace zk1 zk4 --no-backup", "at after reconfig #2: kill", "wait 10s")
         assert scene.play("abort").result.stands == "members {1,2,3,4}; zk4 remains a member"
         assert voters_in_ledger(scene) == [1, 2, 3, 4]

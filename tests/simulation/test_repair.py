@@ -37,7 +37,7 @@ def assert_stopped_by_overwrite(scene: Scene) -> None:
 
 
 @pytest.mark.parametrize("lines", [LEFT_OUT, ONE_RESTARTED], ids=["left out", "one restarted"])
-def test_repairs_the_ensemble(lines: tuple[str, ...]) -> None:
+def test_adopt_repairs_an_ensemble_with_an_overwritten_zoo_cfg(lines: tuple[str, ...]) -> None:
     scene = damaged(*lines)
     assert scene.play(ADOPT).exit_code == 0
     assert scene.play("status").verdict == "safe" and scene.stage.members() == "{1,2,3,4,5}"

@@ -37,7 +37,7 @@ def test_a_run_marks_only_disks_with_data(scene: Scene) -> None:
 
 
 @pytest.mark.parametrize("before", [(), ("restart zk1",)], ids=["unknown to the ledger", "known"])
-def test_its_newcomer_period_does_not_run_while_it_is_down(before: tuple[str, ...]) -> None:
+def test_the_newcomer_period_does_not_run_while_the_server_is_down(before: tuple[str, ...]) -> None:
     scene = Scene("healthy 3", *before, "crash zk2", "wipe zk2", "wait 5s")
     known = truth.ledger(scene.world).members[2] if before else None
     scene.play(SAME_HOST, "before step 1: kill")

@@ -145,7 +145,7 @@ def test_a_start_stops_if_another_disk_has_become_the_newest(without_quorum: Sce
     assert without_quorum.acts == []
 
 
-def test_a_start_that_leaves_no_quorum_ends_with_4() -> None:
+def test_a_start_that_leaves_no_quorum_ends_with_exit_code_4() -> None:
     scene = Scene("healthy 3", "crash zk1, zk2, zk3", "restart zk1")
     assert (scene.last.exit_code, scene.last.result.headline) == (
         4,

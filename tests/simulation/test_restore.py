@@ -44,51 +44,51 @@ class Restoring(Scene):
         assert [act for act in self.acts if not act.startswith("disable")] == []
 
 
-def test_ends_if_the_members_have_changed() -> None:
+def test_a_restore_ends_if_the_members_have_changed() -> None:
     scene = Restoring().kill_at(FENCED)
     scene.play("manually remove zk2", "wait 5s")
     scene.ends_because("members are now")
 
 
-def test_ends_if_the_members_have_changed_on_the_disks() -> None:
+def test_a_restore_ends_if_the_members_have_changed_on_the_disks() -> None:
     scene = Restoring().kill_at(MOVING)
     scene.play("repair", "wait 15s", "manually remove zk2", "wait 5s", "crash zk1, zk2, zk3")
     scene.ends_because("members are now")
 
 
-def test_ends_if_a_disk_has_become_empty() -> None:
+def test_a_restore_ends_if_a_disk_has_become_empty() -> None:
     scene = Restoring().kill_at(FENCED)
     scene.play("crash zk1, zk2, zk3", "wipe zk3")
     scene.ends_because("zk3 is empty now")
 
 
-def test_ends_if_the_ensemble_serves_again() -> None:
+def test_a_restore_ends_if_the_ensemble_serves_again() -> None:
     scene = Restoring().kill_at(MOVING)
     scene.play("repair", "wait 15s")
     scene.ends_because("serves again")
 
 
-def test_ends_if_moved_data_is_back() -> None:
+def test_a_restore_ends_if_moved_data_is_back() -> None:
     scene = Restoring().kill_at(MOVED)
     scene.put_back("zk2")
     scene.ends_because("zk2 has data again")
 
 
-def test_ends_and_disables_the_first_server_if_others_serve_again() -> None:
+def test_a_restore_ends_and_disables_the_first_server_if_others_serve_again() -> None:
     scene = Restoring().kill_at(RESTORED)
     scene.put_back("zk2", "zk3")
     scene.ends_because("zk2 serves again")
     assert scene["zk1"].disabled
 
 
-def test_ends_if_a_server_outside_its_hosts_serves() -> None:
+def test_a_restore_ends_if_a_server_outside_its_hosts_serves() -> None:
     scene = Restoring().kill_at(RESTORED)
     add_spare(scene.world, 4)
     scene.play("old list zk4", "start zk4", "wait 15s")
     scene.ends_because("zk4 serves again")
 
 
-def test_looks_again_before_the_first_server_starts() -> None:
+def test_a_restore_surveys_again_before_the_first_server_starts() -> None:
     scene = Restoring()
     error = scene.play(scene.command, at={RESTORED: lambda: scene.put_back("zk2", "zk3")}).error
     assert isinstance(error, StaleError) and "zk2 serves again" in str(error)
@@ -96,34 +96,34 @@ def test_looks_again_before_the_first_server_starts() -> None:
 
 
 @pytest.mark.parametrize("point", [FENCED, MOVING, MOVED, RESTORED])
-def test_ends_without_its_fence(point: str) -> None:
+def test_a_restore_ends_without_its_fence(point: str) -> None:
     scene = Restoring().kill_at(point)
     scene["zk2"].fence = None
     scene.ends_because("fence of zk2")
 
 
 @pytest.mark.parametrize("point", [FENCED, MOVING, MOVED, RESTORED])
-def test_ends_if_a_dead_host_answers(point: str) -> None:
+def test_a_restore_ends_if_a_dead_host_answers(point: str) -> None:
     scene = Restoring()
     scene.play("power off zk2", "wait 15s")
     scene.kill_at(point, "--dead zk2=burnt").play("start zk2")
     scene.ends_because("zk2 was confirmed as dead")
 
 
-def test_ends_if_a_wiped_disk_is_back() -> None:
+def test_a_restore_ends_if_a_wiped_disk_is_back() -> None:
     scene = Restoring()
     scene.play("crash zk1, zk2, zk3", "wipe zk3")
     scene.kill_at(MOVING, "--wiped zk3=mkfs").put_back("zk3")
     scene.ends_because("confirmed as wiped")
 
 
-def test_waits_for_a_server_that_does_not_say_whether_it_serves() -> None:
+def test_a_restore_waits_for_a_server_that_does_not_say_whether_it_serves() -> None:
     scene = Restoring().kill_at(FENCED)
     outcome = scene.play("freeze zk1, zk2, zk3", scene.command)
     assert "does not say whether it serves" in outcome.text and scene.acts == []
 
 
-def test_disables_a_server_without_folders() -> None:
+def test_a_restore_disables_a_server_without_folders() -> None:
     """A disk that is mounted later must not start a server."""
     scene = Restoring().kill_at("after set-aside zk2")
     scene["zk2"].disabled = False
@@ -140,14 +140,14 @@ def test_a_host_that_dies_while_data_is_moved_can_be_confirmed() -> None:
     assert scene.stage.members() == "{1,2}"
 
 
-def test_needs_only_the_first_host_once_all_data_is_moved() -> None:
+def test_a_restore_needs_only_the_first_host_once_all_data_is_moved() -> None:
     scene = Restoring().kill_at(MOVED)
     outcome = scene.play("power off zk3", scene.command)
     assert scene["zk1"].server.serves and scene.fenced == ["zk3"]
     assert "zk3 cannot be reached, and keeps its fence" in outcome.text
 
 
-def test_another_backup_replaces_it() -> None:
+def test_a_restore_of_another_backup_replaces_an_unfinished_one() -> None:
     scene = Restoring()
     other = scene.back_up()
     scene.kill_at(MOVED)
@@ -157,7 +157,7 @@ def test_another_backup_replaces_it() -> None:
     assert not scene.fenced and not scene.has_unfinished_run
 
 
-def test_continues_with_the_settings_that_it_took_from_the_members() -> None:
+def test_a_restore_continues_with_the_settings_that_it_took_from_the_members() -> None:
     """Their files are moved aside by then."""
     scene = Restoring()
     for name in ("zk1", "zk2", "zk3"):
@@ -166,7 +166,7 @@ def test_continues_with_the_settings_that_it_took_from_the_members() -> None:
     assert "-Xmx1g" in scene["zk1"].server.flags
 
 
-def test_advises_no_connect_string_while_voters_are_to_come() -> None:
+def test_a_restore_advises_no_connect_string_while_voters_are_to_come() -> None:
     scene = Restoring()
     clients = scene.play(scene.command).result.clients
     assert scene.stage.members() == "{1,2}"
@@ -195,7 +195,7 @@ def test_abort_is_refused_once_data_is_moved() -> None:
     assert scene.command in error.remedy and scene.fenced == ["zk1", "zk2", "zk3"]
 
 
-def test_needs_a_name_if_a_host_cannot_be_listed() -> None:
+def test_a_restore_needs_a_name_if_a_host_cannot_be_listed() -> None:
     scene = Restoring()
     error = scene.play("cut off zk2", "zkprov backup restore --dry-run").error
     assert isinstance(error, BadInput) and "cannot determine the newest backup; zk2" in str(error)

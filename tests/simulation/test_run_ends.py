@@ -42,7 +42,7 @@ def result_of(scene: Scene, state: State, exit_code: int) -> Result:
     return result
 
 
-def test_a_finished_run(scene: Scene) -> None:
+def test_a_finished_run_is_reported_and_recorded_as_done(scene: Scene) -> None:
     scene.play(ADD)
     result = result_of(scene, State.DONE, 0)
     assert (result.headline, result.next) == ("Done: main has the members {1,2,3,4}.", ())
@@ -137,7 +137,7 @@ def test_an_undone_step_stays_undone_if_the_end_is_not_recorded(scene: Scene) ->
     assert "the end of the run could not be recorded: read-only" in result.evidence
 
 
-def test_a_signal_during_the_undo(scene: Scene) -> None:
+def test_a_signal_during_the_undo_stops_the_run(scene: Scene) -> None:
     scene.play(*JOINER_FAILS, "at after reconfig #2: interrupt")
     assert result_of(scene, State.STOPPED, 7).headline.startswith("Stopped at step 1 of 4: ")
     assert scene.last.commands == ("abort", "resume")
@@ -151,7 +151,7 @@ def test_a_signal_after_the_undo_says_what_was_undone(scene: Scene) -> None:
     assert result.stands == ""
 
 
-def test_a_step_that_cannot_be_undone(scene: Scene) -> None:
+def test_a_step_that_cannot_be_undone_leaves_the_run_unfinished(scene: Scene) -> None:
     scene.play(ADD, "at after reconfig #2: crash zk1")
     result = result_of(scene, State.STOPPED, 7)
     assert (result.undone, result.stands) == ("", "zk4 is a voter and remains one")
@@ -171,7 +171,7 @@ def test_without_a_quorum_the_journal_alone_records_the_stop(scene: Scene) -> No
     assert steps_in_records(scene)[0] == 3
 
 
-def test_a_run_rests_before_a_server_that_it_cannot_finish_in_time() -> None:
+def test_a_run_pauses_before_a_server_that_it_cannot_finish_in_time() -> None:
     scene = Scene("healthy 3", "spare zk4, zk5", "add zk4 zk5 --until 1h", "before step 4: wait 1h", checked=False)
     result = result_of(scene, State.STOPPED, 7)
     assert result.headline.startswith("Stopped at step 5 of 8: too little time before 20")

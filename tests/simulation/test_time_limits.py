@@ -158,7 +158,7 @@ def test_a_host_that_does_not_answer_is_no_sign_that_its_server_has_exited():
     assert process.has_ended()
 
 
-def test_an_unanswered_question_about_rights_is_no_crash():
+def test_an_unanswered_check_of_rights_is_reported_instead_of_raised():
     parts = Parts()
     client = parts.client
     parts.scene.play("crash zk1, zk2, zk3")
@@ -229,7 +229,7 @@ def test_another_client_is_awaited_until_its_session_has_expired():
     assert len(stop.watch.warnings) == 1
 
 
-def test_a_run_that_ends_before_the_wait_says_so():
+def test_a_run_that_ends_before_the_wait_reports_its_clients_as_unchecked():
     stop = Stop(COMPLETE, lambda _: COMPLETE)
     assert "whether the clients of zk3 have reconnected" in stop.watch.not_confirmed[0]
     stop.waited_s()

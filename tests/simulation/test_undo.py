@@ -94,7 +94,7 @@ def test_a_run_that_was_taken_over_gives_back_the_fence_that_it_has_just_taken()
     assert not scene.fenced
 
 
-def test_it_keeps_the_fence_of_an_earlier_attempt():
+def test_a_run_that_was_taken_over_keeps_the_fence_of_an_earlier_attempt():
     scene = Scene(*ADDING, "at after configure zk4: kill", "wait 10s")
     scene.play("resume", at={"before fence zk4": lambda: Parts(scene).take_over()})
     assert scene.summary.startswith("stopped at step 1")
@@ -102,7 +102,7 @@ def test_it_keeps_the_fence_of_an_earlier_attempt():
 
 
 @pytest.mark.parametrize(("point", "acts"), [("after fence zk4", ["fence"]), ("after stop zk4", ["fence", "stop"])])
-def test_its_undoing_does_not_change_the_host_any_more(point, acts):
+def test_the_undo_of_a_run_that_was_taken_over_does_not_change_the_host(point, acts):
     scene = Scene(*ADDING, "before step 2: interrupt")
     parts = Parts(scene)
     run = parts.take_over()
@@ -124,7 +124,7 @@ def with_groups(scene: Scene) -> None:
     reconfigure(scene, complete=",".join(lines))
 
 
-def test_it_gets_its_vote_back_with_its_group_and_weight():
+def test_a_demoted_server_gets_its_vote_back_with_its_group_and_weight():
     scene = Scene("healthy 4")
     with_groups(scene)
     scene.play("remove zk4", "at after reconfig: kill", "wait 10s", "abort")
@@ -133,7 +133,7 @@ def test_it_gets_its_vote_back_with_its_group_and_weight():
 
 
 @pytest.mark.parametrize("had_groups", [False, True], ids=["groups were added", "groups were removed"])
-def test_it_gets_no_vote_after_another_client_has_changed_the_groups(had_groups):
+def test_a_demoted_server_gets_no_vote_after_another_client_has_changed_the_groups(had_groups):
     scene = Scene("healthy 4")
     if had_groups:
         with_groups(scene)
@@ -147,7 +147,7 @@ def test_it_gets_no_vote_after_another_client_has_changed_the_groups(had_groups)
     assert live_config(scene.world).observers == {4}
 
 
-def test_it_gets_no_vote_while_there_is_a_second_leader():
+def test_a_demoted_server_gets_no_vote_while_there_is_a_second_leader():
     scene = Scene("healthy 4", "spare zk5", "remove zk4", "at after reconfig: kill", "wait 10s")
     parts = Parts(scene)
     run = parts.take_over()
@@ -241,7 +241,7 @@ def test_a_failed_downgrade_names_the_release_of_each_member():
 # -- a server that is being removed, and has left the inventory
 
 
-def test_abort_names_its_server_and_its_fence():
+def test_abort_names_a_leaving_server_outside_the_inventory_and_its_fence():
     scene = Scene("healthy 4", "remove zk1", "at after fence zk1: kill", "unlist zk1", "wait 10s")
     stands = scene.play("abort").result.stands
     assert "its disk is recorded (zkprov retired list)" in stands
@@ -249,7 +249,7 @@ def test_abort_names_its_server_and_its_fence():
     assert "rm /var/lib/zkprov/zk1/run" in stands
 
 
-def test_abort_names_no_fence_while_it_is_still_a_member():
+def test_abort_names_no_fence_while_the_leaving_server_is_still_a_member():
     scene = Scene("healthy 4", "remove zk1", "before step 2: interrupt", "unlist zk1")
     assert scene.play("abort").result.stands == "members {1,2,3,4}"
 

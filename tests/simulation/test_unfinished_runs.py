@@ -176,7 +176,7 @@ def test_abort_ends_only_the_run_that_is_meant(kind, standing, only, ledger_only
 # -- resume while no member serves
 
 
-def test_a_signal_to_a_refused_process_does_not_end_the_living_run():
+def test_a_signal_to_a_refused_process_does_not_end_the_running_run():
     scene = Scene("healthy 3", "new setting")
 
     def resume_and_give_up() -> None:

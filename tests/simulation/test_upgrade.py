@@ -30,10 +30,11 @@ def killed(scene: Scene, trigger: str, command: str = UPGRADE) -> None:
 
 
 def suggests_both_ways(scene: Scene) -> bool:
-    return all(any(line.startswith(way) for line in scene.last.suggestions) for way in BOTH_WAYS)
+    commands = [suggestion.command for suggestion in scene.last.suggestions]
+    return all(any(command.startswith(expected) for command in commands) for expected in BOTH_WAYS)
 
 
-def test_a_server_that_does_not_start_returns(scene: Scene) -> None:
+def test_a_server_that_does_not_start_returns_to_the_former_release(scene: Scene) -> None:
     def break_start(broken: bool) -> Callable[[], None]:
         return partial(setattr, scene["zk1"], "start_fails", broken)
 
@@ -45,14 +46,14 @@ def test_a_server_that_does_not_start_returns(scene: Scene) -> None:
 
 
 @pytest.mark.parametrize("trigger", ["at after start zk1", f"before step {SOAK}"])
-def test_abort_takes_back_the_first_server_although_it_serves(scene: Scene, trigger: str) -> None:
+def test_abort_rolls_back_the_first_server_although_it_serves(scene: Scene, trigger: str) -> None:
     killed(scene, trigger)
     outcome = scene.play("abort")
     assert (outcome.exit_code, outcome.suggestions) == (0, ())
     assert scene.acts == BACK and scene.releases == [OLD] * 3
 
 
-def test_a_failure_in_the_soak_takes_the_first_server_back(scene: Scene) -> None:
+def test_a_failure_in_the_soak_rolls_back_the_first_server(scene: Scene) -> None:
     outcome = scene.play(f"zkprov upgrade --to {NEW} --soak 30s", f"before step {SOAK}: crash zk1")
     assert outcome.result.state is State.UNDONE and scene.releases == [OLD] * 3
 
@@ -73,7 +74,7 @@ def test_abort_does_not_restart_a_server_that_still_runs_the_former_release(scen
     assert scene.acts == [] and scene.releases == [OLD] * 3
 
 
-def test_a_server_that_the_quorum_needs_stays(scene: Scene) -> None:
+def test_a_server_that_the_quorum_needs_is_not_rolled_back(scene: Scene) -> None:
     killed(scene, f"before step {SOAK}")
     outcome = scene.play("crash zk2", "wait 5s", "abort")
     assert outcome.exit_code == 4 and scene.acts == []

@@ -19,6 +19,8 @@ from tests.simulation.outcome import Outcome
 from tests.simulation.world.oracle import is_healthy, live_config
 from zkprov.checks.incidents.recognize import BESIDE_US, TREES
 from zkprov.cli import LOOKING, SECTIONS
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import Suggestion, parse_suggestion
 
 READING_S = 15.0
 """How long the operator reads before each command. The lock of a killed run has ended by then."""
@@ -27,7 +29,7 @@ MOST_COMMANDS = 14
 STATUS = ("status",)
 ONLY_LOOK = frozenset({*SECTIONS[LOOKING], "history", "report", "plan"})
 HARMLESS = frozenset({"resume", "abort", "restart", "replace-node", "remove-node", "set-address", "bootstrap"})
-_NOT_FOLLOWED = (BESIDE_US, TREES, "zkprov salvage")
+_NOT_FOLLOWED = (str(BESIDE_US), str(TREES), "zkprov salvage")
 """A warning, and commands that only read znodes or logs, whose content the simulation does not have."""
 _TO_FILL_IN = re.compile(r"…|\b(?!R\d)[A-Z]{3,}\b")
 
@@ -74,15 +76,12 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
             not is_fresh_cut and bool(advice) and words == advice[0] and words in map(_pasted, last.suggestions[:1])
         )
         tried.add((words, state))
-        stage.wait(_told_to_wait_s(last, words))
+        stage.wait(_suggested_wait_s(last, words))
         last = run(words)
         done.append(shlex.join(words))
-        if not _is_question(last) and (
-            last.exit_code in (1, 2) or (is_first and _is_refused(last) and not _has_unseen_cut(stage))
-        ):
-            raise Violation(
-                Promise.NO_DEAD_END, _story(done, f"the suggestion is not accepted (exit {last.exit_code})")
-            )
+        if _is_rejected(stage, last, was_first_suggestion=is_first):
+            end = f"the suggestion is not accepted (exit {last.exit_code})"
+            raise Violation(Promise.NO_DEAD_END, _story(done, end))
         advice = [*_advice(last), *(untried[1:] if last.name in ONLY_LOOK or last.exit_code else ())]
     raise Violation(Promise.NO_DEAD_END, _story(done, "the suggestions do not end"))
 
@@ -92,16 +91,20 @@ def _advice(outcome: Outcome) -> list[Words | None]:
     plan = outcome.plan
     if {"--plan", "--dry-run"}.intersection(outcome.words) and plan is not None and plan.split is not None:
         return [("heal", "--keep", plan.split.keep)]
-    lines = () if outcome.killed else outcome.suggestions
-    return [words for line in lines if not line.startswith(_NOT_FOLLOWED) for words in _parts(line)]
+    if outcome.killed:
+        return []
+    followed = [suggestion for suggestion in outcome.suggestions if not suggestion.line().startswith(_NOT_FOLLOWED)]
+    return [words for suggestion in followed for words in _parts(suggestion)]
 
 
-def _parts(suggestion: str) -> list[Words | None]:
+def _parts(suggestion: Suggestion) -> list[Words | None]:
     """A sentence may end with a command. The operator does not judge a condition, and so leaves out the command after it."""
     if (words := _pasted(suggestion)) is not None:
         return [words]
-    sentence, colon, command = suggestion.rpartition(": zkprov ")
-    words = _pasted(f"zkprov {command}") if colon and not re.search(r"\bif\b", sentence) else None
+    sentence, colon, command = suggestion.line().rpartition(": zkprov ")
+    if not colon or re.search(r"\bif\b", sentence):
+        return [None]
+    words = _pasted(parse_suggestion(f"zkprov {command}"))
     return [None, words] if words else [None]
 
 
@@ -110,30 +113,38 @@ def _risks_nothing(words: Words | None) -> bool:
     return words is not None and words[0] in HARMLESS and not RISKS.intersection(words)
 
 
-def _pasted(suggestion: str) -> Words | None:
-    """The arguments of the command with which the suggestion begins. None if there is none, or a part must be filled in."""
-    command = re.split(r" {2,}", suggestion.strip())[0]
+def _pasted(suggestion: Suggestion) -> Words | None:
+    """The arguments of the suggested command. None if it is no command of zkprov, or a part must be filled in."""
     # zkprov has seen that such a disk is empty, and no simulated disk is merely unmounted
-    command = re.sub(r"(--wiped \S+)=WHY", r"\1=replaced", command)
+    command = re.sub(r"(--wiped \S+)=WHY", r"\1=replaced", suggestion.command)
     if not command.startswith("zkprov ") or _TO_FILL_IN.search(command):
         return None
     return tuple(shlex.split(command))[1:]
 
 
-def _told_to_wait_s(last: Outcome, words: Words) -> float:
+def _suggested_wait_s(last: Outcome, words: Words) -> float:
     """The time in a suggestion such as `zkprov replace-node zk1 zk6  again, in 14 min`, which is rounded."""
-    lines = (line for line in last.suggestions if _pasted(line) == words)
-    found = re.search(r"again, in (\d+) min", next(lines, ""))
-    return 60.0 * (int(found[1]) + 1) if found else 0.0
+    purposes = (suggestion.purpose for suggestion in last.suggestions if _pasted(suggestion) == words)
+    match = re.search(r"again, in (\d+) min", next(purposes, ""))
+    return 60.0 * (int(match[1]) + 1) if match else 0.0
+
+
+def _is_rejected(stage: CheckedStage, outcome: Outcome, *, was_first_suggestion: bool) -> bool:
+    """Whether zkprov has rejected its own suggestion. Only the first one must be accepted in the present state."""
+    if _is_question(outcome):
+        return False
+    if outcome.exit_code in (ExitCode.FAILED, ExitCode.WRONG_USAGE):
+        return True
+    return was_first_suggestion and _is_refused(outcome) and not _has_unseen_cut(stage)
 
 
 def _is_refused(outcome: Outcome) -> bool:
     """Whether a command that should change something has not even begun."""
     has_begun = outcome.result is not None or any(event.kind == "mend" for event in outcome.events)
     # a recovery has no result; with exit code 7, it has met a problem that only the operator can solve
-    has_begun = has_begun or (outcome.exit_code == 7 and _advice(outcome)[:1] == [None])
+    has_begun = has_begun or (outcome.exit_code == ExitCode.INTERRUPTED and _advice(outcome)[:1] == [None])
     # a recovery that finds its disks changed ends itself
-    has_begun = has_begun or (outcome.exit_code == 6 and outcome.name in ("recover", "backup"))
+    has_begun = has_begun or (outcome.exit_code == ExitCode.STALE_PLAN and outcome.name in ("recover", "backup"))
     only_looks = outcome.name in ONLY_LOOK or "--plan" in outcome.words
     return bool(outcome.exit_code) and not has_begun and not only_looks
 
@@ -155,7 +166,7 @@ def _is_question(outcome: Outcome) -> bool:
     if outcome.refusal is None:
         return False
     if outcome.name == "heal":
-        return outcome.exit_code == 2 and "--keep" not in outcome.words
+        return outcome.exit_code == ExitCode.WRONG_USAGE and "--keep" not in outcome.words
     return any(re.search(r" --(wiped|dead) \S+=WHY", command) for command, _ in outcome.refusal.next)
 
 

@@ -83,11 +83,11 @@ def test_a_person_is_asked_once_for_one_run(runner: Runner) -> None:
     assert asked == [run.run] * 2, "it was replaced while the lock was waited for"
 
 
-def test_a_protected_ledger_is_believed(runner: Runner) -> None:
+def test_a_run_in_a_protected_ledger_needs_no_confirmation(runner: Runner) -> None:
     assert accepted(runner, found(roll()), protected=True) == found(roll())
 
 
-def test_a_run_of_this_machine_goes_on_as_the_journal_has_it(runner: Runner) -> None:
+def test_a_run_of_this_machine_continues_as_the_journal_has_it(runner: Runner) -> None:
     """Whatever a client has made of it in the ledger, and without a question."""
     ours = roll()
     runner.journal.begin(ours, "hosts.yml", "you", 1.0, head=2)
@@ -138,7 +138,7 @@ def changed_step(made: Plan, **changed: Any) -> Plan:
         (roll(lacks={1: {"snapCount": "1"}}), "settings"),
     ],
 )
-def test_a_run_does_only_what_its_kind_needs(made: Plan, why: str, runner: Runner) -> None:
+def test_a_run_that_does_more_than_its_kind_needs_is_refused(made: Plan, why: str, runner: Runner) -> None:
     flaw = runner.acceptance.flaw
     assert why in flaw(found(made, 1)) and not flaw(found(roll(), 1))
     with pytest.raises(BadInput, match="zkprov did not write this run"):
@@ -146,11 +146,11 @@ def test_a_run_does_only_what_its_kind_needs(made: Plan, why: str, runner: Runne
 
 
 @pytest.mark.parametrize(("head", "attempt"), [(0, 0), (4, 0), (1, -1), (1, 10**9)])
-def test_a_run_stands_where_a_run_can_stand(head: int, attempt: int, runner: Runner) -> None:
+def test_a_run_with_an_impossible_position_is_refused(head: int, attempt: int, runner: Runner) -> None:
     assert runner.acceptance.flaw(found(roll(), head, attempt))
 
 
-def test_a_run_is_about_the_servers_that_are_there() -> None:
+def test_a_run_about_other_servers_is_refused() -> None:
     topology = healthy(3).topology
     assert not misplaced_server(roll(), topology, HERE)
     swapped = tuple(msgspec.structs.replace(x, host=f"zk{4 - x.server.id}") for x in roll().restarted)
@@ -176,7 +176,7 @@ def test_an_adoption_writes_no_text_of_the_ledger(runner: Runner) -> None:
             runner.acceptance.restrict(found(msgspec.structs.replace(roll(), kind=PlanKind.ADOPT, lacks=wrong)))
 
 
-def test_a_client_cannot_say_that_a_run_of_this_machine_is_done(runner: Runner) -> None:
+def test_a_client_cannot_mark_a_run_of_this_machine_as_done(runner: Runner) -> None:
     """A runbook would go on with its next step."""
     ours = roll()
     runner.journal.begin(ours, "hosts.yml", "you", 1.0, head=2)

@@ -59,7 +59,7 @@ def sang(monkeypatch: pytest.MonkeyPatch, *took_s: float | None) -> tuple[Canary
     return canary, time
 
 
-def test_moments_of_pauses_and_the_longest_in_any_case(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pauses_are_reported_with_their_times_and_the_longest_always(monkeypatch: pytest.MonkeyPatch) -> None:
     canary, _ = sang(monkeypatch, 0.01, 0.4, 0.03)
     assert canary.take_pauses() == (Pause(1001.01, pytest.approx(0.4)),)
     assert canary.take_pauses() == ()
@@ -72,14 +72,14 @@ def test_writes_that_fail_are_one_pause_until_one_succeeds(monkeypatch: pytest.M
     assert canary.take_pauses() == (Pause(1001.01, pytest.approx(4.5)),)
 
 
-def test_one_that_lasts_is_told_as_far_as_it_got(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_pause_that_still_lasts_is_reported_with_its_length_so_far(monkeypatch: pytest.MonkeyPatch) -> None:
     canary, time = sang(monkeypatch, 0.01, None)
     assert canary.take_pauses() == (Pause(1001.01, pytest.approx(2.0)),)
     time.now += 5
     assert canary.take_pauses() == (Pause(1001.01, pytest.approx(7.0)),)
 
 
-def test_of_many_the_longest_are_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_of_many_pauses_the_longest_are_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     canary, _ = sang(monkeypatch, *(0.1 + n / 1000 for n in range(100)))
     found = canary.take_pauses()
     assert len(found) == MOST and min(p.lasted_s for p in found) == pytest.approx(0.18)
@@ -116,7 +116,7 @@ def test_a_pause_has_the_time_of_day_at_which_it_began() -> None:
     assert [e.evidence for e in told] == [{"began": "2001-09-09T01:54:59.000Z", "lasted_s": 0.483}]
 
 
-def test_the_end_tells_what_stands_and_what_is_next() -> None:
+def test_the_last_event_has_the_state_and_the_next_commands() -> None:
     told: list[Event] = []
     result = Result("4f1c00", State.STOPPED, 7, "Stopped.", ("zk4: x",), "a", "b", ("zkprov resume",), 0.5)
     assert emit_run_ended(run_with(told.append), result) is result
@@ -142,7 +142,7 @@ def test_the_account_of_the_test_writes_is_an_event_and_in_the_report() -> None:
     assert "<dt>Writes by zkprov itself</dt><dd>12 delayed, 0 lost, 0 duplicated</dd>" in page(report)
 
 
-def test_an_end_that_cannot_be_recorded_is_an_end_all_the_same() -> None:
+def test_the_result_is_returned_although_the_last_event_cannot_be_recorded() -> None:
     result = Result("4f1c00", State.DONE, 0, "done")
     assert emit_run_ended(run_with(full_disk), result) is result
     emit_write_pauses(run_with(full_disk, Pause(1.0, 1.0)))

@@ -18,7 +18,7 @@ def asked(command: str) -> None:
     _ask_command(BaseRun(Parts().runner), Dependent("billing", PRESETS["kafka"], command=command))
 
 
-def test_it_allows_the_step() -> None:
+def test_a_command_that_succeeds_allows_the_step() -> None:
     asked("true")
 
 
@@ -26,7 +26,7 @@ def test_it_allows_the_step() -> None:
     ("command", "why"),
     [("sleep 600", "not finished within 0.3 s"), ("sh -c 'echo offline; exit 2'", "exit code 2: offline")],
 )
-def test_anything_else_stops_the_run(command: str, why: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_command_that_fails_or_hangs_stops_the_run(command: str, why: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(dependents, "COMMAND_S", 0.3)
     began = time.monotonic()
     with pytest.raises(InterruptedRun, match=f"the command of billing says no .{why}"):

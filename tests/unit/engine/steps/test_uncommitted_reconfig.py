@@ -1,6 +1,6 @@
-"""A list that waits to be committed and never will be: who acknowledges, who looks, who is away.
+"""A configuration that will never be committed: which voters acknowledge it, look for a leader, or are away.
 
-The scene is that of tests/faults/test_pending_reconfig.py on real servers: 4 is promoted while 1 stands still.
+The scene is that of tests/faults/test_pending_reconfig.py on real servers: zk4 is promoted while zk1 is frozen.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def pending(made: FakeSurvey, leader: str = "zk3") -> PendingReconfig | None:
 STUCK = waiting(1, 2, 3).looking(1)
 
 
-def test_who_woke_looks_and_who_is_promoted_is_to_be_restarted() -> None:
+def test_if_a_voter_looks_for_a_leader_the_promoted_server_is_to_be_restarted() -> None:
     found = pending(STUCK)
     assert found is not None and (found.to_restart, found.promoted) == ("zk4", {4: "zk4"})
     assert (found.acknowledge, found.look, found.missing) == ({2, 3}, {1}, frozenset())
@@ -58,7 +58,7 @@ def test_who_woke_looks_and_who_is_promoted_is_to_be_restarted() -> None:
     assert by_hand.startswith("pkill -f /etc/zookeeper/zoo.cfg    on zk4, if there is no such run; then start it again")
 
 
-def test_of_a_host_with_systemd_the_unit_is_restarted() -> None:
+def test_on_a_host_with_systemd_the_unit_is_restarted() -> None:
     disk = msgspec.structs.replace(disk_of(4, BEFORE, AFTER), unit="zookeeper")
     made = STUCK.having(4, disk=disk)
     found = pending(made)
@@ -68,13 +68,13 @@ def test_of_a_host_with_systemd_the_unit_is_restarted() -> None:
 
 
 @pytest.mark.parametrize("away", [STUCK.down(1, disk=True), STUCK.paused(1)], ids=["down", "paused"])
-def test_who_is_away_is_not_needed(away: FakeSurvey) -> None:
+def test_a_voter_that_is_away_is_not_needed_for_the_repair(away: FakeSurvey) -> None:
     """The vote of who is promoted counts in an election."""
     found = pending(away)
     assert found is not None and (found.missing, found.to_restart) == ({1}, "zk4")
 
 
-def test_where_nobody_can_elect_a_voter_must_come_back() -> None:
+def test_if_no_leader_can_be_elected_a_voter_must_come_back() -> None:
     away = STUCK.down(1, disk=True).down(4, disk=True)
     found = pending(away)
     assert found is not None and (found.missing, found.promoted, found.to_restart) == ({1}, {}, "")
@@ -84,7 +84,7 @@ def test_where_nobody_can_elect_a_voter_must_come_back() -> None:
 LEAVES = members((1, 2, 3, 4), version=VERSION)
 
 
-def test_where_nobody_is_promoted_nobody_is_restarted() -> None:
+def test_without_a_promotion_no_server_is_restarted() -> None:
     """3 is removed, and 1 looks: the leader steps down by itself, for it is no quorum of {1,2} alone (measured)."""
     made = waiting(1, 2, 3, before=BEFORE, after=members((1, 2), version=VERSION + 9), leader=2).looking(1)
     found = pending(made, "zk2")
@@ -92,7 +92,7 @@ def test_where_nobody_is_promoted_nobody_is_restarted() -> None:
     assert repair_steps(made.topology, found) == ("zkprov check    repeat it when all voters run",)
 
 
-def test_who_comes_back_without_having_seen_it_takes_it_from_the_leader() -> None:
+def test_a_voter_that_returns_without_the_new_configuration_gets_it_from_the_leader() -> None:
     made = waiting(2, 3, before=LEAVES, after=members((1, 2, 3, 4, 5), version=VERSION + 9)).looking(1).down(4)
     found = pending(made)
     assert found is not None and not found.to_restart and found.missing == {4} and not found.look
@@ -109,12 +109,12 @@ NOTHING = {
 
 
 @pytest.mark.parametrize("made", NOTHING.values(), ids=NOTHING.keys())
-def test_nothing_waits_that_could_not_be_committed(made: FakeSurvey) -> None:
+def test_a_change_that_can_still_be_committed_is_not_pending(made: FakeSurvey) -> None:
     assert pending(made) is None
 
 
 @given(st.data())
-def test_of_any_change_of_one_voter(data: st.DataObject) -> None:
+def test_any_change_of_one_voter_is_judged_by_the_majorities_of_both_configurations(data: st.DataObject) -> None:
     """Counted: more than half of each list. Whoever votes by the old list acknowledges or looks; an observer does neither."""
     count = data.draw(st.integers(1, 6))
     voters = set(range(1, count + 1))
@@ -140,7 +140,7 @@ def test_of_any_change_of_one_voter(data: st.DataObject) -> None:
         assert found.to_restart == ("zk9" if elects and promoted else "")
 
 
-def test_it_is_named_with_what_to_do(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_incident_is_reported_with_its_repair(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(stuck_leader, "SHUT_S", 0.0)
     health = STUCK.health(earlier=STUCK.survey, commits=False)
     (incident,) = health.incidents

@@ -148,7 +148,7 @@ class Executor(ActiveRun):
             longest_pause_s=round(longest_pause_s, 3),
         )
 
-    def with_doubts(self, result: Result) -> Result:
+    def with_warnings(self, result: Result) -> Result:
         """The result with the warnings about clients, and with all that the run could not check."""
         clients = self.dependents.clients
         unchecked = (*self.gates.unchecked.values(), *clients.unchecked, *clients.not_confirmed)

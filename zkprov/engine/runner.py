@@ -494,5 +494,5 @@ class Runner:
                 result = run.stopped_result(run.current_step, interruption)
             else:
                 result = run.carry_out(first)
-            result = with_writes(canary, run.with_doubts(result))
+            result = with_writes(canary, run.with_warnings(result))
             return emit_run_ended(run, result)

@@ -52,8 +52,11 @@ class Acceptance:
 
         The command has the id of the run in the ledger, because `abort` alone would end the other one.
         """
-        template = "zkprov abort {}" if self.is_known(document, ledger) else "zkprov abort --ledger-only {}"
-        abort = Suggestion(shell_command(template, document.run), "ends that run first")
+        if self.is_known(document, ledger):
+            command = shell_command("zkprov abort {}", document.run)
+        else:
+            command = shell_command("zkprov abort --ledger-only {}", document.run)
+        abort = Suggestion(command, "ends that run first")
         return BusyError(already_unfinished(document).problem, place=RUN, remedy=abort)
 
     def accept(self, document: RunDocument, ledger: Ledger, only: str) -> RunDocument:

@@ -39,7 +39,7 @@ class ClientWatch:
     """Compares each reading of the clients with the last one that was accepted.
 
     `systems`: the dependents that are watched
-    `look`: the last reading that was accepted
+    `accepted`: the last reading that was accepted
     `warnings`, `unchecked`: for the result of the run
     `evidence`: more about the losses that have stopped the run
     """
@@ -47,13 +47,13 @@ class ClientWatch:
     def __init__(self, run: ActiveRun) -> None:
         self._run = run
         self.systems: tuple[Dependent, ...] = ()
-        self.look = ClientLook()
+        self.accepted = ClientLook()
         self.warnings: list[str] = []
         self.unchecked: list[str] = []
         self.evidence: list[str] = []
         self._accepted_at = float("-inf")
         self._stopped_at = 0.0
-        self._interval = Interval(self.look, self.look)
+        self._interval = Interval(self.accepted, self.accepted)
 
     def begin(self, systems: Sequence[Dependent], gaps: Sequence[str]) -> None:
         """Takes the present state as the one to preserve. What is missing now does not stop the run, which may repair it.
@@ -65,11 +65,11 @@ class ClientWatch:
         if not systems:
             return
         self._accept(self._read_again().now)
-        for dependent, state in self.look.systems:
+        for dependent, state in self.accepted.systems:
             if dependent.watch is Watch.STOP and state.unread and not state.holders:
                 raise _unreadable_error(dependent, gaps_in(dependent, state))
 
-        running = [str(dependent) for dependent, state in self.look.systems if state.holders]
+        running = [str(dependent) for dependent, state in self.accepted.systems if state.holders]
         if running:
             self._run.events.emit(WatchingClients(systems=", ".join(running)))
 
@@ -83,7 +83,7 @@ class ClientWatch:
     def not_confirmed(self) -> tuple[str, ...]:
         """What is unchecked if the run ends between the stop of a server and `confirm`. `resume` cannot check it later."""
         stopped = self._interval.stopped
-        may_have_clients = self.look.sessions or self.look.unlisted_members
+        may_have_clients = self.accepted.sessions or self.accepted.unlisted_members
         if not stopped or not may_have_clients:
             return ()
         return (f"whether the clients of {listed(sorted(stopped))} have reconnected: the run ended before that",)
@@ -154,11 +154,11 @@ class ClientWatch:
         self._interval = self._interval.until(look_at_clients(self._run.ensemble, self.systems))
         return self._interval
 
-    def _accept(self, look: ClientLook) -> None:
-        self.look = look
+    def _accept(self, reading: ClientLook) -> None:
+        self.accepted = reading
         self._accepted_at = self._run.clock.monotonic()
-        self._interval = Interval(look, look)
-        self.unchecked += unchecked_clients(self._run.plan, look)
+        self._interval = Interval(reading, reading)
+        self.unchecked += unchecked_clients(self._run.plan, reading)
 
     def _stop_for(self, losses: Sequence[Loss]) -> InterruptedRun:
         """The error for the first loss. The others are added to `evidence`."""

@@ -96,7 +96,7 @@ class DependentChecks:
 
     def _check_strays(self, step: Step | None) -> None:
         """Checks that no client of the dependents is on a server that is no member. `step`: the next one, if there is any."""
-        has_clients = any(state.holders for _, state in self.clients.look.systems)
+        has_clients = any(state.holders for _, state in self.clients.accepted.systems)
         if not has_clients:
             return
         if step is not None and _adds_member(step):
@@ -119,7 +119,7 @@ class DependentChecks:
         excused = {later.server for later in remaining if later.kind is StepKind.RETIRE}
         for _ in run.attempts(timeout_s=run.gates.patience_s(ELSEWHERE_S), every_s=POLL_S):
             topology = topology_of(run.ensemble.survey())
-            gate = clients_on_members(topology, self.clients.look, excused)
+            gate = clients_on_members(topology, self.clients.accepted, excused)
             if not gate.stops:
                 return
         raise GateFailed(gate)

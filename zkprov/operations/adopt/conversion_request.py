@@ -51,7 +51,7 @@ def _why_no_right(ensemble: Ensemble, facts: ServerFacts) -> str:
     if release is not None and not release.has_reconfig:
         # it has no right to ask for, and the plan refuses it
         return ""
-    client = ensemble.connect([facts.client or ensemble.inventory_host(facts.name).client])
+    client = ensemble.clients.connect([facts.client or ensemble.inventory_host(facts.name).client])
     try:
         return why_no_right(client)
     finally:

@@ -62,7 +62,7 @@ class ConversionRun(ConversionSteps):
         return f"{self.name} is a standalone server, as before"
 
     def _is_member(self) -> bool:
-        return serves_as_member(self.ensemble.quick_look(self.name))
+        return serves_as_member(self.ensemble.probes.ask(self.name))
 
     def carry_out(self, first: int) -> Result:
         last = len(self.plan.steps)
@@ -74,7 +74,7 @@ class ConversionRun(ConversionSteps):
         except (GateFailed, ZkprovError) as error:
             return self._failed(error)
         finally:
-            self.ensemble.forget_survey()
+            self.ensemble.surveys.forget_recent()
         try:
             self.current_step = self.plan.steps[-1]
             self.fence(last)

@@ -73,7 +73,7 @@ class ConversionSteps(QuorumlessRun):
         """Raises `StaleError` unless the same conversion would be planned now."""
         plan = self.plan
         made = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
-        survey = self.ensemble.whole_survey()
+        survey = self.ensemble.surveys.take_patiently()
         fresh = request_conversion(self.ensemble, survey, made, plan.options, keep_unit=not self.restart.layout)
         planned = msgspec.structs.replace(plan, zoo_cfgs=renewed(plan.zoo_cfgs, survey, plan.base))
         if fresh is None:
@@ -115,7 +115,7 @@ class ConversionSteps(QuorumlessRun):
 
     def _convert(self, step: Step) -> tuple[str, float]:
         """Restart the server as a member. Returns the result in words, and the length of the outage in seconds."""
-        if not serves_as_member(self.ensemble.quick_look(self.name)):
+        if not serves_as_member(self.ensemble.probes.ask(self.name)):
             self._run_hook("before", step.kind)
             self.host.service.run_hook_before_stop()
             if not self.plan.begun_step(step.number):
@@ -136,8 +136,8 @@ class ConversionSteps(QuorumlessRun):
     def _check_next_start(self, step: Step) -> None:
         """Raises `GateFailed` if the server would not start again, such as without its Java."""
         start = start_of_step(self.plan, step)
-        topology = topology_of(self.ensemble.recent_survey())
-        check_start(self, topology, start, self.ensemble.next_start_of(self.name, start.change))
+        topology = topology_of(self.ensemble.surveys.recent())
+        check_start(self, topology, start, self.ensemble.hosts.read_next_start(self.name, start.change))
 
     def _restart_as_member(self, step: Step) -> float:
         """Returns when the server was stopped, by the monotonic clock. A signal does not end this between stop and start."""
@@ -184,7 +184,7 @@ class ConversionSteps(QuorumlessRun):
         with self.events.ignoring_lost_events():
             host.fence.take(FenceHolder(run, attempt))
             is_switched = self._is_switched()
-            keeps_running = is_standalone(self.ensemble.quick_look(self.name)) and not is_switched
+            keeps_running = is_standalone(self.ensemble.probes.ask(self.name)) and not is_switched
             began = self.clock.monotonic()
             if not keeps_running:
                 self.events.emit(Undoing(what=f"{self.name}: stop, restore its files, start as a standalone server"))
@@ -211,13 +211,13 @@ class ConversionSteps(QuorumlessRun):
     def _await(self, is_back: Callable[[ServerFacts], bool], verb: str, since: float) -> None:
         """Raises `GateFailed` if the server exits, or is not back in time. `since`: a time before its start."""
         watch = StartWatch(self, self.host, time_limit(self), since)
-        while not is_back(facts := self.ensemble.quick_look(self.name)):
+        while not is_back(facts := self.ensemble.probes.ask(self.name)):
             summary = f"{self.name} does not {verb}"
             watch.check(facts, GateResult(Gate.RESTART, Verdict.FAIL, summary, remedy=log_of(self.host.host)))
             self.pause(watch.limit.pause_s(GLANCE_S))
 
     def _run_hook(self, when: str, kind: StepKind) -> None:
-        if self.ensemble.hooks(when, str(kind), self.name, self.plan.id):
+        if self.ensemble.hosts.run_hooks(when, str(kind), self.name, self.plan.id):
             self.events.emit(HookDone(hook=f"{when}-{kind}", host=self.name))
 
 

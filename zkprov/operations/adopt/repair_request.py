@@ -141,7 +141,7 @@ def _ask_rights(ensemble: Ensemble, facts: ServerFacts) -> tuple[bool, bool] | N
     ledger = facts.ledger.value
     is_closed = ledger is not None and bool(ledger.uuid) and ledger.open == ()
     try:
-        client = ensemble.connect([facts.client])
+        client = ensemble.clients.connect([facts.client])
     except ZkprovError:
         return None
     try:

@@ -34,7 +34,7 @@ class RepairRun(RepairSteps):
         plan = self.plan
         self.runner.check_free(plan)
 
-        survey = self.ensemble.whole_survey()
+        survey = self.ensemble.surveys.take_patiently()
         if (ledger := ledger_of(survey)) is not None and ledger.paused:
             raise paused(ledger.paused)
         made = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
@@ -104,7 +104,7 @@ class RepairRun(RepairSteps):
         except (GateFailed, ZkprovError) as error:
             return self._stopped_result(error)
         finally:
-            self.ensemble.forget_survey()
+            self.ensemble.surveys.forget_recent()
         self.record_end(State.DONE)
         headline = f"Done: {plan.ensemble} has the members {plan.base}; zoo.cfg is repaired."
         return emit_run_ended(self, Result(plan.id, State.DONE, ExitCode.DONE, headline))

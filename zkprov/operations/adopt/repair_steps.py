@@ -209,7 +209,9 @@ class RepairSteps(QuorumlessRun):
         """Raises `GateFailed` if one of these servers would not start again, or not as planned. Reports another release."""
         self._check_repaired(survey)
         topology = topology_of(survey)
-        for name, start in zip(names, at_once(self.ensemble.tasks, self.ensemble.next_start_of, names), strict=True):
+        for name, start in zip(
+            names, at_once(self.ensemble.tasks, self.ensemble.hosts.read_next_start, names), strict=True
+        ):
             if reasons := why_next_start_fails(topology, name):
                 what = f"{name} would not start again: {reasons[0]}"
                 raise GateFailed(GateResult(NEXT_START, Verdict.FAIL, what, remedy="correct this line"))
@@ -260,7 +262,7 @@ class RepairSteps(QuorumlessRun):
         limit = time_limit(self)
         since = self.clock.monotonic() - START_S
         watches = {name: StartWatch(self, self._hosts[name], limit, since) for name in names}
-        while names and (silent := [f for f in self.ensemble.quick_looks(names) if not f.serving]):
+        while names and (silent := [f for f in self.ensemble.probes.ask_all(names) if not f.serving]):
             for facts in silent:
                 watches[facts.name].check(facts)
             self.pause(limit.pause_s(LOOK_S))

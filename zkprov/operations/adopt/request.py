@@ -34,7 +34,7 @@ def request_adopt(
 
     Raises NotHealthyError if no server serves or reports the configuration.
     """
-    survey = ensemble.whole_survey()
+    survey = ensemble.surveys.take_patiently()
     made = new_provenance(ensemble, made_by)
     if conversion := request_conversion(ensemble, survey, made, options, keep_unit=keep_unit):
         return conversion
@@ -76,7 +76,7 @@ def request_revert(
     ensemble: Ensemble, options: Options, made_by: str | None = None, *, only: Container[str] | None = None
 ) -> Plan | Refusal | None:
     """Plan to start the adopted members as before their adoption. None if all are. `only`: leave out other hosts."""
-    topology = topology_of(ensemble.whole_survey())
+    topology = topology_of(ensemble.surveys.take_patiently())
     layouts = {
         name: layout for name, layout in read_layouts(ensemble, topology).items() if only is None or name in only
     }

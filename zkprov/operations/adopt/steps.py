@@ -243,7 +243,7 @@ class AdoptHandler(RollingHandler):
         step = abort.step
         unfinished = unfinished_adoption(run.plan, step, abort.undone)
         keep = run.keeps_what_was_written
-        serves = not step.host or run.ensemble.quick_look(step.host).serving
+        serves = not step.host or run.ensemble.probes.ask(step.host).serving
         needs: tuple[str, ...] = () if serves else (log_of(run.ensemble.inventory_host(step.host)),)
         needs += (f"zkprov restart --only {','.join(keep)}",) if keep else ()
         more = ("zkprov adopt",) if unfinished else ()

@@ -127,7 +127,7 @@ def _others_run(run: ActiveRun, step: Step, health: Health) -> bool:
     ids = {facts.name: i for i in others if (facts := topology.member(i)) and run.ensemble.inventory.host(facts.name)}
     if not run.gates.fresh or not ids:
         return False
-    running = {ids[look.name] for look in run.ensemble.quick_looks(list(ids)) if look.up}
+    running = {ids[look.name] for look in run.ensemble.probes.ask_all(list(ids)) if look.up}
     return run.gates.fresh and live_of(health).quorums.contains_quorum(running)
 
 

@@ -69,7 +69,9 @@ def check_not_this_machine(ensemble: Ensemble, boots: dict[str, Boot | str], nam
 
 def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
     """The host's boot. Raises `GateFailed` if the host must not reboot now, `BadInput` if zkprov runs on it."""
-    names = dict.fromkeys((*hosts_of(run.ensemble, topology_of(run.ensemble.last or run.ensemble.survey())), step.host))
+    names = dict.fromkeys(
+        (*hosts_of(run.ensemble, topology_of(run.ensemble.surveys.last or run.ensemble.survey())), step.host)
+    )
     boots = read_boots(run.ensemble, tuple(names))
     check_not_this_machine(run.ensemble, boots, [step.host])
     boot = boots[step.host]
@@ -180,7 +182,7 @@ def await_server(run: ActiveRun, host: Host, step: Step) -> None:
 
 
 def _hook(run: ActiveRun, when: str, step: Step) -> None:
-    if run.ensemble.hooks(when, "reboot", step.host, run.plan.id, limit_s=run.plan.options.reboot_timeout_s):
+    if run.ensemble.hosts.run_hooks(when, "reboot", step.host, run.plan.id, limit_s=run.plan.options.reboot_timeout_s):
         run.events.emit(HookDone(hook=f"{when}-reboot", host=step.host))
 
 

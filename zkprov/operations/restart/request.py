@@ -33,7 +33,7 @@ def request_restart(
 
     Raises `BadInput` for a server that is not a member, and for a reboot of this machine.
     """
-    topology = topology_of(ensemble.whole_survey())
+    topology = topology_of(ensemble.surveys.take_patiently())
     names = present_members(ensemble, servers or [str(s.id) for s in live_members(topology).servers])
     provenance = new_provenance(ensemble, made_by)
     if lacks_quorum(topology) and (start := request_start(ensemble, names, options, provenance, every=not servers)):
@@ -68,7 +68,7 @@ def request_restart(
         check_not_this_machine(ensemble, {}, names)
         boots = read_boots(ensemble, tuple(hosts))
         check_not_this_machine(ensemble, boots, names)
-        patched = ensemble.has_hook(BEFORE)
+        patched = ensemble.hosts.has_hook(BEFORE)
     asked = [member_named(topology, n) for n in names]
     no_right, unrecorded = missing_rights(
         ensemble, topology, options.handover and any(x.part == "leader" for x in asked)

@@ -26,7 +26,7 @@ def request_start(
 
     `every`: the operator named no member; that is refused
     """
-    survey = ensemble.recent_survey()
+    survey = ensemble.surveys.recent()
     if _is_electing(topology_of(survey)):
         ensemble.clock.wait(ensemble.stop, ELECTION_S)
         survey = ensemble.survey()

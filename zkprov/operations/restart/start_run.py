@@ -49,9 +49,9 @@ class StartRun(QuorumlessRun):
     def admit(self) -> Result | None:
         """The run may begin if the same plan would be made now."""
         plan = self.plan
-        if all(facts.serving for facts in self.ensemble.quick_looks(plan.hosts)):
+        if all(facts.serving for facts in self.ensemble.probes.ask_all(plan.hosts)):
             return Result(plan.id, State.DONE, ExitCode.DONE, f"nothing to do: {', '.join(plan.hosts)} already started")
-        self.ensemble.forget_survey()
+        self.ensemble.surveys.forget_recent()
         made = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
         fresh = request_start(self.ensemble, plan.hosts, plan.options, made)
         if not isinstance(fresh, Plan) or (fresh.base, fresh.restarted) != (plan.base, plan.restarted):
@@ -97,7 +97,7 @@ class StartRun(QuorumlessRun):
     def _fenced_host(self, name: str) -> Host:
         """The host, with this run's fence, or with that of a run which cannot continue until the server is back."""
         host = self.ensemble.host(name)
-        holder = holder_after_release(host, self.ensemble.last, self.journal, self.runner.handlers)
+        holder = holder_after_release(host, self.ensemble.surveys.last, self.journal, self.runner.handlers)
         if idle := idle_run_on(self.journal, holder, name, self.runner.handlers):
             host.fence.take(FenceHolder(idle.id, idle.attempt))
         else:
@@ -130,13 +130,13 @@ class StartRun(QuorumlessRun):
     def _await(self, host: Host, is_ready: Callable[[ServerFacts], bool], since: float) -> None:
         """Raises `GateFailed` if the server exits, cannot succeed, or is not ready in time."""
         watch = StartWatch(self, host, time_limit(self), since, then=self.traits.command(self.plan))
-        while not is_ready(facts := self.ensemble.quick_look(host.name)):
+        while not is_ready(facts := self.ensemble.probes.ask(host.name)):
             watch.check(facts)
             self.pause(watch.limit.pause_s(LOOK_S))
 
     def _await_all(self) -> None:
         """If there is a quorum, wait until the servers that were started before it serve too."""
-        if any(facts.serving for facts in self.ensemble.quick_looks(self.plan.hosts)):
+        if any(facts.serving for facts in self.ensemble.probes.ask_all(self.plan.hosts)):
             for name in self.plan.hosts:
                 self._await(self.ensemble.host(name), lambda facts: facts.serving, self.clock.monotonic())
 

@@ -169,11 +169,11 @@ def _stop(run: ActiveRun, host: Host, step: Step, meant: Server, unit: str, file
     start = start_of_step(run.plan, step)
     while True:
         # this comes first, because the survey must be fresh at the stop
-        start_facts = run.ensemble.next_start_of(step.host, start.change)
+        start_facts = run.ensemble.hosts.read_next_start(step.host, start.change)
         health = run.gates.wait_until_passed(samples=samples, expect=step.after)
         if run.gates.failure is not None:
             # the gates have waited, and the host may have changed meanwhile
-            start_facts = run.ensemble.next_start_of(step.host, start.change)
+            start_facts = run.ensemble.hosts.read_next_start(step.host, start.change)
         live = live_of(health)
         samples = 1
         hands_over = leader_in(health) == step.server and _may_hand_over(run, health, step)
@@ -333,7 +333,7 @@ class RollingHandler(Handler):
             return super().state_after_abort(run, step, live)
         member = live.get(step.server)
         meant = run.plan.server(step.server)
-        if not run.ensemble.quick_look(step.host).serving:
+        if not run.ensemble.probes.ask(step.host).serving:
             again = f"zkprov restart --only {step.host}"
             return ServerState("does not serve", needs=(log_of(run.ensemble.inventory_host(step.host)), again))
         if member is not None and meant.votes and not member.votes:
@@ -345,7 +345,7 @@ class RestartHandler(RollingHandler):
     """For plans that only restart members."""
 
     def commands_without_dead(self, run: ActiveRun, step: Step) -> tuple[str, ...]:
-        last = run.ensemble.last
+        last = run.ensemble.surveys.last
         down = {f.name for f in topology_of(last).members if not f.serving} if last else set()
         if not down - {step.host}:
             return ()

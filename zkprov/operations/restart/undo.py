@@ -149,7 +149,7 @@ def return_vote(run: ActiveRun, step: Step) -> None:
     meant = run.plan.server(step.server)
     present = config_line_of(run.plan, live, step.server)
     is_demoted = present is not None and present.role is not meant.role
-    if is_demoted and run.ensemble.quick_look(step.host).serving:
+    if is_demoted and run.ensemble.probes.ask(step.host).serving:
         give_vote_back(run, step, live, meant)
 
 

@@ -47,7 +47,7 @@ def _switch(
     wanted = Release.parse(target, place="--to")
     if str(wanted) != target.strip():
         raise BadInput(f"not a ZooKeeper release: {target[:40]!r}", place="--to", remedy="write it like 3.9.5")
-    topology = topology_of(ensemble.whole_survey())
+    topology = topology_of(ensemble.surveys.take_patiently())
     names, _ = members_leaving(ensemble, [str(s.id) for s in live_members(topology).servers])
     no_right, unrecorded = missing_rights(ensemble, topology, options.handover)
     running = running_releases(topology)

@@ -14,13 +14,13 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_downgrade
 from zkprov.operations.adopt.request import request_revert
-from zkprov.operations.restart.releases import runs_now
+from zkprov.operations.restart.releases import present_releases
 from zkprov.operations.upgrade.request import request_downgrade
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step
 from zkprov.plan.run_state import State
-from zkprov.plan.step import CURRENT, StepKind
+from zkprov.plan.step import CURRENT, Step, StepKind
 
 
 def abort_and_roll_back(runner: Runner, *, stay: bool, only: str = "", ledger_only: bool = False) -> Result | None:
@@ -31,63 +31,82 @@ def abort_and_roll_back(runner: Runner, *, stay: bool, only: str = "", ledger_on
     result = runner.abort(only, ledger_only=ledger_only)
     if result is None or stay or ledger_only or result.state is not State.ABORTED:
         return result
-    run = next((r for r in runner.journal.runs(runner.ensemble.inventory.ensemble) if r.id == result.run), None)
-    if run is None:
+    runs = runner.journal.runs(runner.ensemble.inventory.ensemble)
+    aborted = next((run for run in runs if run.id == result.run), None)
+    if aborted is None:
         return result
-    plan = run.plan
-    if plan.kind == PlanKind.ADOPT and any(s.layout == CURRENT for s in plan.steps):
-        return _revert(runner, plan, result)
-    if plan.kind != PlanKind.UPGRADE:
-        return result
-    step = owning_step(plan, plan.steps[run.head - 1])
-    runs = runs_now(runner.ensemble, plan, step)
-    releases = sorted({Release.parse(r) for r in runs.values()})
+
+    plan = aborted.plan
+    if plan.kind == PlanKind.ADOPT and any(step.layout == CURRENT for step in plan.steps):
+        return _revert_adoption(runner, plan, result)
+    if plan.kind == PlanKind.UPGRADE:
+        return _roll_back_upgrade(runner, plan, owning_step(plan, plan.steps[aborted.head - 1]), result)
+    return result
+
+
+def _roll_back_upgrade(runner: Runner, plan: Plan, aborted_step: Step, result: Result) -> Result:
+    running = present_releases(runner.ensemble, plan, aborted_step)
+    releases = sorted(set(map(Release.parse, running.values())))
     if len(releases) < 2:
         return result
-    newest = str(releases[-1])
-    turns = {s.server for s in plan.steps[: step.number] if s.kind is StepKind.RESTART and s.release == newest}
+    oldest = releases[0]
+    newest = releases[-1]
+
+    begun = plan.steps[: aborted_step.number]
+    upgraded = {step.server for step in begun if step.kind is StepKind.RESTART and step.release == str(newest)}
+    on_newest = {server_id for server_id, release in running.items() if release == str(newest)}
     # this plan may have continued another upgrade
-    if others := [i for i in sorted(runs) if runs[i] == newest and i not in turns]:
-        return _not_rolled_back(result, f"{server_names(plan, others)} had {newest} before run {plan.id}")
-    if not (may := may_downgrade(releases[-1], releases[0])).allowed:
-        return _not_rolled_back(result, may.reason)
+    if others := sorted(on_newest - upgraded):
+        return _not_downgraded(result, f"{server_names(plan, others)} had {newest} before run {plan.id}")
+    downgrade = may_downgrade(newest, oldest)
+    if not downgrade.allowed:
+        return _not_downgraded(result, downgrade.reason)
+    return _downgrade(runner, plan, oldest, result)
+
+
+def _downgrade(runner: Runner, plan: Plan, release: Release, result: Result) -> Result:
     # the upgrade has made a backup, and the older release ran until now, so it needs no soak
     reason = plan.options.reason or f"run {plan.id} was aborted"
     options = msgspec.structs.replace(plan.options, soak_s=0.0, backup=False, reason=reason)
     try:
-        made = request_downgrade(runner.ensemble, str(releases[0]), options, runner.who)
-        if isinstance(made, Plan):
-            return _apply(runner, made, result)
-        why = (made.headline, *made.evidence) if made else ()
-    except ZkprovError as problem:
-        why = (str(problem),)
-    return _not_rolled_back(result, *why)
+        rollback = request_downgrade(runner.ensemble, str(release), options, runner.who)
+        if rollback is None:
+            return result
+        if isinstance(rollback, Plan):
+            return _apply(runner, rollback, result)
+    except ZkprovError as error:
+        return _not_downgraded(result, str(error))
+    return _not_downgraded(result, rollback.headline, *rollback.evidence)
 
 
-def _apply(runner: Runner, made: Plan, aborted: Result) -> Result:
-    back = runner.apply(made)
-    headline = f"{aborted.headline} Rollback in run {made.id}: {back.headline}"
-    undone = "; ".join(filter(None, (aborted.undone, back.undone)))
-    return msgspec.structs.replace(back, headline=headline, undone=undone)
-
-
-def _revert(runner: Runner, plan: Plan, result: Result) -> Result:
+def _revert_adoption(runner: Runner, plan: Plan, result: Result) -> Result:
     options = msgspec.structs.replace(plan.options, backup=False, reason=f"run {plan.id} was aborted")
     # members that an earlier run has adopted stay adopted
     adopted = {step.host for step in plan.steps if step.layout == CURRENT}
     try:
-        made = request_revert(runner.ensemble, options, runner.who, only=adopted)
-        if made is None:
+        rollback = request_revert(runner.ensemble, options, runner.who, only=adopted)
+        if rollback is None:
             return result
-        if isinstance(made, Plan):
-            return _apply(runner, made, result)
-        why: tuple[str, ...] = (made.headline, *made.evidence)
-    except ZkprovError as problem:
-        why = (str(problem),)
-    evidence = (*result.evidence, f"other members keep the new layout: {why[0]}", *why[1:])
+        if isinstance(rollback, Plan):
+            return _apply(runner, rollback, result)
+    except ZkprovError as error:
+        return _not_reverted(result, str(error))
+    return _not_reverted(result, rollback.headline, *rollback.evidence)
+
+
+def _apply(runner: Runner, rollback: Plan, aborted: Result) -> Result:
+    """Returns one result for the abort and the rollback."""
+    result = runner.apply(rollback)
+    headline = f"{aborted.headline} Rollback in run {rollback.id}: {result.headline}"
+    undone = "; ".join(filter(None, (aborted.undone, result.undone)))
+    return msgspec.structs.replace(result, headline=headline, undone=undone)
+
+
+def _not_downgraded(result: Result, reason: str, *details: str) -> Result:
+    evidence = (*result.evidence, f"no other member was downgraded: {reason}", *details)
+    return msgspec.structs.replace(result, evidence=evidence)
+
+
+def _not_reverted(result: Result, reason: str, *details: str) -> Result:
+    evidence = (*result.evidence, f"other members keep the new layout: {reason}", *details)
     return msgspec.structs.replace(result, evidence=evidence, next=(*result.next, "zkprov adopt --revert"))
-
-
-def _not_rolled_back(result: Result, *why: str) -> Result:
-    evidence = (*(f"no other member was downgraded: {w}" for w in why[:1]), *why[1:])
-    return msgspec.structs.replace(result, evidence=(*result.evidence, *evidence))

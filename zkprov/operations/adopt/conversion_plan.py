@@ -30,11 +30,12 @@ from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Conf, Outcome, ServerFacts, Survey
 from zkprov.operations.adopt.findings import AdoptionGaps, find_gaps
 from zkprov.operations.adopt.layout_plan import LayoutChange, plan_layout
-from zkprov.operations.adopt.plan import COMMAND, ZOO_CFG, files_made_private, refuse_obstacles
+from zkprov.operations.adopt.obstacles import COMMAND, MAKE_READABLE, common_obstacles, join_obstacles
+from zkprov.operations.adopt.plan import ZOO_CFG, files_made_private, install_steps, numbered
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import REPAIRING_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of, with_backup
@@ -67,12 +68,12 @@ def plan_conversion(survey: Survey, inventory: Inventory, request: ConversionReq
     host = next(host for host in inventory.hosts if host.name == request.name)
     disk = facts.disk.value
     if disk is None:
-        ways = (("", "make it readable: check zkprov_config_dir and the access to the host"), (COMMAND, "after that"))
+        suggestions = (MAKE_READABLE, Suggestion(COMMAND, "after that"))
         return Refusal(
             Rule.ASK_EVERY_SERVER,
             "the zoo.cfg of a member cannot be read.",
-            (f"{host.name}: {facts.disk}",),
-            ways,
+            evidence=(f"{host.name}: {facts.disk}",),
+            next=suggestions,
             exit_code=ExitCode.NOT_HEALTHY,
         )
 
@@ -82,15 +83,17 @@ def plan_conversion(survey: Survey, inventory: Inventory, request: ConversionReq
     changed = None if request.keep_unit else request.layouts
     gaps = find_gaps(health, inventory, no_right=request.no_right, with_password=request.with_password, layouts=changed)
     gaps = _with_own_lines(gaps, _own_lines(host, disk, server))
-    change, obstacles = plan_layout(health, inventory, request.layouts, keep_unit=request.keep_unit)
-    stops = [
-        *(obstacles or _unsuited_release(host, reported_release(facts), change)),
+    change = plan_layout(health, inventory, request.layouts, keep_unit=request.keep_unit)
+
+    obstacles = [
+        *(change.obstacles or _unsuited_release(host, reported_release(facts), change)),
         *_maybe_another_ensemble(survey, facts, inventory),
         *_unsuited_files(health, host, disk, server),
         *_unsuited_address(host, request.ports, inventory),
+        *common_obstacles(health.topology, live, inventory, gaps, change),
     ]
-    if refused := refuse_obstacles(health, live, inventory, gaps, change, stops):
-        return refused
+    if obstacles:
+        return join_obstacles(obstacles)
 
     writes_myid = disk.my_id != server.id
     steps = _steps(host, live, change, files=(ZOO_CFG, MYID) if writes_myid else (ZOO_CFG,))
@@ -123,7 +126,9 @@ def _future_server(host: InventoryHost, disk: Disk, inventory: Inventory) -> Ser
     elif host.id is not None:
         server_id = host.id
     else:
-        server_id = next(i for i in (disk.my_id, *USUAL_IDS) if i is not None and i in USUAL_IDS and i not in of_others)
+        free_ids = [server_id for server_id in USUAL_IDS if server_id not in of_others]
+        server_id = disk.my_id if disk.my_id is not None and disk.my_id in free_ids else free_ids[0]
+
     client = written.client if written is not None else None
     port = disk.settings.get("clientPort", "")
     if client is None and port.isdecimal() and int(port):
@@ -148,7 +153,9 @@ def _as_member(survey: Survey, facts: ServerFacts, disk: Disk, host: InventoryHo
     live = Members.of(server)
     settings = {**disk.settings, **RULES, **_own_lines(host, disk, server)}
     future = scan_zoo_cfg("\n".join(entry(key, value) for key, value in settings.items()), host.zoo_cfg)
-    problems = start_problems(future, live, server.id, disk.flags.settings if disk.flags else None)
+    flags = disk.flags.settings if disk.flags else None
+    problems = start_problems(future, live, server.id, flags)
+
     converted = msgspec.structs.replace(
         disk,
         my_id=server.id,
@@ -165,11 +172,7 @@ def _as_member(survey: Survey, facts: ServerFacts, disk: Disk, host: InventoryHo
 
 
 def _steps(host: InventoryHost, live: Members, change: LayoutChange, files: tuple[str, ...]) -> tuple[Step, ...]:
-    check = Step(0, StepKind.ADOPT, min(live.ids), "", live, live, spare_after=0)
-    installs = [
-        msgspec.structs.replace(check, kind=StepKind.LAY_OUT, release=str(release), hosts=hosts)
-        for release, hosts in change.install.items()
-    ]
+    check = Step(number=0, kind=StepKind.ADOPT, server=min(live.ids), host="", before=live, after=live, spare_after=0)
     restart = msgspec.structs.replace(
         check,
         kind=StepKind.RESTART,
@@ -179,7 +182,7 @@ def _steps(host: InventoryHost, live: Members, change: LayoutChange, files: tupl
         layout=change.layout_after(host.name),
         undo="start it as a standalone server again",
     )
-    return tuple(msgspec.structs.replace(step, number=n) for n, step in enumerate((*installs, restart, check), 1))
+    return numbered((*install_steps(check, change), restart, check))
 
 
 def _notes(host: InventoryHost, disk: Disk) -> Iterator[str]:
@@ -197,8 +200,10 @@ def _unsuited_release(host: InventoryHost, running: Release | None, change: Layo
     if running.has_reconfig and len(change.releases) == 1:
         return
     evidence = (f"{host.name} runs {running}; {running.least_advice}",)
-    ways = (("", "upgrade the standalone server manually"),)
-    yield Refusal(Rule.DYNAMIC_CONFIG, "the release of a member is too old for changes.", evidence, ways)
+    suggestions = (manual_step("upgrade the standalone server manually"),)
+    yield Refusal(
+        Rule.DYNAMIC_CONFIG, "the release of a member is too old for changes.", evidence=evidence, next=suggestions
+    )
 
 
 def _maybe_another_ensemble(survey: Survey, facts: ServerFacts, inventory: Inventory) -> Iterator[Refusal]:
@@ -207,65 +212,77 @@ def _maybe_another_ensemble(survey: Survey, facts: ServerFacts, inventory: Inven
     unread = [other for other in others if other.disk.value is None and other.disk.outcome is not Outcome.ABSENT]
     if unread:
         evidence = tuple(f"{other.name}: {other.disk}" for other in unread)
-        ways = (("", f"let zkprov read these hosts, or remove them from {inventory.path} for now"),)
+        suggestions = (manual_step(f"let zkprov read these hosts, or remove them from {inventory.path} for now"),)
         yield Refusal(
             Rule.ASK_EVERY_SERVER,
             "cannot determine whether the other hosts are empty.",
-            evidence,
-            ways,
+            evidence=evidence,
+            next=suggestions,
             exit_code=ExitCode.NOT_HEALTHY,
         )
     ledger = facts.ledger.value
     if ledger is not None and len(ledger.members) > 1:
         ids = ", ".join(map(str, sorted(ledger.members)))
         evidence = (f"{facts.name}: its ledger (/zkprov) has the members {ids}",)
-        ways = (("", f"add all members to {inventory.path}; if they are gone for good, delete /zkprov"),)
-        yield Refusal(Rule.ONE_QUORUM, "the standalone server has the data of a larger ensemble.", evidence, ways)
+        suggestions = (manual_step(f"add all members to {inventory.path}; if they are gone for good, delete /zkprov"),)
+        yield Refusal(
+            Rule.ONE_QUORUM,
+            "the standalone server has the data of a larger ensemble.",
+            evidence=evidence,
+            next=suggestions,
+        )
 
 
 def _unsuited_files(health: Health, host: InventoryHost, disk: Disk, server: Server) -> Iterator[Refusal]:
-    """Each problem comes with what the operator must do about it."""
-    found = [(why, "correct this; it needs no restart") for why in why_next_start_fails(health.topology, host.name)]
-    if not disk.active and not disk.server_elsewhere:
-        main_class = "the server must be started by the class QuorumPeerMain, as zkServer.sh does"
-        found.append(Suggestion(f"zkprov finds no server that runs on {host.zoo_cfg}", main_class))
-    if disk.data_elsewhere or not disk.has_data:
-        folders = "correct dataDir and dataLogDir in zoo.cfg, or zkprov_data_dir and zkprov_data_log_dir"
-        found.append((disk.data_elsewhere or f"{host.data_dir} has no data", folders))
-    if POINTER in disk.settings:
-        found.append((f"zoo.cfg has a {POINTER}", "remove that line; zkprov writes the server line"))
-    if disk.acting is not None and len(disk.acting.members.servers) > 1:
-        found.append(("zoo.cfg has several server lines", "remove the lines of other servers"))
-    elif host.id not in (None, server.id):
-        found.append((f"zoo.cfg has server.{server.id}, but zkprov_id is {host.id}", "correct one of them"))
-    if found:
-        evidence = tuple(f"{host.name}: {problem}" for problem, _ in found)
-        ways = tuple(dict.fromkeys(("", way) for _, way in found))
+    problems = list(_problems_in_files(health, host, disk, server))
+    if problems:
         yield Refusal(
             Rule.ASK_EVERY_SERVER,
             "the standalone server cannot be restarted as a member.",
-            evidence,
-            ways,
+            evidence=tuple(f"{host.name}: {problem}" for problem, _ in problems),
+            next=tuple(dict.fromkeys(manual_step(remedy) for _, remedy in problems)),
             exit_code=ExitCode.NOT_HEALTHY,
         )
 
 
+def _problems_in_files(health: Health, host: InventoryHost, disk: Disk, server: Server) -> Iterator[tuple[str, str]]:
+    """Each problem, with what the operator must do about it."""
+    for problem in why_next_start_fails(health.topology, host.name):
+        yield problem, "correct this; it needs no restart"
+    if not disk.active and not disk.server_elsewhere:
+        remedy = "the server must be started by the class QuorumPeerMain, as zkServer.sh does"
+        yield f"zkprov finds no server that runs on {host.zoo_cfg}", remedy
+    if disk.data_elsewhere or not disk.has_data:
+        remedy = "correct dataDir and dataLogDir in zoo.cfg, or zkprov_data_dir and zkprov_data_log_dir"
+        yield disk.data_elsewhere or f"{host.data_dir} has no data", remedy
+    if POINTER in disk.settings:
+        yield f"zoo.cfg has a {POINTER}", "remove that line; zkprov writes the server line"
+    if disk.acting is not None and len(disk.acting.members.servers) > 1:
+        yield "zoo.cfg has several server lines", "remove the lines of other servers"
+    elif host.id not in (None, server.id):
+        yield f"zoo.cfg has server.{server.id}, but zkprov_id is {host.id}", "correct one of them"
+
+
 def _unsuited_address(host: InventoryHost, ports: QuorumPorts, inventory: Inventory) -> Iterator[Refusal]:
     """The other servers get the address in the server line, and connect to it."""
-    on_one_machine = all(other.connection == "local" for other in inventory.hosts)
+    on_one_machine = all(other.is_local for other in inventory.hosts)
     where = f"for {host.name} in {inventory.path}"
     if ports.problem:
         problem = f"the server cannot listen at {host.address}: {ports.problem}"
-        way = f"set zkprov_address {where}; behind NAT, add {LISTEN_ON_ALL}=true to zoo.cfg"
+        remedy = f"set zkprov_address {where}; behind NAT, add {LISTEN_ON_ALL}=true to zoo.cfg"
     elif loopback(ports.resolved) and not on_one_machine:
         problem = f"{host.address} is a loopback address there ({ports.resolved}), so no other host can connect"
-        way = f"set zkprov_address {where} to an address that other hosts reach"
+        remedy = f"set zkprov_address {where} to an address that other hosts reach"
     elif ports.taken:
         problem = f"another program holds port {' and '.join(map(str, ports.taken))}"
-        way = f"stop that program, or set zkprov_quorum_port and zkprov_election_port {where}"
+        remedy = f"stop that program, or set zkprov_quorum_port and zkprov_election_port {where}"
     else:
         return
     headline = "other servers could not connect to the standalone server."
     yield Refusal(
-        Rule.ASK_EVERY_SERVER, headline, (f"{host.name}: {problem}",), (("", way),), exit_code=ExitCode.NOT_HEALTHY
+        Rule.ASK_EVERY_SERVER,
+        headline,
+        evidence=(f"{host.name}: {problem}",),
+        next=(manual_step(remedy),),
+        exit_code=ExitCode.NOT_HEALTHY,
     )

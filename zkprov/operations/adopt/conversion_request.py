@@ -7,31 +7,31 @@ from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.write.reconfig import why_no_right
 from zkprov.inventory.super_user import super_settings
-from zkprov.model.errors import ZkprovError
-from zkprov.model.host.layout import Layout
 from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.conversion_plan import ConversionRequest, plan_conversion
+from zkprov.operations.adopt.layout_request import read_layout
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
 
 
 def request_conversion(
-    ensemble: Ensemble, survey: Survey, made: Provenance, options: Options, *, keep_unit: bool
+    ensemble: Ensemble, survey: Survey, provenance: Provenance, options: Options, *, keep_unit: bool
 ) -> Plan | Refusal | None:
     """None unless the inventory's only server runs standalone. `keep_unit`: see `AdoptRequest`."""
     facts = lone_standalone(survey)
     if facts is None or ensemble.inventory.host(facts.name) is None:
         return None
+    switches_releases = ensemble.inventory_host(facts.name).installs_releases
     request = ConversionRequest(
-        made,
+        provenance,
         options,
         facts.name,
         ports=_try_ports(ensemble, facts),
         no_right=_why_no_right(ensemble, facts),
         with_password=bool(super_settings(ensemble.inventory)),
-        layouts=_read_layouts(ensemble, facts.name),
+        layouts={facts.name: read_layout(ensemble, facts.name)} if switches_releases else {},
         keep_unit=keep_unit,
     )
     return plan_conversion(survey, ensemble.inventory, request)
@@ -56,14 +56,3 @@ def _why_no_right(ensemble: Ensemble, facts: ServerFacts) -> str:
         return why_no_right(client)
     finally:
         ensemble.servers.disconnect(client)
-
-
-def _read_layouts(ensemble: Ensemble, name: str) -> dict[str, Layout]:
-    """How the server is started, if zkprov can switch its release."""
-    host = ensemble.inventory_host(name)
-    if host.connection == "local" or host.why_no_switch:
-        return {}
-    try:
-        return {name: ensemble.host(name).layout.read()}
-    except ZkprovError as problem:
-        return {name: Layout(switches=False, problem=problem.problem)}

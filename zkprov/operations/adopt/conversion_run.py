@@ -11,16 +11,19 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.texts import remedy_of, stop_text
+from zkprov.engine.run.suggestions import NarrowSuggestion, RunError, each_once, suggestions_for
+from zkprov.engine.run.texts import describe_stop, time_limit_evidence
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, manual_step, suggestion_lines
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.conversion_steps import ConversionSteps, serves_as_member
-from zkprov.operations.adopt.plan import COMMAND
+from zkprov.operations.adopt.obstacles import COMMAND
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
+from zkprov.plan.step import Step
 
 
 class ConversionRun(ConversionSteps):
@@ -47,13 +50,13 @@ class ConversionRun(ConversionSteps):
         try:
             if self._is_member():
                 self.runner.end_in_ledger(plan, record.head, self.attempt)
-                stands = f"{self.name} leads an ensemble of one"
-                result = msgspec.structs.replace(result, stands=stands, next=(f"{COMMAND}  checks it",))
+                check = NarrowSuggestion(COMMAND, "checks it").line()
+                result = msgspec.structs.replace(result, stands=f"{self.name} leads an ensemble of one", next=(check,))
             else:
                 result = msgspec.structs.replace(result, undone=self.roll_back(), stands=self._unchanged)
             self.release_with_copies(self.host)
         except (GateFailed, ZkprovError) as error:
-            return self._end(State.STOPPED, 7, error, following=("zkprov abort", "zkprov resume"))
+            return self._stopped(error, then=(ABORT, RESUME))
         self.record_end(State.ABORTED)
         return emit_run_ended(self, result)
 
@@ -70,7 +73,8 @@ class ConversionRun(ConversionSteps):
             with self.recording_crash():
                 self.announce_attempt(first)
                 # if the server has failed since its restart, that step is repeated
-                self.take_steps(first if self._is_member() else min(first, self.restart.number), last - 1)
+                start_at = first if self._is_member() else min(first, self.restart.number)
+                self.take_steps(start_at, last - 1)
         except (GateFailed, ZkprovError) as error:
             return self._failed(error)
         finally:
@@ -80,51 +84,65 @@ class ConversionRun(ConversionSteps):
             self.fence(last)
             return self.runner.continue_with_quorum(self.plan, last, self.attempt, self._with_outage)
         except ZkprovError as error:
-            return self._end(State.STOPPED, 7, error, following=("zkprov resume", "zkprov abort"))
+            return self._stopped(error)
 
     def _with_outage(self, result: Result) -> Result:
         """The canary begins after the outage, so it has not seen the longest write pause."""
         return msgspec.structs.replace(result, longest_pause_s=max(result.longest_pause_s, round(self.outage_s, 3)))
 
-    def _failed(self, wrong: GateFailed | ZkprovError) -> Result:
+    def _failed(self, error: RunError) -> Result:
         """The result of a failed step. The server returns to how it was, unless the run was interrupted."""
-        gate = wrong.gate.name if isinstance(wrong, GateFailed) else ""
-        self.events.try_emit(StepFailed(step=(self.current_step or self.restart).name, why=str(wrong), gate=gate))
-        following = ("zkprov resume", "zkprov abort")
-        if isinstance(wrong, InterruptedRun) or self.stop.is_set():
-            return self._end(State.STOPPED, 7, wrong, following=following)
+        gate = error.gate.name if isinstance(error, GateFailed) else ""
+        self.events.try_emit(StepFailed(step=self._present_step.name, why=str(error), gate=gate))
+        if isinstance(error, InterruptedRun) or self.stop.is_set():
+            return self._stopped(error)
+
         try:
             undone = self.roll_back()
             self.release_with_copies(self.host)
-        except (GateFailed, ZkprovError) as also:
-            return self._end(State.STOPPED, 7, wrong, following=following, more=f"the rollback failed: {also}")
-        code = wrong.exit_code if isinstance(wrong, ZkprovError) else 4
-        return self._end(State.ABORTED, code, wrong, undone=undone)
+        except (GateFailed, ZkprovError) as rollback_error:
+            return self._stopped(error, evidence=(f"the rollback failed: {rollback_error}",))
+        return self._rolled_back(error, undone)
 
-    def _end(
-        self,
-        state: State,
-        code: int,
-        wrong: GateFailed | ZkprovError,
-        *,
-        following: tuple[str, ...] = (),
-        undone: str = "",
-        more: str = "",
+    @property
+    def _present_step(self) -> Step:
+        return self.current_step or self.restart
+
+    def _stopped(
+        self, error: RunError, *, then: Suggestions = (RESUME, ABORT), evidence: tuple[str, ...] = ()
     ) -> Result:
-        """Record that the run ends with a problem. `following`: commands after the problem's own; `more`: further evidence."""
-        step = self.current_step or self.restart
-        if isinstance(wrong, GateFailed):
-            headline, evidence = stop_text(self.plan, step, wrong.gate)
-            evidence += (str(wrong.limit),) if wrong.limit is not None else ()
-        else:
-            headline, evidence = stop_text(self.plan, step, str(wrong))
-        self.try_record_end(state)
-        is_untouched = state is State.ABORTED or not self.plan.begun_step(self.restart.number)
-        stands = self._unchanged if is_untouched else f"the conversion of {self.name} is unfinished; it may be down"
-        ways = tuple(dict.fromkeys((*remedy_of(wrong).splitlines(), *following)))
-        evidence += (more,) if more else ()
-        result = Result(self.plan.id, state, code, headline, evidence, undone, stands, ways)
-        return emit_run_ended(self, result, step=step.number)
+        """Record that the run can be resumed. `then` and `evidence` follow the error's own suggestions and evidence."""
+        stop = describe_stop(self.plan, self._present_step, error)
+        self.try_record_end(State.STOPPED)
+        state = self._unchanged
+        if self.plan.begun_step(self.restart.number):
+            state = f"the conversion of {self.name} is unfinished; it may be down"
+        result = Result(
+            self.plan.id,
+            State.STOPPED,
+            ExitCode.INTERRUPTED,
+            stop.headline,
+            evidence=(*stop.evidence, *time_limit_evidence(error), *evidence),
+            stands=state,
+            next=suggestion_lines(each_once(*suggestions_for(error), *then)),
+        )
+        return emit_run_ended(self, result, step=self._present_step.number)
+
+    def _rolled_back(self, error: RunError, undone: str) -> Result:
+        """Record that the run has failed, and has left nothing behind."""
+        stop = describe_stop(self.plan, self._present_step, error)
+        self.try_record_end(State.ABORTED)
+        result = Result(
+            self.plan.id,
+            State.ABORTED,
+            error.exit_code,
+            stop.headline,
+            evidence=(*stop.evidence, *time_limit_evidence(error)),
+            undone=undone,
+            stands=self._unchanged,
+            next=suggestion_lines(each_once(*suggestions_for(error))),
+        )
+        return emit_run_ended(self, result, step=self._present_step.number)
 
 
 class ConversionHandler(Handler):
@@ -138,7 +156,7 @@ class ConversionHandler(Handler):
         others = [host.name for host in run.ensemble.inventory.hosts if host.name not in run.plan.hosts]
         if others:
             # two newcomers of three voters would be a quorum, so the second one must wait (R2)
-            grow = f"zkprov add-node {' '.join(others[:2])} --wait"
+            grow = Suggestion(f"zkprov add-node {' '.join(others[:2])} --wait")
         else:
-            grow = f"add two hosts to {run.ensemble.inventory.path}, then: zkprov add-node"
+            grow = manual_step(f"add two hosts to {run.ensemble.inventory.path}, then: zkprov add-node")
         return Summary("it tolerates no failure yet", next=(grow,))

@@ -14,9 +14,10 @@ from zkprov.checks.cluster.server_reports import is_standalone, leads
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.zoo_cfg_digests import renewed
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, HookDone, Undoing
 from zkprov.engine.quorumless_run import QuorumlessRun
+from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
@@ -24,7 +25,6 @@ from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.server_start import GLANCE_S, StartWatch, log_of
 from zkprov.hosts import backups
 from zkprov.hosts.parts.service import STOP_S
-from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
 from zkprov.model.survey.facts import ServerFacts
@@ -48,7 +48,7 @@ def serves_as_member(facts: ServerFacts) -> bool:
 
 
 class ConversionSteps(QuorumlessRun):
-    """`restart`: the step with the outage."""
+    """`restart`: the step with the outage. `name`, `host`: the server's host. `files`: what only a conversion writes there."""
 
     def __init__(self, plan: Plan, runner: Runner) -> None:
         super().__init__(plan, runner)
@@ -58,23 +58,23 @@ class ConversionSteps(QuorumlessRun):
         self.host = self.ensemble.host(self.name)
         self.files = self.ensemble.machines.standalone(self.host)
 
-    def act(self, step: Step) -> tuple[str, float]:
+    def act(self, step: Step) -> StepReport:
         take_fence(self, self.host, step)
         if step.kind is StepKind.BACKUP:
-            return self._back_up(), 0.0
+            return StepReport(self._back_up())
         if step.kind is StepKind.LAY_OUT:
             self.events.emit(Acting(what=f"{self.name}: install {step.release}"))
             self.meters.start("installing", self.name)
             self.host.releases.install(step.release, self.holder, any_unit=True)
-            return f"{step.release} installed on {self.name}", 0.0
+            return StepReport(f"{step.release} installed on {self.name}")
         return self._convert(step)
 
     def check_unchanged(self) -> None:
         """Raises `StaleError` unless the same conversion would be planned now."""
         plan = self.plan
-        made = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
+        provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
         survey = self.ensemble.surveys.take_patiently()
-        fresh = request_conversion(self.ensemble, survey, made, plan.options, keep_unit=not self.restart.layout)
+        fresh = request_conversion(self.ensemble, survey, provenance, plan.options, keep_unit=not self.restart.layout)
         planned = msgspec.structs.replace(plan, zoo_cfgs=renewed(plan.zoo_cfgs, survey, plan.base))
         if fresh is None:
             what = f"{self.name} is no longer the only server, or does not run standalone"
@@ -91,17 +91,26 @@ class ConversionSteps(QuorumlessRun):
         name = name_of(self.plan.made_at, self.plan.id)
         server = self.restart.server
         release = plan.releases.get(server, "")
-        about = BackupInfo(plan.ensemble, self.name, server, release, self.clock.now(), self.who, plan.id, __version__)
+        about = BackupInfo(
+            ensemble=plan.ensemble,
+            host=self.name,
+            server=server,
+            release=release,
+            made_at=self.clock.now(),
+            by=self.who,
+            run=plan.id,
+            zkprov=__version__,
+        )
         self.events.emit(Acting(what=f"back up the configuration and the data on {self.name}"))
-        is_local = self.host.host.connection == "local"
+        needs_hooks = not self.host.runs_hooks
         try:
             # on other hosts, the playbook runs these hooks
-            if is_local:
+            if needs_hooks:
                 self._run_hook("before", StepKind.BACKUP)
             with copy_progress([self.host], name, self.meters, self.ensemble.tasks):
                 backups.copy(self.host, name, plan.id, data=True)
             saved = backups.seal(self.host, name, about)
-            if is_local:
+            if needs_hooks:
                 self._run_hook("after", StepKind.BACKUP)
         except InterruptedRun:
             raise
@@ -113,8 +122,8 @@ class ConversionSteps(QuorumlessRun):
         )
         return f"{name}: configuration and data of {self.name} ({saved.size / 1_000_000:.1f} MB)"
 
-    def _convert(self, step: Step) -> tuple[str, float]:
-        """Restart the server as a member. Returns the result in words, and the length of the outage in seconds."""
+    def _convert(self, step: Step) -> StepReport:
+        """Restart the server as a member."""
         if not serves_as_member(self.ensemble.probes.ask(self.name)):
             self._run_hook("before", step.kind)
             self.host.service.run_hook_before_stop()
@@ -131,7 +140,7 @@ class ConversionSteps(QuorumlessRun):
             self.host.layout.confirm(self.holder)
         self._run_hook("after", step.kind)
         after = f" after {short_duration(round(self.outage_s, 1))}" if self.outage_s else ""
-        return f"{self.name} leads an ensemble of one{after}", self.outage_s
+        return StepReport(f"{self.name} leads an ensemble of one{after}", longest_pause_s=self.outage_s)
 
     def _check_next_start(self, step: Step) -> None:
         """Raises `GateFailed` if the server would not start again, such as without its Java."""
@@ -142,31 +151,29 @@ class ConversionSteps(QuorumlessRun):
     def _restart_as_member(self, step: Step) -> float:
         """Returns when the server was stopped, by the monotonic clock. A signal does not end this between stop and start."""
         host = self.host
-        run = self.plan.id
-        attempt = self.attempt
         settings = settings_of(self, step.server)
         self.events.emit(Acting(what=f"{self.name}: write {', '.join(step.files)}, restart"))
-        host.files.check_replaceable({"zoo.cfg": ""}, FenceHolder(run, attempt))
+        host.files.check_replaceable({"zoo.cfg": ""}, self.holder)
         if MYID in step.files:
-            self.files.write_myid(step.server, run, attempt)
+            self.files.write_myid(step.server, self.plan.id, self.attempt)
         if not step.release:
-            host.files.edit_zoo_cfg(settings, FenceHolder(run, attempt))
+            host.files.edit_zoo_cfg(settings, self.holder)
             self.checkpoint()
             stopped_at = self.clock.monotonic()
             host.service.restart(STOP_S)
             return stopped_at
 
         if step.writes_drop_in and host.service.is_active() and not self._is_switched():
-            host.layout.note(former_release_of(self.plan, step), FenceHolder(run, attempt))
+            host.layout.note(former_release_of(self.plan, step), self.holder)
         self.checkpoint()
         stopped_at = self.clock.monotonic()
         host.service.stop(STOP_S)
         if step.writes_drop_in:
-            host.layout.take(step.release, FenceHolder(run, attempt))
+            host.layout.take(step.release, self.holder)
         else:
-            host.releases.switch(step.release, FenceHolder(run, attempt))
+            host.releases.switch(step.release, self.holder)
         # only now, because a server with these lines does not start where it cannot write next to zoo.cfg
-        host.files.edit_zoo_cfg(settings, FenceHolder(run, attempt))
+        host.files.edit_zoo_cfg(settings, self.holder)
         host.service.start()
         return stopped_at
 
@@ -177,24 +184,26 @@ class ConversionSteps(QuorumlessRun):
         """
         step = self.restart
         host = self.host
-        run = self.plan.id
-        attempt = self.attempt
         if not self.plan.begun_step(step.number):
             return ""
         with self.events.ignoring_lost_events():
-            host.fence.take(FenceHolder(run, attempt))
+            host.fence.take(self.holder)
             is_switched = self._is_switched()
             keeps_running = is_standalone(self.ensemble.probes.ask(self.name)) and not is_switched
             began = self.clock.monotonic()
+
             if not keeps_running:
                 self.events.emit(Undoing(what=f"{self.name}: stop, restore its files, start as a standalone server"))
                 host.service.stop(STOP_S)
-                self.files.forget_dynamic_config(run, attempt)
+                self.files.forget_dynamic_config(self.plan.id, self.attempt)
             if is_switched:
-                restore_next_start(host, step, former_release_of(self.plan, step), self.plan.base, run, attempt)
-            host.files.put_back(FenceHolder(run, attempt), running=keeps_running)
+                restore_next_start(
+                    host, step, former_release_of(self.plan, step), self.plan.base, self.plan.id, self.attempt
+                )
+            host.files.put_back(self.holder, running=keeps_running)
             if MYID in step.files:
-                self.files.restore_myid(step.server, run, attempt)
+                self.files.restore_myid(step.server, self.plan.id, self.attempt)
+
             if keeps_running:
                 return f"{self.name} has its former files, and still runs standalone"
             host.service.start()
@@ -204,16 +213,16 @@ class ConversionSteps(QuorumlessRun):
     def _is_switched(self) -> bool:
         """Whether this run has changed which release the next start runs."""
         step = self.restart
-        return bool(step.release) and next_start_differs(
-            self.host, step, former_release_of(self.plan, step), self.plan.id
-        )
+        if not step.release:
+            return False
+        return next_start_differs(self.host, step, former_release_of(self.plan, step), self.plan.id)
 
     def _await(self, is_back: Callable[[ServerFacts], bool], verb: str, since: float) -> None:
         """Raises `GateFailed` if the server exits, or is not back in time. `since`: a time before its start."""
         watch = StartWatch(self, self.host, time_limit(self), since)
         while not is_back(facts := self.ensemble.probes.ask(self.name)):
             summary = f"{self.name} does not {verb}"
-            watch.check(facts, GateResult(Gate.RESTART, Verdict.FAIL, summary, remedy=log_of(self.host.host)))
+            watch.check(facts, failed_gate(Gate.RESTART, summary, remedy=log_of(self.host.host)))
             self.pause(watch.limit.pause_s(GLANCE_S))
 
     def _run_hook(self, when: str, kind: StepKind) -> None:
@@ -221,8 +230,8 @@ class ConversionSteps(QuorumlessRun):
             self.events.emit(HookDone(hook=f"{when}-{kind}", host=self.name))
 
 
-def _acts_of(plan: Plan) -> tuple[object, ...]:
+def _acts_of(plan: Plan) -> list[object]:
     """What a plan does to the server. A release may have been installed in the meantime."""
     restart = next(step for step in plan.steps if step.kind is StepKind.RESTART)
-    acts = restart.host, restart.server, restart.files, restart.release, restart.layout
-    return plan.base, plan.releases, plan.lacks, plan.zoo_cfgs, acts
+    of_restart = [restart.host, restart.server, restart.files, restart.release, restart.layout]
+    return [plan.base, plan.releases, plan.lacks, plan.zoo_cfgs, *of_restart]

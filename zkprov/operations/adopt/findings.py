@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
@@ -24,6 +23,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
 from zkprov.model.survey.own_line import means_itself
+from zkprov.operations.adopt.host_texts import group_by_text
 
 WORDS = ("srvr", "mntr", "conf", "cons")
 """The four-letter words that a survey uses."""
@@ -57,6 +57,22 @@ class MemberGaps(msgspec.Struct, frozen=True):
     def restart(self) -> bool:
         return bool(self.settings or self.why)
 
+    @property
+    def lines(self) -> tuple[str, ...]:
+        """What is missing, in words."""
+        return (*(_setting_text(key, value) for key, value in self.settings.items()), *self.why)
+
+
+def _setting_text(key: str, value: str) -> str:
+    if key == ADMIN_ENABLED and value == "false":
+        reason = STAYS_CLOSED
+    elif is_list_key(key):
+        reason = OWN_LINE
+    else:
+        reason = REASONS.get(key, "")
+    text = f"{key}={value} in zoo.cfg"
+    return f"{text} ({reason})" if reason else text
+
 
 class AdoptionGaps(msgspec.Struct, frozen=True):
     """What the ensemble lacks.
@@ -78,22 +94,20 @@ class AdoptionGaps(msgspec.Struct, frozen=True):
 
     @property
     def restarts(self) -> tuple[MemberGaps, ...]:
-        return tuple(m for m in self.members if m.restart)
+        return tuple(member for member in self.members if member.restart)
 
     @property
     def lines(self) -> tuple[str, ...]:
         """What is missing and on which hosts, in words."""
-        found: dict[str, list[str]] = defaultdict(list)
-        for member in self.members:
-            for key, value in member.settings.items():
-                why = OWN_LINE if is_list_key(key) else REASONS.get(key, "")
-                why = STAYS_CLOSED if (key, value) == (ADMIN_ENABLED, "false") else why
-                reason = f" ({why})" if why else ""
-                found[f"{key}={value} in zoo.cfg{reason}"].append(member.host)
-            for why in member.why:
-                found[why].append(member.host)
-        said = [f"{what}: {', '.join(hosts)}" for what, hosts in found.items()]
-        return (*said, *(["the ledger (/zkprov)"] if self.ledger else []))
+        lines = group_by_text({member.host: member.lines for member in self.members})
+        if self.ledger:
+            lines += ("the ledger (/zkprov)",)
+        return lines
+
+
+def member_disks(topology: Topology) -> dict[str, Disk]:
+    """Name → disk, for the members whose disks were read."""
+    return {facts.name: facts.disk.value for facts in topology.members if facts.disk.value is not None}
 
 
 def members_behind(topology: Topology) -> frozenset[int]:
@@ -105,16 +119,16 @@ def members_behind(topology: Topology) -> frozenset[int]:
     live = topology.live
     if live is None:
         return frozenset()
-    return frozenset(
-        s.id for s in live.servers if (f := topology.member(s.id)) is None or not f.serving or _reverted(f, live)
-    )
+    return frozenset(server.id for server in live.servers if _is_behind(topology.member(server.id), live))
 
 
-def _reverted(facts: ServerFacts, live: Members) -> bool:
+def _is_behind(facts: ServerFacts | None, live: Members) -> bool:
+    if facts is None or not facts.serving:
+        return True
     disk = facts.disk.value
-    return (
-        disk is not None and disk.acting is not None and reverted(disk, live) and disk.acting.members.same_servers(live)
-    )
+    if disk is None or disk.acting is None:
+        return False
+    return reverted(disk, live) and disk.acting.members.same_servers(live)
 
 
 def find_gaps(
@@ -132,52 +146,80 @@ def find_gaps(
     `layouts`: host → how its server is started, for members whose jars the adoption may change
     """
     topology = health.topology
-    live = health.topology.live
+    live = topology.live
     if live is None:
         return AdoptionGaps()
-    late = members_behind(topology)
+    behind = members_behind(topology)
     static = not live.version
+    needs_digest = bool(no_right) and with_password
+
     members = []
     notes = list[str]()
-    right = "" if with_password else no_right
-    disks = {f.name: d for f in topology.members if (d := f.disk.value) is not None}
-    # a digest that an earlier attempt wrote is not active until the members restart
-    known = all(SUPER_DIGEST in d.settings and not (static and d.reconfig_enabled) for d in disks.values())
-    other_password = bool(no_right) and with_password and known
-    if other_password:
-        right = f"the given password does not match {SUPER_DIGEST} in zoo.cfg of {', '.join(disks)}"
     for server in live.servers:
         facts = topology.member(server.id)
-        host = inventory.host(facts.name) if facts is not None else None
-        disk = facts.disk.value if facts is not None else None
-        if facts is None or disk is None or host is None:
-            members.append(MemberGaps(server.id, facts.name if facts is not None else str(server.id)))
+        if facts is None:
+            members.append(MemberGaps(server.id, str(server.id)))
             continue
-        settings = missing_settings(server.id, host, disk, reported_release(facts), _words(facts, disk))
+        host = inventory.host(facts.name)
+        disk = facts.disk.value
+        if host is None or disk is None:
+            members.append(MemberGaps(server.id, facts.name))
+            continue
+
+        settings = missing_settings(server.id, host, disk, reported_release(facts), _needed_whitelist(facts, disk))
         if layouts and host.name in layouts and _would_open_admin_server(host, disk, layouts[host.name]):
             settings[ADMIN_ENABLED] = "false"
-        if no_right and with_password and SUPER_DIGEST not in disk.settings:
+        if needs_digest and SUPER_DIGEST not in disk.settings:
             settings[SUPER_DIGEST] = HIDDEN
-        why = tuple(_reasons(server.id, facts, disk, static, late))
-        members.append(MemberGaps(server.id, host.name, settings, why))
-        admin = (
-            host.admin_port is not None and facts.zabstate.value is None and _has_admin(disk, reported_release(facts))
-        )
-        # no line in zoo.cfg can fix this; a standalone server never answers that command
-        if admin and facts.serving and not is_standalone(facts):
-            what = f"its AdminServer does not answer ({facts.zabstate})"
-            notes.append(f"{host.name}: {what}; check zkprov_admin_port and zkprov_admin_address")
+        why = tuple(_other_reasons_to_restart(facts, disk, static=static, is_behind=server.id in behind))
+        members.append(MemberGaps(server.id, host.name, settings=settings, why=why))
+        notes += _silent_admin_server_note(facts, disk, host)
+
+    disks = member_disks(topology)
     notes += _overridden_flags(members, disks)
-    seen = {f.name for f in topology.members}
-    if without := ", ".join(h.name for h in inventory.hosts if h.admin_port is None and h.name in seen):
-        notes.append(f"digests are not compared, because there is no AdminServer (zkprov_admin_port: 0): {without}")
-    return AdoptionGaps(tuple(members), static, ledger_in(topology) is None, right, other_password, late, tuple(notes))
+    notes += _no_admin_server_note(topology, inventory)
+
+    other_password = needs_digest and all(_has_active_digest(disk, static=static) for disk in disks.values())
+    right = "" if with_password else no_right
+    if other_password:
+        right = f"the given password does not match {SUPER_DIGEST} in zoo.cfg of {', '.join(disks)}"
+    return AdoptionGaps(
+        members=tuple(members),
+        static=static,
+        ledger=ledger_in(topology) is None,
+        right=right,
+        other_password=other_password,
+        behind=behind,
+        notes=tuple(notes),
+    )
+
+
+def _has_active_digest(disk: Disk, *, static: bool) -> bool:
+    """A digest that an earlier attempt wrote is not active until the members restart."""
+    awaits_restart = static and disk.reconfig_enabled
+    return SUPER_DIGEST in disk.settings and not awaits_restart
+
+
+def _silent_admin_server_note(facts: ServerFacts, disk: Disk, host: InventoryHost) -> Iterator[str]:
+    """No line in zoo.cfg can fix this. A standalone server never answers that command."""
+    if host.admin_port is None or not facts.serving or is_standalone(facts):
+        return
+    if facts.zabstate.value is None and _has_admin(disk, reported_release(facts)):
+        problem = f"its AdminServer does not answer ({facts.zabstate})"
+        yield f"{host.name}: {problem}; check zkprov_admin_port and zkprov_admin_address"
+
+
+def _no_admin_server_note(topology: Topology, inventory: Inventory) -> Iterator[str]:
+    members = {facts.name for facts in topology.members}
+    names = ", ".join(host.name for host in inventory.hosts if host.admin_port is None and host.name in members)
+    if names:
+        yield f"digests are not compared, because there is no AdminServer (zkprov_admin_port: 0): {names}"
 
 
 def _overridden_flags(members: Sequence[MemberGaps], disks: Mapping[str, Disk]) -> Iterator[str]:
     """Notes about JVM flags that the new lines of zoo.cfg override."""
     for key in (SUPER_DIGEST, WHITELIST):
-        flags = {m.host: disks[m.host].flags for m in members if key in m.settings}
+        flags = {member.host: disks[member.host].flags for member in members if key in member.settings}
         if hosts := ", ".join(name for name, seen in flags.items() if seen is not None and key in seen.settings):
             yield f"{hosts}: the flag -Dzookeeper.{key} no longer counts, because zoo.cfg overrides it"
         elif flags and key == SUPER_DIGEST:
@@ -197,27 +239,32 @@ def known_settings(
 
     Raises ValueError for a setting that no adoption writes.
     """
-    found: dict[int, dict[str, str]] = {}
-    for server_id, names in wished.items():
+    settings = {}
+    for server_id, keys in wished.items():
         host = inventory.host(hosts.get(server_id, ""))
-        facts = survey.by_name(host.name) if host is not None else None
-        disk = facts.disk.value if facts is not None else None
         if host is None:
             raise ValueError(f"it writes zoo.cfg of server {server_id}, which it does not restart")
-        known = {
-            **RULES,
-            WHITELIST: _whitelist(_allowed_words(disk) if disk is not None else ()),
-            SUPER_DIGEST: HIDDEN,
-            ADMIN_ENABLED: "true" if host.admin_port else "false",
-            "admin.serverPort": str(host.admin_port or ""),
-            "admin.serverAddress": host.admin_address or "",
-            LISTEN_ON_ALL: "true",
-            **(_line(server_id, disk) if disk is not None else {}),
-        }
-        if not all(known.get(name) for name in names):
+        possible = _possible_settings(server_id, host, survey.disk(host.name))
+        if not all(possible.get(key) for key in keys):
             raise ValueError("it writes settings into zoo.cfg that no adoption writes")
-        found[server_id] = {name: known[name] for name in names}
-    return found
+        settings[server_id] = {key: possible[key] for key in keys}
+    return settings
+
+
+def _possible_settings(server_id: int, host: InventoryHost, disk: Disk | None) -> dict[str, str]:
+    """All that an adoption could write to this member's zoo.cfg. An empty value is never written."""
+    allowed = _allowed_words(disk) if disk is not None else ()
+    server_line = _server_line(server_id, disk) if disk is not None else {}
+    return {
+        **RULES,
+        WHITELIST: _whitelist(allowed),
+        SUPER_DIGEST: HIDDEN,
+        ADMIN_ENABLED: "true" if host.admin_port else "false",
+        "admin.serverPort": str(host.admin_port or ""),
+        "admin.serverAddress": host.admin_address or "",
+        LISTEN_ON_ALL: "true",
+        **server_line,
+    }
 
 
 def missing_settings(
@@ -227,7 +274,7 @@ def missing_settings(
     return {
         **_required_settings(disk, release),
         **whitelist,
-        **_admin(host, disk, release),
+        **_admin_settings(host, disk, release),
         **_own_line(server_id, disk),
     }
 
@@ -235,17 +282,17 @@ def missing_settings(
 def missing_whitelist(disk: Disk) -> dict[str, str]:
     """A whitelist, if the next start would close a word that a survey uses."""
     allowed = {word.strip() for word in disk.effective.get(WHITELIST, "").split(",")} | {"srvr"}
-    return {} if "*" in allowed or allowed.issuperset(WORDS) else {WHITELIST: _whitelist(_allowed_words(disk))}
+    if "*" in allowed or allowed.issuperset(WORDS):
+        return {}
+    return {WHITELIST: _whitelist(_allowed_words(disk))}
 
 
 def _required_settings(disk: Disk, release: Release | None) -> dict[str, str]:
     """The settings that the rules need. An unknown release gets all of them; releases ignore unknown settings."""
-    old = release is not None and not release.has_autocreate
-    return {
-        key: value
-        for key, value in RULES.items()
-        if disk.settings.get(key, "").strip().lower() != value and not (key == "db.autocreate" and old)
-    }
+    required = dict(RULES)
+    if release is not None and not release.has_autocreate:
+        del required["db.autocreate"]
+    return {key: value for key, value in required.items() if disk.settings.get(key, "").strip().lower() != value}
 
 
 def _own_line(server_id: int, disk: Disk) -> dict[str, str]:
@@ -253,28 +300,33 @@ def _own_line(server_id: int, disk: Disk) -> dict[str, str]:
 
     A `reconfig` sends this line to all members.
     """
-    written = disk.acting.as_written if disk.acting is not None else None
-    own = written.get(server_id) if written is not None else None
-    if written is None or own is None or not means_itself(own, written):
+    if disk.acting is None:
         return {}
-    listens = own.address.host in WILDCARDS and disk.settings.get(LISTEN_ON_ALL, "").lower() != "true"
-    return _line(server_id, disk) | ({LISTEN_ON_ALL: "true"} if listens else {})
+    written = disk.acting.as_written
+    own = written.get(server_id)
+    if own is None or not means_itself(own, written):
+        return {}
+
+    settings = _server_line(server_id, disk)
+    if own.address.host in WILDCARDS and disk.settings.get(LISTEN_ON_ALL, "").lower() != "true":
+        settings[LISTEN_ON_ALL] = "true"
+    return settings
 
 
-def _line(server_id: int, disk: Disk) -> dict[str, str]:
+def _server_line(server_id: int, disk: Disk) -> dict[str, str]:
     own = disk.acting.members.get(server_id) if disk.acting is not None else None
     return {f"server.{server_id}": own.value} if own is not None else {}
 
 
 def _allowed_words(disk: Disk) -> tuple[str, ...]:
-    return tuple(w.strip() for w in disk.settings.get(WHITELIST, "").split(",") if w.strip())
+    return tuple(word.strip() for word in disk.settings.get(WHITELIST, "").split(",") if word.strip())
 
 
 def _whitelist(allowed: Sequence[str]) -> str:
-    return ", ".join((*allowed, *(w for w in OPENED if w not in allowed)))
+    return ", ".join((*allowed, *(word for word in OPENED if word not in allowed)))
 
 
-def _words(facts: ServerFacts, disk: Disk) -> dict[str, str]:
+def _needed_whitelist(facts: ServerFacts, disk: Disk) -> dict[str, str]:
     """A whitelist with the words that are closed now. A JVM flag may have opened others, if zoo.cfg has no whitelist.
 
     Without one, 3.4 answers all words, but the release that follows it only `srvr`.
@@ -286,8 +338,14 @@ def _words(facts: ServerFacts, disk: Disk) -> dict[str, str]:
     if disk.written_since and disk.flags is not None and (needed := missing_whitelist(disk)):
         # also if the server still answers them, because another program has written the file since its start
         return needed
-    closed = [w for w in WORDS if getattr(facts, w).outcome is Outcome.CLOSED]
-    return {} if "*" in allowed or set(closed) <= set(allowed) else {WHITELIST: _whitelist(allowed)}
+    if "*" in allowed or set(closed_words(facts)) <= set(allowed):
+        return {}
+    return {WHITELIST: _whitelist(allowed)}
+
+
+def closed_words(facts: ServerFacts) -> list[str]:
+    """The four-letter words of a survey that the running server does not allow."""
+    return [word for word in WORDS if getattr(facts, word).outcome is Outcome.CLOSED]
 
 
 def _has_admin(disk: Disk, release: Release | None) -> bool:
@@ -295,11 +353,13 @@ def _has_admin(disk: Disk, release: Release | None) -> bool:
     return disk.effective.get(ADMIN_ENABLED, default).strip().lower() != "false"
 
 
-def _admin(host: InventoryHost, disk: Disk, release: Release | None) -> dict[str, str]:
+def _admin_settings(host: InventoryHost, disk: Disk, release: Release | None) -> dict[str, str]:
     if host.admin_port is None or _has_admin(disk, release):
         return {}
-    at = {"admin.serverAddress": host.admin_address} if host.admin_address else {}
-    return {ADMIN_ENABLED: "true", "admin.serverPort": str(host.admin_port), **at}
+    settings = {ADMIN_ENABLED: "true", "admin.serverPort": str(host.admin_port)}
+    if host.admin_address:
+        settings["admin.serverAddress"] = host.admin_address
+    return settings
 
 
 def _would_open_admin_server(host: InventoryHost, disk: Disk, layout: Layout) -> bool:
@@ -309,16 +369,17 @@ def _would_open_admin_server(host: InventoryHost, disk: Disk, layout: Layout) ->
     return not layout.switches and host.admin_port is None and is_closed and _has_admin(disk, None)
 
 
-def _reasons(server_id: int, facts: ServerFacts, disk: Disk, static: bool, late: frozenset[int]) -> Iterator[str]:
+def _other_reasons_to_restart(facts: ServerFacts, disk: Disk, *, static: bool, is_behind: bool) -> Iterator[str]:
     if static:
         where = "its own file" if POINTER in disk.settings else "zoo.cfg"
         yield f"the configuration in {where} is static (R12)"
-    elif server_id in late and not facts.serving:
-        alone = ", because it started without reconfigEnabled, which others have"
-        yield "the server does not serve" + (alone if not disk.reconfig_enabled else "")
-    elif server_id in late:
+    elif is_behind and not facts.serving and disk.reconfig_enabled:
+        yield "the server does not serve"
+    elif is_behind and not facts.serving:
+        yield "the server does not serve, because it started without reconfigEnabled, which others have"
+    elif is_behind:
         yield f"zoo.cfg lacks {POINTER}: the server was not restarted, or another program wrote the file (R10)"
     allowed = _allowed_words(disk)
-    closed = [w for w in WORDS if w in allowed and getattr(facts, w).outcome is Outcome.CLOSED]
+    closed = [word for word in closed_words(facts) if word in allowed]
     if closed:
         yield f"{', '.join(closed)} allowed in zoo.cfg, but closed until a restart"

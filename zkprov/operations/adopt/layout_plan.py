@@ -6,13 +6,13 @@ installed again, next to the old files, and the unit starts that one.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.cluster.releases import needs_setting, running_releases
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import Health
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.layout import Layout
@@ -20,8 +20,9 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import TABLE, Release, why_refused
 from zkprov.model.release.upgrade_path import path_to_changes, upgrade_path
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.adopt.layout_texts import missing_lines, notes_about
+from zkprov.operations.upgrade.release_switch import refuse_failing_start
 from zkprov.plan.names import names_in
 from zkprov.plan.plan import Refusal
 from zkprov.plan.step import CORRECTED, CURRENT
@@ -39,6 +40,7 @@ class LayoutChange(msgspec.Struct, frozen=True):
     `install`: release → the hosts that do not have it yet
     `postponed`: why units stay as they are although they should change. It is the answer if nothing else is missing.
     `moves_later`: the hosts whose zoo.cfg the adoption moves once the obstacles are removed
+    `obstacles`: what only the operator can remove; nothing changes until then
     """
 
     old: Release | None = None
@@ -49,10 +51,13 @@ class LayoutChange(msgspec.Struct, frozen=True):
     notes: tuple[str, ...] = ()
     postponed: Refusal | None = None
     moves_later: frozenset[str] = frozenset()
+    obstacles: tuple[Refusal, ...] = ()
 
     @property
     def upgrades(self) -> bool:
-        return self.old is not None and self.releases[-1:] not in ((), (self.old,))
+        if self.old is None or not self.releases:
+            return False
+        return self.releases[-1] != self.old
 
     def layout_after(self, host: str) -> str:
         """`Step.layout` of the host's first restart."""
@@ -61,53 +66,110 @@ class LayoutChange(msgspec.Struct, frozen=True):
         return CORRECTED if self.moves[host].has_drop_in else CURRENT
 
 
+class _Need(NamedTuple):
+    """What must change on the hosts, before it is known whether that is possible.
+
+    `hosts`: those that get a release
+    `unsuited`: host → how its server is started now, for each host whose unit must start `current`
+    `upgrades`: whether `old` must be replaced by a newer release
+    `can_wait`: whether the rest of the adoption works without this change
+    """
+
+    old: Release
+    hosts: Sequence[InventoryHost]
+    unsuited: Mapping[str, Layout]
+    upgrades: bool
+    can_wait: bool
+
+    @property
+    def unit_problems(self) -> tuple[str, ...]:
+        return tuple(f"{name}: {layout.problem}" for name, layout in self.unsuited.items() if layout.problem)
+
+
 def plan_layout(
     health: Health, inventory: Inventory, layouts: Mapping[str, Layout], *, keep_unit: bool
-) -> tuple[LayoutChange, tuple[Refusal, ...]]:
-    """The change, and the obstacles that only the operator can remove.
-
-    `layouts`: host → how its server is started, for members whose release zkprov can switch
-    """
+) -> LayoutChange:
+    """`layouts`: host → how its server is started, for members whose release zkprov can switch."""
     movable = frozenset(name for name, layout in layouts.items() if layout.folder and not layout.problem)
-    blocked = LayoutChange(moves_later=frozenset() if keep_unit else movable)
+    moves_later = frozenset() if keep_unit else movable
     if shared := _refuse_shared_units(layouts):
-        return blocked, (shared,)
+        return LayoutChange(moves_later=moves_later, obstacles=(shared,))
+
     topology = health.topology
-    hosts = [h for f in topology.members if (h := inventory.host(f.name)) is not None and h.name in layouts]
-    if any(inventory.host(f.name) is None for f in topology.members):
-        return blocked, ()
+    hosts = member_hosts(topology, inventory)
     if len(hosts) < len(topology.members):
-        return LayoutChange(notes=_own_commands(health, inventory)), ()
-    running = {names_in(topology)[i]: release for i, release in running_releases(topology).items()}
-    unsuited = {h.name: layouts[h.name] for h in hosts if not layouts[h.name].suits}
+        # the adoption refuses a member that is not in the inventory
+        return LayoutChange(moves_later=moves_later)
+    if any(host.name not in layouts for host in hosts):
+        return LayoutChange(notes=_own_commands_note(hosts))
+
+    need = _find_need(topology, hosts, layouts, keep_unit=keep_unit)
+    if need is None:
+        return LayoutChange()
+    change = _meet_need(need, health, inventory, layouts)
+    if change.obstacles:
+        return msgspec.structs.replace(change, moves_later=moves_later)
+    return change
+
+
+def member_hosts(topology: Topology, inventory: Inventory) -> list[InventoryHost]:
+    """The hosts of those members that are in the inventory."""
+    return [host for facts in topology.members if (host := inventory.host(facts.name)) is not None]
+
+
+def _find_need(
+    topology: Topology, hosts: Sequence[InventoryHost], layouts: Mapping[str, Layout], *, keep_unit: bool
+) -> _Need | None:
+    """None if units and releases stay as they are."""
+    names = names_in(topology)
+    running = {names[server_id]: release for server_id, release in running_releases(topology).items()}
+    if not running:
+        return None
     mixed = len(set(running.values())) > 1
-    if not running or (mixed and (keep_unit or not repairs_mixed_releases(topology, layouts))):
-        return LayoutChange(), ()
-    old = next((running[name] for name in unsuited if name in running), min(running.values()))
+    if mixed and (keep_unit or not repairs_mixed_releases(topology, layouts)):
+        return None
+
+    unsuited = {host.name: layouts[host.name] for host in hosts if not layouts[host.name].suits}
+    of_unsuited = [running[name] for name in unsuited if name in running]
+    old = of_unsuited[0] if of_unsuited else min(running.values())
     # while releases differ, each member keeps its own one, and `upgrade` can then bring them together
     unsuited = {name: layout for name, layout in unsuited.items() if running.get(name, old) == old}
+    if unsuited and keep_unit:
+        return None
     upgrades = not old.allows_membership_changes and not mixed
-    if not upgrades and (keep_unit or not unsuited):
-        return LayoutChange(), ()
-    if upgrades and keep_unit and unsuited:
-        return LayoutChange(), ()
+    if not unsuited and not upgrades:
+        return None
 
-    changed = hosts if upgrades else [h for h in hosts if h.name in unsuited]
-    known = _available(changed, layouts)
-    path = _path(old, known) if upgrades else (old,) if old in known else ()
-    stuck = tuple(f"{name}: {layout.problem}" for name, layout in unsuited.items() if layout.problem)
-    refused = tuple(_obstacles(health, inventory, old, path, stuck, changed, layouts, upgrades=upgrades))
-    must_change = upgrades or mixed or any(layout.folder for layout in unsuited.values())
-    if not must_change and (stuck or not path):
-        return _postponed(refused), ()
-    if refused:
-        return blocked, refused
+    moves_zoo_cfg = any(layout.folder for layout in unsuited.values())
+    return _Need(
+        old,
+        hosts=[host for host in hosts if upgrades or host.name in unsuited],
+        unsuited=unsuited,
+        upgrades=upgrades,
+        can_wait=not (upgrades or mixed or moves_zoo_cfg),
+    )
 
-    lacking = {r: tuple(h.name for h in changed if str(r) not in layouts[h.name].releases) for r in path}
-    install = {r: names for r, names in lacking.items() if names}
-    lines = missing_lines(hosts, unsuited, old, path)
-    notes = notes_about(hosts, unsuited, old, path)
-    return LayoutChange(old, path, unsuited, install, lines, notes), ()
+
+def _meet_need(need: _Need, health: Health, inventory: Inventory, layouts: Mapping[str, Layout]) -> LayoutChange:
+    path = _releases_to_run(need, _available_releases(need.hosts, layouts))
+    obstacles = tuple(_obstacles(need, path, health, inventory, layouts))
+    if need.can_wait and (need.unit_problems or not path):
+        return _postponed(obstacles)
+    if obstacles:
+        return LayoutChange(obstacles=obstacles)
+
+    install = {}
+    for release in path:
+        if lacking := tuple(host.name for host in need.hosts if str(release) not in layouts[host.name].releases):
+            install[release] = lacking
+    return LayoutChange(
+        old=need.old,
+        releases=path,
+        moves=need.unsuited,
+        install=install,
+        lines=missing_lines(need.hosts, need.unsuited, need.old, path),
+        notes=notes_about(need.hosts, need.unsuited, need.old, path),
+    )
 
 
 def repairs_mixed_releases(topology: Topology, layouts: Mapping[str, Layout]) -> bool:
@@ -122,19 +184,22 @@ def _refuse_shared_units(layouts: Mapping[str, Layout]) -> Refusal | None:
     evidence = tuple(f"{name}: {layout.shared}" for name, layout in layouts.items() if layout.shared)
     if not evidence:
         return None
-    ways = (
-        ("", f"give ZooKeeper a unit of its own, and remove its old entry: see {OWN_UNIT}"),
+    suggestions = (
+        manual_step(f"give ZooKeeper a unit of its own, and remove its old entry: see {OWN_UNIT}"),
         Suggestion("zkprov discover", "or, to see commands that start only ZooKeeper"),
     )
     return Refusal(
-        Rule.NONE, "the unit of a member runs other programs too.", evidence, ways, exit_code=ExitCode.NOT_HEALTHY
+        Rule.NONE,
+        "the unit of a member runs other programs too.",
+        evidence=evidence,
+        next=suggestions,
+        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _own_commands(health: Health, inventory: Inventory) -> tuple[str, ...]:
+def _own_commands_note(hosts: Sequence[InventoryHost]) -> tuple[str, ...]:
     """A note about members on other hosts that the operator's commands start."""
-    hosts = [h for f in health.topology.members if (h := inventory.host(f.name)) is not None]
-    names = ", ".join(h.name for h in hosts if h.start_command and h.connection != "local")
+    names = ", ".join(host.name for host in hosts if host.start_command and not host.is_local)
     if not names:
         return ()
     return (f"{names}: no unit is changed; zkprov upgrade needs ZooKeeper in a unit of its own: see {OWN_UNIT}",)
@@ -143,24 +208,35 @@ def _own_commands(health: Health, inventory: Inventory) -> tuple[str, ...]:
 def _postponed(obstacles: tuple[Refusal, ...]) -> LayoutChange:
     """No change of units, because of obstacles that do not hinder the rest of the adoption."""
     evidence = tuple(line for obstacle in obstacles for line in obstacle.evidence)
-    ways = tuple(way for obstacle in obstacles for way in obstacle.next)
+    suggestions = tuple(suggestion for obstacle in obstacles for suggestion in obstacle.next)
     why = " and ".join(obstacle.headline.removesuffix(".") for obstacle in obstacles)
     notes = (f"the units stay as they are, because {why}", *evidence, "when that is fixed, run zkprov adopt again")
     again = Suggestion("zkprov adopt", "after that")
-    refusal = msgspec.structs.replace(obstacles[0], evidence=evidence, next=(*ways, again, KEEP_UNIT))
+    refusal = msgspec.structs.replace(obstacles[0], evidence=evidence, next=(*suggestions, again, KEEP_UNIT))
     return LayoutChange(notes=notes, postponed=refusal)
 
 
-def _available(hosts: list[InventoryHost], layouts: Mapping[str, Layout]) -> frozenset[Release]:
+def _available_releases(hosts: Sequence[InventoryHost], layouts: Mapping[str, Layout]) -> frozenset[Release]:
     """The releases that every host has, or can get from the archives in the inventory."""
-    each = []
-    for host in hosts:
-        named = {r for r in (*host.releases, host.release) if r and (s := host.source_of(r)) is not None and s.archive}
-        each.append(named | set(layouts[host.name].releases))
-    return frozenset(r for text in set.intersection(*each) if (r := Release.read(text)))
+    per_host = [{*_releases_with_archive(host), *layouts[host.name].releases} for host in hosts]
+    return frozenset(filter(None, map(Release.read, set.intersection(*per_host))))
 
 
-def _path(old: Release, known: frozenset[Release]) -> tuple[Release, ...]:
+def _releases_with_archive(host: InventoryHost) -> Iterator[str]:
+    for release in filter(None, (*host.releases, host.release)):
+        source = host.source_of(release)
+        if source is not None and source.archive:
+            yield release
+
+
+def _releases_to_run(need: _Need, available: frozenset[Release]) -> tuple[Release, ...]:
+    """The upgrade path, or only the present release; empty if they are not available."""
+    if need.upgrades:
+        return _shortest_path(need.old, available)
+    return (need.old,) if need.old in available else ()
+
+
+def _shortest_path(old: Release, known: frozenset[Release]) -> tuple[Release, ...]:
     """The shortest upgrade path to a release that allows changes of members; empty if releases on it are not available."""
     for release in sorted(known):
         if old < release and release.allows_membership_changes and why_refused(release) is None:
@@ -171,65 +247,72 @@ def _path(old: Release, known: frozenset[Release]) -> tuple[Release, ...]:
 
 
 def _obstacles(
-    health: Health,
-    inventory: Inventory,
-    old: Release,
-    path: tuple[Release, ...],
-    stuck: tuple[str, ...],
-    hosts: list[InventoryHost],
-    layouts: Mapping[str, Layout],
-    *,
-    upgrades: bool,
+    need: _Need, path: Sequence[Release], health: Health, inventory: Inventory, layouts: Mapping[str, Layout]
 ) -> Iterator[Refusal]:
     """What zkprov cannot solve itself."""
-    names = ", ".join(h.name for h in hosts)
-    if not path and not upgrades:
-        name_it = ("", f"set archive and sha512 of {old} in zkprov_releases in {inventory.path}")
-        evidence = (f"{names}: {old} runs, and zkprov must install it next to the old files",)
-        yield Refusal(Rule.NONE, f"no archive of {old} is known.", evidence, (name_it,), exit_code=ExitCode.WRONG_USAGE)
-    elif not path:
-        wanted = path_to_changes(old) or (TABLE.best,)
-        name_them = (
-            "",
-            f"set archive and sha512 of {', '.join(map(str, wanted))} in zkprov_releases in {inventory.path}",
-        )
-        evidence = (f"{names}: {old} runs; {old.least_advice}",)
-        yield Refusal(Rule.DYNAMIC_CONFIG, "the release of a member is too old for changes.", evidence, (name_them,))
-    if stuck:
-        ways = (("", "correct this on each host, or switch its release manually"),)
-        yield Refusal(
-            Rule.NONE, "zkprov cannot change how a member is started.", stuck, ways, exit_code=ExitCode.NOT_HEALTHY
-        )
-    java = tuple(
-        f"{h.name}: Java {layouts[h.name].java} runs it, and ZooKeeper {r} needs Java {r.java}"
-        for h in hosts
-        for r in path[-1:]
-        if 0 < layouts[h.name].java < r.java
-    )
-    if java:
+    if not path:
+        yield _refuse_missing_archive(need, inventory)
+    if need.unit_problems:
         yield Refusal(
             Rule.NONE,
-            "the Java of a member is too old.",
-            java,
-            (("", "make the server use a newer Java"),),
+            "zkprov cannot change how a member is started.",
+            evidence=need.unit_problems,
+            next=(manual_step("correct this on each host, or switch its release manually"),),
             exit_code=ExitCode.NOT_HEALTHY,
         )
-    if not upgrades:
+    if path and (old_java := _refuse_old_java(need.hosts, layouts, path[-1])):
+        yield old_java
+    if not need.upgrades:
         return
-    unfit = tuple(
-        f"{h.name}: {r}: {why}" for h in hosts for r in path for why in why_next_start_fails(health.topology, h.name, r)
-    )
-    if unfit:
-        correct = (("", "correct these lines; that needs no restart"),)
-        yield Refusal(
-            Rule.ASK_EVERY_SERVER,
-            "a member would not start with the new release.",
-            unfit,
-            correct,
-            exit_code=ExitCode.NOT_HEALTHY,
-        )
+
+    if failing_start := refuse_failing_start(health, need.hosts, path):
+        yield failing_start
     for release in path:
-        if (found := needs_setting(health.topology, release)) is not None:
-            concern, members = found
-            line = ("", f"add {concern.unless} to zoo.cfg of each member; the adoption restarts it with that line")
-            yield Refusal(Rule.NONE, f"{release} needs a line in zoo.cfg first.", (str(concern), *members), (line,))
+        if (needed := needs_setting(health.topology, release)) is not None:
+            concern, members = needed
+            add_line = manual_step(
+                f"add {concern.unless} to zoo.cfg of each member; the adoption restarts it with that line"
+            )
+            yield Refusal(
+                Rule.NONE,
+                f"{release} needs a line in zoo.cfg first.",
+                evidence=(str(concern), *members),
+                next=(add_line,),
+            )
+
+
+def _refuse_missing_archive(need: _Need, inventory: Inventory) -> Refusal:
+    old = need.old
+    names = ", ".join(host.name for host in need.hosts)
+    if not need.upgrades:
+        return Refusal(
+            Rule.NONE,
+            f"no archive of {old} is known.",
+            evidence=(f"{names}: {old} runs, and zkprov must install it next to the old files",),
+            next=(manual_step(f"set archive and sha512 of {old} in zkprov_releases in {inventory.path}"),),
+            exit_code=ExitCode.WRONG_USAGE,
+        )
+    wanted = ", ".join(map(str, path_to_changes(old) or (TABLE.best,)))
+    return Refusal(
+        Rule.DYNAMIC_CONFIG,
+        "the release of a member is too old for changes.",
+        evidence=(f"{names}: {old} runs; {old.least_advice}",),
+        next=(manual_step(f"set archive and sha512 of {wanted} in zkprov_releases in {inventory.path}"),),
+    )
+
+
+def _refuse_old_java(hosts: Sequence[InventoryHost], layouts: Mapping[str, Layout], release: Release) -> Refusal | None:
+    evidence = []
+    for host in hosts:
+        java = layouts[host.name].java  # 0 if it is unknown
+        if 0 < java < release.java:
+            evidence.append(f"{host.name}: Java {java} runs it, and ZooKeeper {release} needs Java {release.java}")
+    if not evidence:
+        return None
+    return Refusal(
+        Rule.NONE,
+        "the Java of a member is too old.",
+        evidence=tuple(evidence),
+        next=(manual_step("make the server use a newer Java"),),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )

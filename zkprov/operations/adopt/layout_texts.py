@@ -5,13 +5,14 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import itertools
+from collections.abc import Iterator, Mapping, Sequence
 
 from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release, concerns
 from zkprov.model.release.upgrade_path import may_upgrade
+from zkprov.operations.adopt.host_texts import group_by_text
 
 REVERT = "zkprov adopt --revert"
 
@@ -20,15 +21,16 @@ def missing_lines(
     hosts: Sequence[InventoryHost], moves: Mapping[str, Layout], old: Release, path: Sequence[Release]
 ) -> tuple[str, ...]:
     """What is missing, what the plan does about it, and on which hosts."""
-    found = list[tuple[str, str]]()
+    missing: dict[str, list[str]] = {host.name: [] for host in hosts}
     for host in hosts:
         if path[-1] != old:
             installed = " -> ".join(map(str, path))
-            what = f"a release that can change members ({old} runs; {installed} is installed next to it)"
-            found.append((what, host.name))
+            missing[host.name].append(
+                f"a release that can change members ({old} runs; {installed} is installed next to it)"
+            )
         if host.name in moves:
-            found += [(what, host.name) for what in _missing_on(host, moves[host.name])]
-    return _with_hosts(found)
+            missing[host.name] += _missing_on(host, moves[host.name])
+    return group_by_text(missing)
 
 
 def _missing_on(host: InventoryHost, layout: Layout) -> Iterator[str]:
@@ -46,15 +48,16 @@ def _missing_on(host: InventoryHost, layout: Layout) -> Iterator[str]:
 def notes_about(
     hosts: Sequence[InventoryHost], moves: Mapping[str, Layout], old: Release, path: Sequence[Release]
 ) -> tuple[str, ...]:
-    on_hosts = [(note, host.name) for host in hosts if host.name in moves for note in _notes_on(host, moves[host.name])]
-    notes = list(_with_hosts(on_hosts))
+    on_hosts = {host.name: _notes_on(host, moves[host.name]) for host in hosts if host.name in moves}
+    notes = list(group_by_text(on_hosts))
+
     stay = "old releases, units and scripts stay on the hosts"
     if moves and old.has_reconfig:
         notes.append(f"{stay}; to use them again: {REVERT}")
     elif moves:
         notes.append(f"{stay}, but {old} cannot read newer data")
     if path[-1] != old:
-        for before, release in zip((old, *path), path, strict=False):
+        for before, release in itertools.pairwise((old, *path)):
             notes += [f"{before} to {release}: {note}" for note in may_upgrade(before, release).notes]
             notes += [f"{release}: {concern}" for concern in concerns(release)]
     return tuple(notes)
@@ -69,11 +72,3 @@ def _notes_on(host: InventoryHost, layout: Layout) -> Iterator[str]:
         yield "Java and its flags come from your own files again, so check these files first"
     if layout.edited:
         yield "the drop-in was edited; move these changes to your own files first, or they are lost"
-
-
-def _with_hosts(found: Iterable[tuple[str, str]]) -> tuple[str, ...]:
-    """Each text once, followed by its hosts."""
-    hosts_of = defaultdict[str, list[str]](list)
-    for text, host in found:
-        hosts_of[text].append(host)
-    return tuple(f"{text}: {', '.join(names)}" for text, names in hosts_of.items())

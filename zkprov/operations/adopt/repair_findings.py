@@ -26,8 +26,8 @@ from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.survey.facts import Outcome, ServerFacts
-from zkprov.operations.adopt.findings import WORDS, missing_settings, missing_whitelist
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.operations.adopt.findings import closed_words, member_disks, missing_settings, missing_whitelist
 
 MOST_VOTERS = 16
 """With more voters, `quorums_meet` would take too long."""
@@ -69,7 +69,7 @@ class Damage(msgspec.Struct, frozen=True):
     `settings`: key → value to write to its zoo.cfg, with secrets hidden
     `restart`: whether the server must restart, because it runs without something, or does not serve
     `has_data`: whether it has its data
-    `startable`: whether it has, or cannot vote without (R5)
+    `startable`: whether it has its data, or cannot vote without data (R5)
     """
 
     id: int
@@ -96,8 +96,8 @@ def right_config(topology: Topology, left_on_disks: Mapping[str, Members]) -> Me
     live = topology.live
     if live is not None and live.version and has_dynamic_leader(topology):
         return live
-    found = [m for m in (*configs_seen(topology), *left_on_disks.values()) if m.version]
-    return max(found, key=lambda m: m.version, default=None)
+    dynamic = [config for config in (*configs_seen(topology), *left_on_disks.values()) if config.version]
+    return max(dynamic, key=lambda config: config.version, default=None)
 
 
 def is_unconfirmed(topology: Topology, config: Members) -> bool:
@@ -109,10 +109,12 @@ def is_unconfirmed(topology: Topology, config: Members) -> bool:
     ledger = ledger_in(topology)
     if ledger is None or not ledger.members:
         return False  # only a server that serves shows the ledger
-    retired = {r.id for r in ledger.retired}
+    retired = {server.id for server in ledger.retired}
     required = set(ledger.members) - retired
     allowed = set(ledger.members) | set(ledger.absent.ids)
-    return not required <= config.voters <= allowed or bool(retired & (config.ids - allowed))
+    has_expected_voters = required <= config.voters <= allowed
+    has_retired_server = bool(retired & (config.ids - allowed))
+    return not has_expected_voters or has_retired_server
 
 
 def lacks_config(disk: Disk, config: Members) -> bool:
@@ -124,18 +126,20 @@ def with_outdated(topology: Topology, config: Members, members: Sequence[Damage]
     """The members, of which those with an older dynamic file get `config` too. No server restarts before all have it."""
     if not config.version:
         return list(members)
-    behind = {f.name for f in topology.members if f.disk.value is not None and lacks_config(f.disk.value, config)}
-    return [msgspec.structs.replace(m, outdated=m.host in behind and not m.static) for m in members]
+    behind = {name for name, disk in member_disks(topology).items() if lacks_config(disk, config)}
+    return [msgspec.structs.replace(member, outdated=member.host in behind and not member.static) for member in members]
 
 
 def has_dynamic_leader(topology: Topology) -> bool:
-    return any(leads(f) for f in topology.members) and not has_static_leader(topology)
+    return any(leads(facts) for facts in topology.members) and not has_static_leader(topology)
 
 
 def static_configs(topology: Topology) -> Iterator[Members]:
     """The static configurations under which the members run, or would start."""
     for facts in topology.members:
-        yield from (m for m in (reported_list(facts), list_on_disk(facts)) if m is not None and not m.version)
+        for config in (reported_list(facts), list_on_disk(facts)):
+            if config is not None and not config.version:
+                yield config
 
 
 def quorums_meet(one: Members, other: Members, among: Set[int] | None = None) -> bool:
@@ -152,8 +156,12 @@ def quorums_meet(one: Members, other: Members, among: Set[int] | None = None) ->
         voters &= frozenset(among)
     if not one.voters or not other.voters or len(voters) > MOST_VOTERS:
         return False
-    parts = (frozenset(part) for size in range(len(voters)) for part in combinations(voters, size))
-    return not any(one.quorums.contains_quorum(part) and other.quorums.contains_quorum(voters - part) for part in parts)
+
+    for size in range(len(voters)):
+        for part in map(frozenset, combinations(voters, size)):
+            if one.quorums.contains_quorum(part) and other.quorums.contains_quorum(voters - part):
+                return False
+    return True
 
 
 def to_stop_first(static: Sequence[Members], config: Members, members: Sequence[Damage]) -> list[Damage]:
@@ -162,23 +170,27 @@ def to_stop_first(static: Sequence[Members], config: Members, members: Sequence[
     Each other member may restart at any time, and then acts under one of `static` or under `config`.
     So the others must not be enough for two separate quorums, one of each.
     """
-    serving = {m.id for m in members if m.serves}
+    serving = {member.id for member in members if member.serves}
     static_voters = {server_id for one in static for server_id in one.voters}
     for running in (serving, serving & static_voters):
         if all(quorums_meet(one, config, running) for one in static):
-            return [m for m in members if m.id not in running]
+            return [member for member in members if member.id not in running]
     return list(members)
 
 
 def may_have_stranded_writes(topology: Topology, config: Members) -> tuple[str, ...]:
     """The members that do not serve, and may have acknowledged writes that the others lack."""
-    apart = [m for m in static_configs(topology) if not quorums_meet(m, config)]
-    silent = {topology.member_id(f): f for f in topology.members if not f.serving and f.disk.value is not None}
+    apart = [static for static in static_configs(topology) if not quorums_meet(static, config)]
+    disks = member_disks(topology)
+    silent = [facts for facts in topology.members if not facts.serving and facts.name in disks]
+    names = {topology.member_id(facts): facts.name for facts in silent}
     if has_dynamic_leader(topology):
         # only servers with a static configuration can have had a leader of their own
-        silent = {i: f for i, f in silent.items() if f.disk.value is not None and has_static_file(f.disk.value)}
-        apart = [m for m in apart if not m.servers or m.quorums.contains_quorum(silent.keys())]
-    return tuple(f.name for f in silent.values() if apart and f.disk.value is not None and f.disk.value.has_data)
+        names = {server_id: name for server_id, name in names.items() if has_static_file(disks[name])}
+        apart = [static for static in apart if not static.servers or static.quorums.contains_quorum(names.keys())]
+    if not apart:
+        return ()
+    return tuple(name for name in names.values() if disks[name].has_data)
 
 
 def smallest_quorum(config: Members, first: int, ids: Set[int]) -> frozenset[int]:
@@ -196,15 +208,17 @@ def find_damage(topology: Topology, inventory: Inventory, rights: Rights, *, sta
     `stays_static`: whether the server lines remain in zoo.cfg, for ZooKeeper to make them dynamic again
     """
     releases = running_releases(topology).values()
-    bars_empty = bool(releases) and all(release.has_autocreate for release in releases)
+    empty_cannot_vote = bool(releases) and all(release.has_autocreate for release in releases)
     # a program that edits single lines may have removed only `reconfigEnabled`, which only a leader shows
-    has_lost_flag = any(started_static(f) and leads(f) for f in topology.members)
-    found = []
+    has_lost_flag = any(started_static(facts) and leads(facts) for facts in topology.members)
+
+    damages = []
     for facts in topology.members:
         host = inventory.host(facts.name)
         disk = facts.disk.value
         if host is None or disk is None or disk.server_elsewhere:
             continue
+
         server_id = topology.member_id(facts)
         static = has_static_file(disk)
         settings: dict[str, str] = {}
@@ -222,16 +236,26 @@ def find_damage(topology: Topology, inventory: Inventory, rights: Rights, *, sta
             restart = refuses or started_static(facts) or (is_incomplete and _has_read_file(facts))
         else:
             restart = static or bool(settings)
+
         has_data = facts.serving or disk.has_data
-        startable = has_data or (bars_empty and not disk.initialize)
-        state = (server_id, host.name, facts.serving, leads(facts))
-        found.append(Damage(*state, static, settings, restart, has_data, startable))
-    return found
+        damage = Damage(
+            id=server_id,
+            host=host.name,
+            serves=facts.serving,
+            leads=leads(facts),
+            static=static,
+            settings=settings,
+            restart=restart,
+            has_data=has_data,
+            startable=has_data or (empty_cannot_vote and not disk.initialize),
+        )
+        damages.append(damage)
+    return damages
 
 
 def _has_read_file(facts: ServerFacts) -> bool:
     """Whether the server was started with the zoo.cfg that it has now, or with another incomplete one."""
-    return started_with_file(facts) or any(getattr(facts, word).outcome is Outcome.CLOSED for word in WORDS)
+    return started_with_file(facts) or bool(closed_words(facts))
 
 
 def _lacks_digest(facts: ServerFacts, disk: Disk, rights: Rights) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Sequence
 from pathlib import PurePosixPath
+from typing import NamedTuple
 
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.overwritten import overwritten
@@ -20,32 +21,40 @@ from zkprov.model.config.dynamic_config import parse_members, version_from_file_
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST, scan_zoo_cfg
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.repair_findings import Digest, Rights, may_have_stranded_writes, right_config
 from zkprov.operations.adopt.repair_plan import RepairRequest, plan_repair
+from zkprov.operations.restart.start_rule import Extent
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
 from zkprov.system.tasks import at_once
 
 
-def request_repair(ensemble: Ensemble, survey: Survey, made: Provenance, options: Options) -> Plan | Refusal | None:
+def request_repair(
+    ensemble: Ensemble, survey: Survey, provenance: Provenance, options: Options
+) -> Plan | Refusal | None:
     """None if no other program has taken anything that `adopt` itself needs."""
     health = check_health(survey)
     topology = health.topology
     lost = overwritten(topology)
     if not lost and ledger_in(topology) is None:
         return None
-    left = _left_on_disks(ensemble, _with_disks(ensemble, topology)) if lost else {}
-    config = right_config(topology, left)
+
+    members = _with_disks(ensemble, topology)
+    left_on_disks = _left_on_disks(ensemble, members) if lost else {}
+    config = right_config(topology, left_on_disks)
+    stranded = {}
     if config is not None and lost:
         # the static configuration may have more members than the dynamic one, or fewer
-        whole = topology_of(survey, config)
-        asked = list({f.name: f for t in (topology, whole) for f in _with_disks(ensemble, t)}.values())
-        stranded = stranded_writes(ensemble, whole, may_have_stranded_writes(whole, config))
-    else:
-        asked = _with_disks(ensemble, topology)
-        stranded = {}
-    request = RepairRequest(made, options, _rights(ensemble, asked), left, stranded)
+        dynamic = topology_of(survey, config)
+        by_name = {facts.name: facts for facts in (*members, *_with_disks(ensemble, dynamic))}
+        members = list(by_name.values())
+        stranded = stranded_writes(ensemble, dynamic, may_have_stranded_writes(dynamic, config))
+
+    request = RepairRequest(
+        provenance, options, rights=_read_rights(ensemble, members), left_on_disks=left_on_disks, stranded=stranded
+    )
     return plan_repair(health, ensemble.inventory, request)
 
 
@@ -65,49 +74,63 @@ def stranded_writes(ensemble: Ensemble, topology: Topology, names: Sequence[str]
     if not names:
         return {}
     members = _with_disks(ensemble, topology)
-    keepers = [f.name for f in members if f.serving] or [newest_history(ensemble, members)]
-    found = {}
+    keepers = [facts.name for facts in members if facts.serving] or [newest_history(ensemble, members)]
+    stranded = {}
     for name in names:
         last = ensemble.host(name).data.logged_transaction()
-        if last is not None and all(ensemble.host(k).data.logged_transaction(last[0]) != last for k in keepers):
-            found[name] = last[0]
-    return found
+        if last is None:
+            continue
+        is_kept = any(ensemble.host(keeper).data.logged_transaction(last.zxid) == last for keeper in keepers)
+        if not is_kept:
+            stranded[name] = last.zxid
+    return stranded
 
 
 def newest_history(ensemble: Ensemble, servers: Sequence[ServerFacts]) -> str:
     """The name of the server that wins an election among these, none of which may serve."""
 
-    def rank(facts: ServerFacts) -> tuple[int, int]:
+    def extent_of(facts: ServerFacts) -> Extent:
         if facts.disk.value is None:
-            raise NotHealthyError(f"its disk cannot be read: {facts.disk}", place=facts.name, remedy="zkprov status")
+            raise NotHealthyError(f"its disk cannot be read: {facts.disk}", place=facts.name, remedy=STATUS)
         history = facts.disk.value.history
         last = ensemble.host(facts.name).data.logged_transaction() if history.last is None else None
-        return history.current or 0, max(history.end or 0, last[0] if last else 0)
+        logged_zxid = last.zxid if last else 0
+        return Extent(epoch=history.current or 0, zxid=max(history.end or 0, logged_zxid))
 
-    return max(servers, key=rank).name
+    return max(servers, key=extent_of).name
 
 
 def _with_disks(ensemble: Ensemble, topology: Topology) -> list[ServerFacts]:
     """The members whose hosts zkprov can read."""
-    readable = (f for f in topology.members if f.disk.value is not None and not f.disk.value.server_elsewhere)
-    return [f for f in readable if ensemble.inventory.host(f.name) is not None]
+    readable = (
+        facts for facts in topology.members if facts.disk.value is not None and not facts.disk.value.server_elsewhere
+    )
+    return [facts for facts in readable if ensemble.inventory.host(facts.name) is not None]
 
 
 def _left_on_disks(ensemble: Ensemble, members: Sequence[ServerFacts]) -> dict[str, Members]:
-    names = [f.name for f in members]
-    found = {}
-    for name, file in zip(
-        names, at_once(ensemble.tasks, lambda n: ensemble.host(n).files.newest_dynamic_file(), names), strict=True
-    ):
-        if file is not None:
-            path, text = file
-            # the other hosts have the file too
-            with contextlib.suppress(BadInput):
-                found[name] = parse_members(text, path, version_from_file_name(PurePosixPath(path).name))
-    return found
+    """Host → the configuration in its newest dynamic file."""
+    names = [facts.name for facts in members]
+    files = at_once(ensemble.tasks, lambda name: ensemble.host(name).files.newest_dynamic_file(), names)
+    configs = {}
+    for name, file in zip(names, files, strict=True):
+        if file is None:
+            continue
+        # a broken file does no harm, because the other hosts have it too
+        with contextlib.suppress(BadInput):
+            version = version_from_file_name(PurePosixPath(file.path).name)
+            configs[name] = parse_members(file.text, file.path, version)
+    return configs
 
 
-def _rights(ensemble: Ensemble, members: Sequence[ServerFacts]) -> Rights:
+class _ServerRights(NamedTuple):
+    """What one server allows zkprov. `owns_ledger`: it may write the ledger, and others may not."""
+
+    may_reconfigure: bool
+    owns_ledger: bool
+
+
+def _read_rights(ensemble: Ensemble, members: Sequence[ServerFacts]) -> Rights:
     ours = super_digest(ensemble.inventory)
     if not ours:
         return Rights()
@@ -121,21 +144,19 @@ def _rights(ensemble: Ensemble, members: Sequence[ServerFacts]) -> Rights:
             return Digest.NONE
         return Digest.OURS if written == ours else Digest.OTHER
 
-    names = [f.name for f in members]
-    digests = {
-        name: digest for name, digest in zip(names, at_once(ensemble.tasks, digest_on, names), strict=True) if digest
-    }
-    answers = {f.name: answer for f in members if (answer := _ask_rights(ensemble, f)) is not None}
+    names = [facts.name for facts in members]
+    digests = dict(zip(names, at_once(ensemble.tasks, digest_on, names), strict=True))
+    answers = {facts.name: answer for facts in members if (answer := _ask_rights(ensemble, facts)) is not None}
     return Rights(
-        digests,
-        accepted={name: on_config for name, (on_config, _) in answers.items()},
-        owns_ledger=any(on_ledger for _, on_ledger in answers.values()),
+        digests={name: digest for name, digest in digests.items() if digest is not None},
+        accepted={name: answer.may_reconfigure for name, answer in answers.items()},
+        owns_ledger=any(answer.owns_ledger for answer in answers.values()),
         may_be_granted=not super_settings(ensemble.inventory),
     )
 
 
-def _ask_rights(ensemble: Ensemble, facts: ServerFacts) -> tuple[bool, bool] | None:
-    """Whether this server lets zkprov change the members, and whether it lets only zkprov write the ledger. None if unknown."""
+def _ask_rights(ensemble: Ensemble, facts: ServerFacts) -> _ServerRights | None:
+    """None if the server cannot be asked, or gives no clear answer."""
     if facts.client is None or not facts.serving or facts.accepts_no_clients:
         return None
     ledger = facts.ledger.value
@@ -148,7 +169,7 @@ def _ask_rights(ensemble: Ensemble, facts: ServerFacts) -> tuple[bool, bool] | N
         answer = why_no_right(client)
         if answer not in ("", NO_RIGHT):
             return None
-        return not answer, is_closed and acls.may_write(client, acls.LEDGER)
+        return _ServerRights(may_reconfigure=not answer, owns_ledger=is_closed and acls.may_write(client, acls.LEDGER))
     except request_errors():
         return None
     finally:

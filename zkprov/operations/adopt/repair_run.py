@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.unread_hosts import how_to_reach
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.cluster.zoo_cfg_digests import renewed
 from zkprov.checks.health import Condition, check_health
 from zkprov.engine.admission.write_access import paused
@@ -13,11 +13,13 @@ from zkprov.engine.journal.event_kinds import StepFailed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.texts import remedy_of, stop_text
+from zkprov.engine.run.suggestions import RunError, suggestions_for
+from zkprov.engine.run.texts import describe_stop
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.operations.adopt.plan import COMMAND
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, suggestion_lines
+from zkprov.operations.adopt.obstacles import COMMAND
 from zkprov.operations.adopt.repair_request import request_repair
 from zkprov.operations.adopt.repair_steps import RepairSteps
 from zkprov.plan.plan import Plan
@@ -37,8 +39,8 @@ class RepairRun(RepairSteps):
         survey = self.ensemble.surveys.take_patiently()
         if (ledger := ledger_of(survey)) is not None and ledger.paused:
             raise paused(ledger.paused)
-        made = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
-        fresh = request_repair(self.ensemble, survey, made, plan.options)
+        provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
+        fresh = request_repair(self.ensemble, survey, provenance, plan.options)
         if fresh is None:
             return Result(plan.id, State.DONE, ExitCode.DONE, "nothing to do: no zoo.cfg needs a repair")
         planned = msgspec.structs.replace(plan, zoo_cfgs=renewed(plan.zoo_cfgs, survey))
@@ -56,32 +58,37 @@ class RepairRun(RepairSteps):
                 self.act(step)
             except (GateFailed, ZkprovError) as error:
                 evidence.append(f"the members were not restarted: {error}")
-        left = self.release_hosts()
-        evidence += [f"{name} could not be reached and still has this run's fence" for name in left]
+        unreached = self.release_hosts()
+        evidence += [f"{name} could not be reached and still has this run's fence" for name in unreached]
         self.record_end(State.ABORTED)
-        headline = f"Aborted run {self.plan.id}."
-        stands = "the repair may be incomplete; restart no server"
+
+        result = Result(self.plan.id, State.ABORTED, ExitCode.DONE, f"Aborted run {self.plan.id}.")
         survey = self.ensemble.survey(clients=False)
         if not evidence and check_health(survey).condition is Condition.SAFE:
-            repaired = Result(
-                self.plan.id, State.ABORTED, ExitCode.DONE, headline, stands="zoo.cfg is repaired on all members"
-            )
-            return emit_run_ended(self, repaired)
+            return emit_run_ended(self, msgspec.structs.replace(result, stands="zoo.cfg is repaired on all members"))
+
         serving = {facts.name for facts in survey.servers if facts.serving}
         if disabled := [name for name in self.disabled_hosts if name not in serving]:
             evidence.append(f"{', '.join(disabled)} may still be disabled: a start could elect a second leader (R1)")
-        following = (*how_to_reach(left), *(() if serving else ("zkprov status",)), COMMAND)
-        result = Result(
-            self.plan.id, State.ABORTED, ExitCode.NOT_HEALTHY, headline, tuple(evidence), stands=stands, next=following
+        suggestions = list(suggest_reaching(unreached))
+        if not serving:
+            suggestions.append(STATUS)
+        suggestions.append(Suggestion(COMMAND))
+        incomplete = msgspec.structs.replace(
+            result,
+            exit_code=ExitCode.NOT_HEALTHY,
+            evidence=tuple(evidence),
+            stands="the repair may be incomplete; restart no server",
+            next=suggestion_lines(suggestions),
         )
-        return emit_run_ended(self, result)
+        return emit_run_ended(self, incomplete)
 
     def _restart_to_complete(self, head: int) -> Step | None:
         """The restart of all members, if it has begun, or if it is all that remains of the repair.
 
         Once every zoo.cfg is repaired, another repair may find nothing to do, and would not enable the members.
         """
-        step = next((s for s in self.plan.steps[head - 1 :] if s.kind is StepKind.REUNITE), None)
+        step = next((step for step in self.plan.steps[head - 1 :] if step.kind is StepKind.REUNITE), None)
         if step is None or step.number == head:
             return step
         if not self.disabled_hosts:
@@ -98,9 +105,9 @@ class RepairRun(RepairSteps):
             with self.recording_crash():
                 self.announce_attempt(first)
                 self.take_steps(first, len(plan.steps))
-                if left := self.release_hosts():
-                    what = f"{', '.join(left)} could not be reached and still has this run's fence"
-                    raise InterruptedRun(what, remedy=how_to_reach(left)[0])
+                if unreached := self.release_hosts():
+                    what = f"{', '.join(unreached)} could not be reached and still has this run's fence"
+                    raise InterruptedRun(what, remedy=suggest_reaching(unreached))
         except (GateFailed, ZkprovError) as error:
             return self._stopped_result(error)
         finally:
@@ -109,31 +116,43 @@ class RepairRun(RepairSteps):
         headline = f"Done: {plan.ensemble} has the members {plan.base}; zoo.cfg is repaired."
         return emit_run_ended(self, Result(plan.id, State.DONE, ExitCode.DONE, headline))
 
-    def _stopped_result(self, wrong: GateFailed | ZkprovError) -> Result:
+    def _stopped_result(self, error: RunError) -> Result:
         step = self.current_step or self.plan.steps[0]
-        why = wrong.gate if isinstance(wrong, GateFailed) else str(wrong)
-        self.events.try_emit(StepFailed(step=step.name, host=step.host, why=str(wrong), gate=""))
-        headline, evidence = stop_text(self.plan, step, why)
-        following = ["zkprov abort", COMMAND] if isinstance(wrong, StaleError) else remedy_of(wrong).splitlines()
-        if not any(way.startswith(("zkprov resume", "zkprov abort")) for way in following):
-            following += ["zkprov resume", "zkprov abort"]
+        self.events.try_emit(StepFailed(step=step.name, host=step.host, why=str(error), gate=""))
+        stop = describe_stop(self.plan, step, error)
         self.try_record_end(State.STOPPED)
-        stands = "the repair is incomplete; restart no server"
+
         result = Result(
-            self.plan.id, State.STOPPED, ExitCode.INTERRUPTED, headline, evidence, stands=stands, next=tuple(following)
+            self.plan.id,
+            State.STOPPED,
+            ExitCode.INTERRUPTED,
+            stop.headline,
+            evidence=stop.evidence,
+            stands="the repair is incomplete; restart no server",
+            next=suggestion_lines(_suggestions_after(error)),
         )
         return emit_run_ended(self, result, step=step.number)
 
     def release_hosts(self) -> list[str]:
         """Remove the run's fences and its copies of zoo.cfg. Returns the hosts that could not be reached."""
-        left = []
+        unreached = []
         for name in self.plan.hosts:
             host = self.ensemble.host(name)
             try:
                 self.release_with_copies(host)
             except ZkprovError:
-                left.append(name)
-        return left
+                unreached.append(name)
+        return unreached
+
+
+def _suggestions_after(error: RunError) -> Suggestions:
+    """The error's own suggestions, and how to end the run unless they say that."""
+    if isinstance(error, StaleError):
+        return ABORT, Suggestion(COMMAND)
+    suggestions = suggestions_for(error)
+    if any(suggestion.command in (RESUME.command, ABORT.command) for suggestion in suggestions):
+        return suggestions
+    return (*suggestions, RESUME, ABORT)
 
 
 def _acts_of(plan: Plan) -> bytes:

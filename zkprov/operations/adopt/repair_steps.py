@@ -9,18 +9,19 @@ from collections.abc import Callable, Sequence
 from functools import cached_property
 
 from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.cluster.overwritten import other_danger, second_side, started_static
 from zkprov.checks.cluster.server_reports import has_list_on_disk, leads
-from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.next_start import GATE as NEXT_START
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import check_health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.quorumless_run import QuorumlessRun
-from zkprov.engine.run.active_run import LOOK_S
+from zkprov.engine.run.active_run import LOOK_S, StepReport
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.suggestions import NarrowSuggestion, each_once
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.intent import take_fence
@@ -35,9 +36,10 @@ from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, StaleError
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.adopt.plan import COMMAND
+from zkprov.operations.adopt.obstacles import COMMAND
 from zkprov.operations.adopt.repair_findings import has_dynamic_leader, lacks_config, smallest_quorum
 from zkprov.operations.adopt.repair_request import newest_history, super_digest
 from zkprov.operations.start_checks import check_start
@@ -45,8 +47,6 @@ from zkprov.plan.plan import Plan
 from zkprov.plan.start_checks import PlannedStart
 from zkprov.plan.step import Step, StepKind
 from zkprov.system.tasks import at_once
-
-REPAIRED = "R10 zoo.cfg"
 
 
 class RepairSteps(QuorumlessRun):
@@ -62,7 +62,7 @@ class RepairSteps(QuorumlessRun):
         """The same objects for all steps, because each knows the fence that it has taken."""
         return {name: self.ensemble.host(name) for name in self.plan.hosts}
 
-    def act(self, step: Step) -> tuple[str, float]:
+    def act(self, step: Step) -> StepReport:
         acts = {
             StepKind.STOP: self._stop,
             StepKind.REWRITE: self._rewrite,
@@ -74,7 +74,8 @@ class RepairSteps(QuorumlessRun):
         for name in self.plan.hosts:
             take_fence(self, self._hosts[name], step)
         self._pause_s = 0.0
-        return acts[step.kind](step), self._pause_s
+        summary = acts[step.kind](step)
+        return StepReport(summary, longest_pause_s=self._pause_s)
 
     def _stop(self, step: Step) -> str:
         """Stop the members that could elect a second leader, and disable them, so that a reboot does not start them."""
@@ -141,7 +142,7 @@ class RepairSteps(QuorumlessRun):
         stopped_at = self.clock.monotonic()
         self._on_hosts([step.host], "stop and start", lambda host: host.service.restart(STOP_S))
         self._await_serving([step.host])
-        if any(leads(f) for f in survey.servers if f.name == step.host):
+        if any(leads(facts) for facts in survey.servers if facts.name == step.host):
             self._pause_s = self.clock.monotonic() - stopped_at
         return "serves again"
 
@@ -149,11 +150,11 @@ class RepairSteps(QuorumlessRun):
         if not _serves(survey, step.host) or Rule.SPARE_VOTER in self.plan.options.overrides:
             return None
         topology = topology_of(survey, self.plan.base)
-        others = {topology.member_id(f) for f in topology.members if f.serving} - {step.server}
+        others = {topology.member_id(facts) for facts in topology.members if facts.serving} - {step.server}
         if self.plan.base.quorums.contains_quorum(others):
             return None
         what = f"without {step.host} there would be no quorum"
-        return GateResult("R4 quorum", Verdict.FAIL, what, remedy="zkprov status")
+        return failed_gate(Gate.QUORUM, what, rule=Rule.SPARE_VOTER, remedy=STATUS)
 
     def _reunite(self, step: Step) -> str:
         """Stop all members, and start them with the dynamic configuration.
@@ -161,11 +162,12 @@ class RepairSteps(QuorumlessRun):
         The members that were left out can be a quorum together with a member that lacks the last writes. So the first servers to
         start are just one quorum, which includes the newest history.
         """
-        survey = self._await(lambda _: None)
+        survey = self._await(lambda _: None)  # only dangers count
         silent = [name for name in step.hosts if not _serves(survey, name)]
         serving = [name for name in step.hosts if name not in silent]
-        shown = [f.config.value for f in survey.servers if f.name in serving]
-        if has_dynamic_leader(topology_of(survey)) and all(config is not None and config.version for config in shown):
+        configs = [facts.config.value for facts in survey.servers if facts.name in serving]
+        all_dynamic = all(config is not None and config.version for config in configs)
+        if has_dynamic_leader(topology_of(survey)) and all_dynamic:
             self._check_will_start(survey, silent)
             self._start(silent, self.ensemble.survey(clients=False))
             return "a quorum was started before"
@@ -190,14 +192,19 @@ class RepairSteps(QuorumlessRun):
     def _first_quorum(self, step: Step, survey: Survey) -> list[str]:
         """The stopped voters that start first. Raises `NotHealthyError` if a disk cannot be read."""
         names = [name for name in step.hosts if self._id_of(name) in self.plan.base.voters]
-        seen = [f for f in survey.servers if f.name in names]
-        newest = newest_history(self.ensemble, seen)
-        voters = {self._id_of(f.name): f.name for f in seen if f.disk.value is not None and f.disk.value.has_data}
-        return [voters[i] for i in sorted(smallest_quorum(self.plan.base, self._id_of(newest), voters.keys()))]
+        stopped = [facts for facts in survey.servers if facts.name in names]
+        newest = newest_history(self.ensemble, stopped)
+        voters = {
+            self._id_of(facts.name): facts.name
+            for facts in stopped
+            if facts.disk.value is not None and facts.disk.value.has_data
+        }
+        quorum = smallest_quorum(self.plan.base, self._id_of(newest), voters.keys())
+        return [voters[server_id] for server_id in sorted(quorum)]
 
     def _verify(self, step: Step) -> str:
         """Wait until the members agree on a dynamic configuration, in memory and on disk."""
-        survey = self._await(lambda survey: _why_not_whole(survey, step.hosts))
+        survey = self._await(lambda survey: _why_not_repaired(survey, step.hosts))
         for member in self.plan.restarted:
             if member.server.id in self.plan.lacks:
                 # ZooKeeper may have replaced the file, with permissions by its umask
@@ -209,19 +216,19 @@ class RepairSteps(QuorumlessRun):
         """Raises `GateFailed` if one of these servers would not start again, or not as planned. Reports another release."""
         self._check_repaired(survey)
         topology = topology_of(survey)
-        for name, start in zip(
-            names, at_once(self.ensemble.tasks, self.ensemble.hosts.read_next_start, names), strict=True
-        ):
+        starts = at_once(self.ensemble.tasks, self.ensemble.hosts.read_next_start, names)
+        for name, start in zip(names, starts, strict=True):
             if reasons := why_next_start_fails(topology, name):
                 what = f"{name} would not start again: {reasons[0]}"
-                raise GateFailed(GateResult(NEXT_START, Verdict.FAIL, what, remedy="correct this line"))
+                raise GateFailed(failed_gate(Gate.NEXT_START, what, remedy="correct this line"))
             planned = self._planned_release(name)
             check_start(self, topology, PlannedStart(name, former=planned), start)
             report_other_release(self, name, planned)
 
     def _planned_release(self, name: str) -> str:
         """The member's release when the plan was made, or else the newest of the others; empty if none was reported."""
-        newest = max(filter(None, map(Release.read, self.plan.releases.values())), default="")
+        reported = filter(None, map(Release.read, self.plan.releases.values()))
+        newest = max(reported, default="")
         return self.plan.releases.get(self._id_of(name), str(newest))
 
     def _check_repaired(self, survey: Survey) -> None:
@@ -232,17 +239,17 @@ class RepairSteps(QuorumlessRun):
         config = self.plan.base
         if not config.version:
             return
-        disks = {f.name: f.disk.value for f in survey.servers if f.disk.value is not None}
+        disks = {facts.name: facts.disk.value for facts in survey.servers if facts.disk.value is not None}
         if lost := [name for name in self.plan.hosts if name in disks and lacks_config(disks[name], config)]:
             what = f"the zoo.cfg of {', '.join(lost)} has lost config {config.version_hex} again"
-            remedy = f"stop the program that writes zoo.cfg, then:\nzkprov abort\n{COMMAND}"
-            raise GateFailed(GateResult(REPAIRED, Verdict.FAIL, what, remedy=remedy))
+            remedy = (manual_step("stop the program that writes zoo.cfg, then:"), ABORT, Suggestion(COMMAND))
+            raise GateFailed(failed_gate(Gate.ZOO_CFG, what, rule=Rule.LIVE_CONFIG, remedy=remedy))
         if unread := [name for name in self.plan.hosts if name not in disks]:
             what = f"the zoo.cfg of {', '.join(unread)} cannot be read"
-            raise GateFailed(GateResult(REPAIRED, Verdict.UNKNOWN, what, remedy="zkprov status"))
+            raise GateFailed(unknown_gate(Gate.ZOO_CFG, what, rule=Rule.LIVE_CONFIG, remedy=STATUS))
 
     def _id_of(self, name: str) -> int:
-        return next(x.server.id for x in self.plan.restarted if x.host == name)
+        return next(member.server.id for member in self.plan.restarted if member.host == name)
 
     def _on_hosts(self, names: Sequence[str], what: str, act: Callable[[Host], None]) -> None:
         if names:
@@ -262,7 +269,10 @@ class RepairSteps(QuorumlessRun):
         limit = time_limit(self)
         since = self.clock.monotonic() - START_S
         watches = {name: StartWatch(self, self._hosts[name], limit, since) for name in names}
-        while names and (silent := [f for f in self.ensemble.probes.ask_all(names) if not f.serving]):
+        while names:
+            silent = [facts for facts in self.ensemble.probes.ask_all(names) if not facts.serving]
+            if not silent:
+                return
             for facts in silent:
                 watches[facts.name].check(facts)
             self.pause(limit.pause_s(LOOK_S))
@@ -270,7 +280,7 @@ class RepairSteps(QuorumlessRun):
     def _await(self, why_not: Callable[[Survey], GateResult | None]) -> Survey:
         """The last of `samples` surveys in a row without a failed gate. Raises `GateFailed` when time runs out, or for a danger."""
         limit = time_limit(self)
-        good = 0
+        passed_in_a_row = 0
         while True:
             survey = self.ensemble.survey(clients=False)
             health = check_health(survey)
@@ -278,9 +288,9 @@ class RepairSteps(QuorumlessRun):
                 raise GateFailed(danger)
             failed = why_not(survey)
             if sides := second_side(health.topology):
-                failed = GateResult(Gate.ONE_LEADER, Verdict.UNKNOWN, "; ".join(sides), remedy="zkprov heal --plan")
-            good = 0 if failed else good + 1
-            if good >= self.plan.options.samples:
+                failed = unknown_gate(Gate.ONE_LEADER, "; ".join(sides), remedy="zkprov heal --plan")
+            passed_in_a_row = 0 if failed else passed_in_a_row + 1
+            if passed_in_a_row >= self.plan.options.samples:
                 return survey
             if failed and limit.is_over:
                 raise GateFailed(failed, limit)
@@ -292,28 +302,28 @@ def _serves(survey: Survey, name: str) -> bool:
     return facts is not None and facts.serving
 
 
-def _why_not_whole(survey: Survey, names: Sequence[str]) -> GateResult | None:
+def _why_not_repaired(survey: Survey, names: Sequence[str]) -> GateResult | None:
     """The failed gate, unless these members serve under one leader, with one dynamic configuration in memory and on disk."""
     topology = topology_of(survey)
     live = topology.live
-    wrong = list[str]()
-    ways = list[str]()
+    problems = list[str]()
+    suggestions = list[Suggestion]()
     # `resume` would only check again, so another plan must restart a server or write its file
-    plan_again = ["zkprov abort", f"{COMMAND}  plans the rest of the repair"]
+    plan_again = [ABORT, NarrowSuggestion(COMMAND, "plans the rest of the repair")]
     for name in names:
         facts = survey.by_name(name)
         if facts is None or live is None or not facts.serving:
-            wrong.append(f"{name} does not serve")
-            ways += [how_to_bring_back(topology), "zkprov resume", *plan_again]
+            problems.append(f"{name} does not serve")
+            suggestions += [suggest_bringing_back(topology), RESUME, *plan_again]
         elif started_static(facts):
-            wrong.append(f"{name} runs with a static configuration")
-            ways += plan_again
+            problems.append(f"{name} runs with a static configuration")
+            suggestions += plan_again
         elif not has_list_on_disk(facts, live) or not live.version:
-            wrong.append(f"the zoo.cfg of {name} does not name {live.config_text}")
-            ways[:0] = ["stop what else writes zoo.cfg (R10)", *plan_again]
-    if not wrong and sum(leads(f) for f in topology.members) != 1:
-        wrong.append("there is not exactly one leader")
-    if not wrong:
-        return None
-    remedy = "\n".join(dict.fromkeys(ways)) or "zkprov status"
-    return GateResult(Gate.SAME_CONFIG, Verdict.FAIL, "; ".join(wrong), remedy=remedy)
+            problems.append(f"the zoo.cfg of {name} does not name {live.config_text}")
+            suggestions = [manual_step("stop what else writes zoo.cfg (R10)"), *plan_again, *suggestions]
+
+    if problems:
+        return failed_gate(Gate.SAME_CONFIG, "; ".join(problems), remedy=each_once(*suggestions))
+    if sum(map(leads, topology.members)) != 1:
+        return failed_gate(Gate.SAME_CONFIG, "there is not exactly one leader", remedy=STATUS)
+    return None

@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Iterator
 from functools import partial
 
 import msgspec
 
 from zkprov.checks.changes.lost_quorum import not_serving
-from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
+from zkprov.checks.cluster.absent_members import suggest_bringing_back
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import GateResult, failed_gate
 from zkprov.engine.abort import Abort, ServerState, aborted_result
 from zkprov.engine.handler import StepHandler, Summary, UndoCause, nothing_to_undo
 from zkprov.engine.journal.event_kinds import Acting, StepsReordered
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun, PlanRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.suggestions import from_lines
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
@@ -31,9 +34,11 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, ZkprovError
+from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.adopt.findings import known_settings, members_behind
+from zkprov.operations.adopt.findings import known_settings, member_disks, members_behind
 from zkprov.operations.adopt.plan import ZOO_CFG, stuck_first
 from zkprov.operations.adopt.undo import undo_adoption, unfinished_adoption
 from zkprov.operations.restart.config_files import RenderedFiles
@@ -50,9 +55,9 @@ def settings_of(run: PlanRun, server_id: int) -> dict[str, str]:
     settings = run.plan.lacks.get(server_id, {})
     hidden = [key for key, value in settings.items() if value == HIDDEN]
     secret = super_settings(run.ensemble.inventory) if hidden else {}
-    if missing := next((key for key in hidden if key not in secret), None):
+    if missing := [key for key in hidden if key not in secret]:
         remedy = "give the super user's password again, then: zkprov resume"
-        what = f"the password for {missing} is missing"
+        what = f"the password for {missing[0]} is missing"
         raise NotHealthyError(what, place=run.ensemble.inventory.path, remedy=remedy)
     return {**settings, **{key: secret[key] for key in hidden}}
 
@@ -60,15 +65,17 @@ def settings_of(run: PlanRun, server_id: int) -> dict[str, str]:
 def write_settings(run: ActiveRun, step: Step) -> str:
     """Write the missing lines to zoo.cfg of the members in the step, before the first restart."""
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
-    changed = []
-    settings = {i: settings_of(run, i) for i in run.plan.lacks}
-    members = [(x, run.ensemble.host(x.host)) for x in run.plan.restarted if x.host in step.hosts]
+    settings = {server_id: settings_of(run, server_id) for server_id in run.plan.lacks}
+    members = [(member, run.ensemble.host(member.host)) for member in run.plan.restarted if member.host in step.hosts]
+
     # check all hosts before the first file is written
     for member, host in members:
         run.checkpoint()
         take_fence(run, host, step)
         host.files.check_replaceable({ZOO_CFG: ""}, run.holder)
         check_uses_zoo_cfg(run, health, host, member.server.id)
+
+    changed = []
     for member, host in members:
         run.checkpoint()
         take_fence(run, host, step)
@@ -76,11 +83,14 @@ def write_settings(run: ActiveRun, step: Step) -> str:
         run.events.emit(Acting(what=f"{member.host}: write {', '.join(lines)} into zoo.cfg"))
         if host.files.edit_zoo_cfg(lines, run.holder):
             changed.append(member.host)
+
     health = run.gates.wait_until_passed(expect=step.after)
     if unwritten := "; ".join(_unwritten(run, health, step)):
         remedy = "find out what else writes zoo.cfg there (R10)"
-        raise GateFailed(GateResult(Gate.FILES, Verdict.FAIL, unwritten, remedy=remedy))
-    return f"zoo.cfg written on {', '.join(changed)}; nothing restarted" if changed else "zoo.cfg was already complete"
+        raise GateFailed(failed_gate(Gate.FILES, unwritten, remedy=remedy))
+    if not changed:
+        return "zoo.cfg was already complete"
+    return f"zoo.cfg written on {', '.join(changed)}; nothing restarted"
 
 
 def check_uses_zoo_cfg(run: ActiveRun, health: Health, host: Host, server_id: int) -> None:
@@ -91,24 +101,29 @@ def check_uses_zoo_cfg(run: ActiveRun, health: Health, host: Host, server_id: in
     where = run.ensemble.inventory_host(facts.name).zoo_cfg
     what = f"{facts.name} serves, but no server runs on {where}"
     remedy = f"correct zkprov_config_dir (zkprov_unit, zkprov_is_active_command) in {run.ensemble.inventory.path}"
-    raise GateFailed(GateResult(Gate.FILES, Verdict.FAIL, what, remedy=remedy))
+    raise GateFailed(failed_gate(Gate.FILES, what, remedy=remedy))
 
 
-def _unwritten(run: ActiveRun, health: Health, step: Step) -> list[str]:
+def _unwritten(run: ActiveRun, health: Health, step: Step) -> Iterator[str]:
     """The written lines that zoo.cfg does not have, for each member."""
-    found = []
     for facts in health.topology.members:
         if facts.name not in step.hosts:
             continue
-        disk = facts.disk.value
         wanted = run.plan.lacks.get(health.topology.member_id(facts), {})
-        there = dict(disk.settings) if disk is not None else {}
-        if disk is not None and disk.acting is not None:
-            there |= {f"server.{s.id}": s.value for s in disk.acting.as_written.servers}
-        wrong = [k for k, v in wanted.items() if k not in there or (v != HIDDEN and there[k] != v)]
-        if wrong:
-            found.append(f"{facts.name}: zoo.cfg lacks {', '.join(wrong)}, although zkprov wrote it")
-    return found
+        present = _lines_on(facts.disk.value)
+        lacking = [key for key, value in wanted.items() if key not in present or value not in (HIDDEN, present[key])]
+        if lacking:
+            yield f"{facts.name}: zoo.cfg lacks {', '.join(lacking)}, although zkprov wrote it"
+
+
+def _lines_on(disk: Disk | None) -> dict[str, str]:
+    """The settings and the server lines."""
+    if disk is None:
+        return {}
+    lines = dict(disk.settings)
+    if disk.acting is not None:
+        lines |= {f"server.{server.id}": server.value for server in disk.acting.as_written.servers}
+    return lines
 
 
 class ZooCfgLines(RenderedFiles):
@@ -122,7 +137,7 @@ class ZooCfgLines(RenderedFiles):
     def check(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> None:
         host.files.check_replaceable({ZOO_CFG: ""}, run.holder)
 
-    def lay(self, run: ActiveRun, host: Host, step: Step, unit: str) -> None:
+    def write(self, run: ActiveRun, host: Host, step: Step, unit: str) -> None:
         # an earlier attempt may have restored the former file
         host.files.edit_zoo_cfg(settings_of(run, step.server), run.holder)
 
@@ -132,17 +147,25 @@ def stuck_members_first(run: ActiveRun, step: Step) -> Step:
 
     A member without `reconfigEnabled` waits forever once the members that have it have elected a leader.
     """
-    waiting = {s.server for s in run.plan.steps[step.number - 1 :] if s.kind is StepKind.RESTART and not s.begun}
-    known = {x.server.id for x in run.plan.restarted if not x.up}
-    stuck = members_behind(topology_of(run.gates.look())) & waiting - known
+    waiting = {
+        other.server
+        for other in run.plan.steps[step.number - 1 :]
+        if other.kind is StepKind.RESTART and not other.begun
+    }
+    known_down = {member.server.id for member in run.plan.restarted if not member.up}
+    behind = members_behind(topology_of(run.gates.look()))
+    stuck = behind & (waiting - known_down)
     if not stuck:
         return step
     run.plan = stuck_first(run.plan, step.number, stuck)
     run.events.emit(
         StepsReordered(
             leader=None,
-            stuck=[f"{server_name(run.plan, i)} is not in sync, so it is restarted first" for i in sorted(stuck)],
-            steps=[s.title for s in run.plan.steps[step.number - 1 :]],
+            stuck=[
+                f"{server_name(run.plan, server_id)} is not in sync, so it is restarted first"
+                for server_id in sorted(stuck)
+            ],
+            steps=[other.title for other in run.plan.steps[step.number - 1 :]],
         )
     )
     return run.plan.steps[step.number - 1]
@@ -155,9 +178,7 @@ def adopt(run: ActiveRun, step: Step) -> str:
     if refused := reconfig.why_no_reconfig(run.client, live.servers[0], run.clock):
         remedy = rights_remedy(refused, run.ensemble)
         raise GateFailed(
-            GateResult(
-                Gate.RIGHT_TO_RECONFIGURE, Verdict.FAIL, f"the members cannot be changed: {refused}", remedy=remedy
-            )
+            failed_gate(Gate.RIGHT_TO_RECONFIGURE, f"the members cannot be changed: {refused}", remedy=remedy)
         )
     run.record_intent(step)
     confirm_on_disks(run, health, live)
@@ -181,11 +202,11 @@ def _why_not_dynamic(health: Health) -> GateResult | None:
     gate = health.gate(Gate.DYNAMIC)
     if gate.stops:
         return gate
-    without = [f.name for f in health.topology.members if f.disk.value and POINTER not in f.disk.value.settings]
+    without = [name for name, disk in member_disks(health.topology).items() if POINTER not in disk.settings]
     if not without:
         return None
     what = f"{', '.join(without)}: zoo.cfg has no {POINTER}"
-    return GateResult(Gate.DYNAMIC, Verdict.FAIL, what, remedy="stop what else writes zoo.cfg, then: zkprov adopt")
+    return failed_gate(Gate.DYNAMIC, what, remedy="stop what else writes zoo.cfg, then: zkprov adopt")
 
 
 STEPS = {
@@ -205,7 +226,8 @@ class RevertHandler(UpgradeHandler):
     def aborted(self, run: ActiveRun, abort: Abort) -> Result:
         result = RollingHandler.aborted(self, run, abort)
         following = (*result.next, "zkprov adopt --revert", "zkprov adopt")
-        return msgspec.structs.replace(result, stands=f"{result.stands}; {self.turns(run, abort.step)}", next=following)
+        progress = self.progress_text(run, abort.step)
+        return msgspec.structs.replace(result, stands=f"{result.stands}; {progress}", next=following)
 
 
 class AdoptHandler(RollingHandler):
@@ -215,18 +237,22 @@ class AdoptHandler(RollingHandler):
 
     def prepare(self, run: ActiveRun, step: Step) -> Step:
         run.gates.releases = allowed_releases(run, step)
-        return super().prepare(run, stuck_members_first(run, step) if step.kind is StepKind.RESTART else step)
+        if step.kind is StepKind.RESTART:
+            step = stuck_members_first(run, step)
+        return super().prepare(run, step)
 
     def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         return undo_adoption(run, step, cause)
 
-    def before_repair(self, run: ActiveRun) -> list[str]:
+    def before_repair(self, run: ActiveRun) -> Suggestions:
         # a member that was away when the configuration became dynamic has a static zoo.cfg too, until it rejoins
         topology = topology_of(run.ensemble.survey(clients=False))
-        return [how_to_bring_back(topology)] if not_serving(topology) else super().before_repair(run)
+        if not_serving(topology):
+            return (suggest_bringing_back(topology),)
+        return from_lines(super().before_repair(run))
 
     def without_forgeries(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:
-        hosts = {x.server.id: x.host for x in plan.restarted}
+        hosts = {member.server.id: member.host for member in plan.restarted}
         return msgspec.structs.replace(plan, lacks=known_settings(plan.lacks, hosts, survey, inventory))
 
     def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
@@ -242,12 +268,14 @@ class AdoptHandler(RollingHandler):
     def aborted(self, run: ActiveRun, abort: Abort) -> Result:
         step = abort.step
         unfinished = unfinished_adoption(run.plan, step, abort.undone)
-        keep = run.keeps_what_was_written
         serves = not step.host or run.ensemble.probes.ask(step.host).serving
-        needs: tuple[str, ...] = () if serves else (log_of(run.ensemble.inventory_host(step.host)),)
-        needs += (f"zkprov restart --only {','.join(keep)}",) if keep else ()
-        more = ("zkprov adopt",) if unfinished else ()
-        result = aborted_result(run, abort, ServerState(unfinished, needs, more))
+        needs = []
+        if not serves:
+            needs.append(manual_step(log_of(run.ensemble.inventory_host(step.host))))
+        if restarted_with_new_settings := run.keeps_what_was_written:
+            needs.append(Suggestion(f"zkprov restart --only {','.join(restarted_with_new_settings)}"))
+        afterwards = (Suggestion("zkprov adopt"),) if unfinished else ()
+        result = aborted_result(run, abort, ServerState(unfinished, needs=tuple(needs), more=afterwards))
         if serves:
             return result
         return msgspec.structs.replace(result, stands=f"{result.stands}; {step.host} does not serve")

@@ -13,6 +13,7 @@ from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.operations.restart.plan import restart_steps
 from zkprov.operations.restart.undo import restart_as_before
 from zkprov.plan.plan import Plan, Restarted
 from zkprov.plan.restarts import has_stopped_no_server
@@ -27,25 +28,33 @@ def undo_adoption(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         return _put_back(run, run.plan.restarted)
     if step.kind is not StepKind.RESTART:
         return None
-    static = not run.plan.base.version
+
+    was_static = not run.plan.base.version
     # as long as the configuration is static, a member may use its former settings
-    back = not static or _still_static(run)
+    restores_files = not was_static or _still_static(run)
     host = run.ensemble.host(step.host)
-    written = host.files.has_replaced(run.plan.id)
-    done = restart_as_before(run, step, asked=cause is UndoCause.ABORT, back=back)
-    if not static or any(s.begun for s in run.plan.steps if s.number != step.number):
-        return done
-    if done is not None and written and not host.files.has_replaced(run.plan.id) and _still_static(run):
-        others = tuple(x for x in run.plan.restarted if x.server.id != step.server)
-        return "; ".join(filter(None, (done, _put_back(run, others))))
-    return None
+    had_new_files = host.files.has_replaced(run.plan.id)
+    undone = restart_as_before(run, step, on_abort=cause is UndoCause.ABORT, restores_files=restores_files)
+    if not was_static or _has_begun_others(run.plan, step):
+        return undone
+
+    # this was the first restart, so the other members can follow if it has its former zoo.cfg
+    has_former_files = undone is not None and had_new_files and not host.files.has_replaced(run.plan.id)
+    if not has_former_files or not _still_static(run):
+        return None
+    others = [member for member in run.plan.restarted if member.server.id != step.server]
+    return "; ".join(filter(None, (undone, _put_back(run, others))))
+
+
+def _has_begun_others(plan: Plan, step: Step) -> bool:
+    return any(other.begun for other in plan.steps if other.number != step.number)
 
 
 def _put_back(run: ActiveRun, members: Sequence[Restarted]) -> str | None:
     """Restore zoo.cfg of running members. Returns that in words; None if the configuration has become dynamic."""
     if not run.plan.base.version and not _still_static(run):
         return None
-    back = []
+    restored = []
     restarted_hosts = _restarted_since(run, members)
     for member in members:
         host = run.ensemble.host(member.host)
@@ -56,40 +65,46 @@ def _put_back(run: ActiveRun, members: Sequence[Restarted]) -> str | None:
             run.keeps_what_was_written.append(member.host)
         if host.files.put_back(run.holder, running=True):
             run.events.emit(Undoing(what=f"{member.host} has its former zoo.cfg again"))
-            back.append(member.host)
-    if not back:
+            restored.append(member.host)
+    if not restored:
         return NOTHING_CHANGED
-    restored = f"{', '.join(back)} {'has its' if len(back) == 1 else 'have their'} former zoo.cfg again"
-    restarted = run.keeps_what_was_written
+    return _restored_text(restored, restarted=run.keeps_what_was_written)
+
+
+def _restored_text(restored: Sequence[str], restarted: Sequence[str]) -> str:
+    have_their = "has its" if len(restored) == 1 else "have their"
+    text = f"{', '.join(restored)} {have_their} former zoo.cfg again"
     if not restarted:
-        return restored
-    were, use = ("was", "uses") if len(restarted) == 1 else ("were", "use")
+        return text
+    were = "was" if len(restarted) == 1 else "were"
+    use = "uses" if len(restarted) == 1 else "use"
     since = f"{were} restarted meanwhile, not by zkprov, and {use} the new settings until the next restart"
-    return f"{restored}; {', '.join(restarted)} {since}"
+    return f"{text}; {', '.join(restarted)} {since}"
 
 
 def _restarted_since(run: ActiveRun, members: Sequence[Restarted]) -> frozenset[str]:
     """The hosts whose servers have started with the zoo.cfg that this run wrote."""
     survey = run.ensemble.survey(clients=False)
-    seen = {m.host: f.disk.value for m in members if (f := survey.by_name(m.host)) is not None}
-    return frozenset(host for host, disk in seen.items() if disk is not None and disk.written_since is False)
+    disks = {member.host: survey.disk(member.host) for member in members}
+    return frozenset(host for host, disk in disks.items() if disk is not None and disk.written_since is False)
 
 
 def _still_static(run: ActiveRun) -> bool:
     """Whether the members report a configuration, and none a dynamic one."""
     members = topology_of(run.ensemble.survey(clients=False)).members
-    versions = [f.config.value.version for f in members if f.config.value is not None]
+    versions = [facts.config.value.version for facts in members if facts.config.value is not None]
     return bool(versions) and not any(versions)
 
 
 def unfinished_adoption(plan: Plan, step: Step, undone: str | None) -> str:
     """The state of an adoption that was aborted at `step`, in words; empty if all of it was undone."""
-    if has_stopped_no_server(plan) or (
-        undone is not None and not any(s.begun for s in plan.steps if s.number != step.number)
-    ):
+    only_restart_was_undone = undone is not None and not _has_begun_others(plan, step)
+    if has_stopped_no_server(plan) or only_restart_was_undone:
         return ""
-    roll = [s for s in plan.steps if s.kind is StepKind.RESTART]
-    begun = ", ".join(s.host for s in roll if s.begun)
-    left = ", ".join(s.host for s in roll if not s.begun)
-    stays = "the new lines in zoo.cfg remain on every host"
-    return "; ".join(filter(None, (f"restarted: {begun}", f"not yet: {left}" * bool(left), stays)))
+
+    restarts = restart_steps(plan)
+    parts = ["restarted: " + ", ".join(turn.host for turn in restarts if turn.begun)]
+    if waiting := [turn.host for turn in restarts if not turn.begun]:
+        parts.append("not yet: " + ", ".join(waiting))
+    parts.append("the new lines in zoo.cfg remain on every host")
+    return "; ".join(parts)

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import failed_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
@@ -16,6 +16,7 @@ from zkprov.hosts.host import Host
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import STATUS
 from zkprov.operations.configure.diff import UNIT
 from zkprov.operations.configure.request import render_files, unit_for
 from zkprov.plan.step import Step
@@ -27,19 +28,21 @@ def checked_files(run: ActiveRun, health: Health, step: Step, unit: str) -> Mapp
     Raises `GateFailed` if they must not be written, `BadInput` for a broken template.
     """
     host = run.ensemble.inventory_host(step.host)
-    seen = health.topology.survey.by_name(step.host)
-    disk = seen.disk.value if seen else None
+    disk = health.topology.survey.disk(step.host)
+    on_disk = disk.acting.members if disk is not None and disk.acting is not None else None
     live = health.topology.live
     # a leader that was stopped while it handed over may not have written the latest configuration
-    if disk is None or live is None or disk.acting is None or disk.acting.members.version > live.version:
-        found = disk.acting.members if disk and disk.acting else "not read"
-        what = f"{step.host}: the configuration on its disk may not be the current one: {found}"
-        raise GateFailed(GateResult(Gate.FILES, Verdict.FAIL, what, remedy="zkprov status"))
-    made = render_files(run.ensemble, health, host)
-    if made.violations:
-        what = f"{step.host}: " + "; ".join(str(v) for v in made.violations[:3])
-        raise GateFailed(GateResult(Gate.FILES, Verdict.FAIL, what, remedy=f"zkprov render {step.host}"))
-    files = {name: made.files[name] for name in step.files if name in made.files}
+    if on_disk is None or live is None or on_disk.version > live.version:
+        shown = "not read" if on_disk is None else on_disk
+        summary = f"{step.host}: the configuration on its disk may not be the current one: {shown}"
+        raise GateFailed(failed_gate(Gate.FILES, summary, remedy=STATUS))
+
+    rendered = render_files(run.ensemble, health, host)
+    if rendered.violations:
+        violations = "; ".join(map(str, rendered.violations[:3]))
+        raise GateFailed(failed_gate(Gate.FILES, f"{step.host}: {violations}", remedy=f"zkprov render {step.host}"))
+
+    files = {name: rendered.files[name] for name in step.files if name in rendered.files}
     if UNIT in step.files:
         files[UNIT] = unit
     return files
@@ -47,10 +50,12 @@ def checked_files(run: ActiveRun, health: Health, step: Step, unit: str) -> Mapp
 
 def unit_of(ensemble: Ensemble, host: InventoryHost) -> str:
     """The unit's text. Raises `NotHealthyError` if the host cannot be read, and as `unit_for`."""
-    there = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[host.name]
-    if there.value is None:
-        raise NotHealthyError(there.detail or str(there.outcome), place=host.name, remedy="zkprov plan configure")
-    return unit_for(ensemble, host, there.value)
+    installed = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[host.name]
+    if installed.value is None:
+        raise NotHealthyError(
+            installed.detail or str(installed.outcome), place=host.name, remedy="zkprov plan configure"
+        )
+    return unit_for(ensemble, host, installed.value)
 
 
 class RenderedFiles:
@@ -60,10 +65,10 @@ class RenderedFiles:
         """Called once the host is fenced. Raises `GateFailed` if the server must not be stopped."""
 
     def check(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> None:
-        """Called before the server is stopped. Raises what `lay` would raise, so that it is not stopped in vain."""
+        """Called before the server is stopped. Raises what `write` would raise, so that it is not stopped in vain."""
         host.files.check_replaceable(checked_files(run, health, step, unit), run.holder)
 
-    def lay(self, run: ActiveRun, host: Host, step: Step, unit: str) -> None:
+    def write(self, run: ActiveRun, host: Host, step: Step, unit: str) -> None:
         """Write the files. The server is down, because it writes zoo.cfg itself with each new configuration."""
         health = check_health(run.gates.look())
         host.files.replace(checked_files(run, health, step, unit), run.holder)

@@ -10,7 +10,7 @@ from zkprov.checks.changes.leader_handover import why_no_transfer
 from zkprov.checks.changes.stop_or_remove import ok_to_stop, voters_in_sync
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
@@ -23,8 +23,10 @@ from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import RESUME, STATUS
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.plan.step import Step
+from zkprov.system.waiting import Deadline
 
 BACK_S = 5.0
 """Time limit for giving the former leader its vote back. ZooKeeper refuses it (-13) until the new leader has its followers."""
@@ -38,67 +40,92 @@ ENDED_S = 1.0
 
 def check_may_stop(run: ActiveRun, health: Health, step: Step) -> None:
     """Raises `GateFailed` if the others are not a quorum of a configuration that they may use, unless R4 is overridden."""
-    reason = next(iter(ok_to_stop(health, [step.host]).reasons), None)
-    if reason is None or (reason.rule == Rule.SPARE_VOTER and Rule.SPARE_VOTER in run.plan.options.overrides):
+    reasons = ok_to_stop(health, [step.host]).reasons
+    if not reasons:
+        return
+    reason = reasons[0]
+    if reason.rule == Rule.SPARE_VOTER and Rule.SPARE_VOTER in run.plan.options.overrides:
         return
     summary = "; ".join((reason.what, *reason.evidence))
-    raise GateFailed(GateResult(f"{reason.rule} stop", Verdict.FAIL, summary, remedy="zkprov status"))
+    raise GateFailed(failed_gate(Gate.STOP, summary, rule=Rule(reason.rule), remedy=STATUS))
 
 
-def hand_over(run: ActiveRun, host: Host, step: Step, live: Members, meant: Server, health: Health) -> None:
+# TRANSITION: use hand_over_and_stop
+def hand_over(run: ActiveRun, host: Host, step: Step, live: Members, meant: Server, health: Health) -> None:  # noqa: PLR0913, PLR0917
+    hand_over_and_stop(run, host, step, health)
+
+
+def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
     """Make the leader an observer and stop it. Meanwhile, the others make it a voter again.
 
     A leader without a vote notices that only after up to two half ticks, and its clients wait until then (measured with
     tickTime 2000: 0.7 to 1.8 s). So its host stops it as soon as the reconfig is committed, and they reconnect at once. If
     the first reconfig was not applied, the others elect a new leader, as they are a quorum.
     """
-    observer = meant.with_role(Role.OBSERVER)
-    shorter = live.with_server(observer)
-    with run.ensemble.tasks.pool(2) as beside:
+    live = live_of(health)
+    voter = run.plan.server(step.server)
+    observer = voter.with_role(Role.OBSERVER)
+    with run.ensemble.tasks.pool(2) as pool:
         ready = threading.Event()
-        ending = beside.submit(_stop_observer, host, observer, live, ready)
-        ending.add_done_callback(lambda _: ready.set())
+        stopping = pool.submit(_stop_observer, host, observer, live, ready)
+        stopping.add_done_callback(lambda _: ready.set())
         run.clock.wait(ready, READY_S)
         _check_may_hand_over(run, step)
-        watched = not ending.done()
-        what = f"reconfig joining {observer.line} from config {live.version_hex}"
-        run.events.emit(Acting(what=what + "; then its host stops it" * watched, from_config=live.version_hex))
-        run.stands = f"{step.host} may be an observer now" + ", and may be down" * watched
-        outcome = reconfig.join(run.client, observer, live, patience_s=BACK_S, stop=run.stop, clock=run.clock)
-        run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
-        # the host stops the leader only after the reconfig, whose answer is often lost
-        applied = outcome.answer is reconfig.Answer.APPLIED or _has_ended(ending)
-        if run.stop.is_set():
-            raise InterruptedRun("stopped by a signal", remedy="zkprov resume")
-        if outcome.answer is reconfig.Answer.REFUSED and not applied:
-            run.stands = ""
-            raise GateFailed(GateResult(Gate.RECONFIG, Verdict.FAIL, outcome.why, remedy="zkprov status"))
+
+        applied = _take_vote(run, step, observer, live, stopping)
         if not applied and not _others_run(run, step, health):
             # after the wait for an answer, the last survey is too old for a stop
             check_may_stop(run, reboot_steps.await_others(run, step), step)
-        run.events.emit(Acting(what=f"{step.host}: stop; reconfig joining {meant.line} meanwhile"))
+
+        run.events.emit(Acting(what=f"{step.host}: stop; reconfig joining {voter.line} meanwhile"))
         run.stands = f"{step.host} was stopped, and may be an observer now"
-        voting = beside.submit(_give_vote_back, run, meant, shorter, live.seat(meant.id))
-        if not _has_ended(ending):
+        giving_back = pool.submit(_give_vote_back, run, voter, live.with_server(observer), live.seat(voter.id))
+        if not _has_stopped(stopping):
             host.service.stop(STOP_S)
-        back = voting.result()
-    run.events.emit(Answered(answer=str(back.answer), why=back.why))
-    if back.answer is reconfig.Answer.APPLIED:
+        outcome = giving_back.result()
+
+    run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
+    if outcome.answer is reconfig.Answer.APPLIED:
         run.stands = f"{step.host} was stopped"
+    _check_no_signal(run)
+
+
+def _take_vote(run: ActiveRun, step: Step, observer: Server, live: Members, stopping: Future[bool]) -> bool:
+    """Make the leader an observer. Returns whether that is known to be applied, and raises `GateFailed` if it is refused."""
+    act = f"reconfig joining {observer.line} from config {live.version_hex}"
+    state = f"{step.host} may be an observer now"
+    host_watches = not stopping.done()
+    if host_watches:
+        act += "; then its host stops it"
+        state += ", and may be down"
+    run.events.emit(Acting(what=act, from_config=live.version_hex))
+    run.stands = state
+
+    outcome = reconfig.join(run.client, observer, live, patience_s=BACK_S, stop=run.stop, clock=run.clock)
+    run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
+    # the host stops the leader only after the reconfig, whose answer is often lost
+    applied = outcome.answer is reconfig.Answer.APPLIED or _has_stopped(stopping)
+    _check_no_signal(run)
+    if outcome.answer is reconfig.Answer.REFUSED and not applied:
+        run.stands = ""
+        raise GateFailed(failed_gate(Gate.RECONFIG, outcome.why, remedy=STATUS))
+    return applied
+
+
+def _check_no_signal(run: ActiveRun) -> None:
     if run.stop.is_set():
-        raise InterruptedRun("stopped by a signal", remedy="zkprov resume")
+        raise InterruptedRun("stopped by a signal", remedy=RESUME)
 
 
 def _check_may_hand_over(run: ActiveRun, step: Step) -> None:
     """Raises `InterruptedRun` after a signal, and `GateFailed` if the wait for the host took so long that the others may have changed."""
-    if run.stop.is_set():
-        raise InterruptedRun("stopped by a signal", remedy="zkprov resume")
+    _check_no_signal(run)
     if run.gates.fresh:
         return
     health = run.gates.survey_again()
     if why_not := why_no_transfer(health, step.server, voters_in_sync(health)):
         summary = f"{step.host} cannot hand over leadership: {why_not}"
-        raise GateFailed(GateResult(Gate.HAND_OVER, Verdict.FAIL, summary, remedy="zkprov status"))
+        raise GateFailed(failed_gate(Gate.HAND_OVER, summary, remedy=STATUS))
 
 
 def _stop_observer(host: Host, observer: Server, live: Members, ready: threading.Event) -> bool:
@@ -109,9 +136,9 @@ def _stop_observer(host: Host, observer: Server, live: Members, ready: threading
         return False
 
 
-def _has_ended(ending: Future[bool]) -> bool:
+def _has_stopped(stopping: Future[bool]) -> bool:
     try:
-        return ending.result(ENDED_S)
+        return stopping.result(ENDED_S)
     except TimeoutError:
         return False
 
@@ -122,20 +149,22 @@ def _others_run(run: ActiveRun, step: Step, health: Health) -> bool:
     The members end their connections when they apply the reconfig, so its answer is often lost. Clients wait until the leader is
     stopped, and until the others have elected one, a survey would find no leader.
     """
-    topology = health.topology
-    others = voters_in_sync(health) - {step.server}
-    ids = {facts.name: i for i in others if (facts := topology.member(i)) and run.ensemble.inventory.host(facts.name)}
+    ids = {}
+    for server_id in voters_in_sync(health) - {step.server}:
+        facts = health.topology.member(server_id)
+        if facts is not None and run.ensemble.inventory.host(facts.name):
+            ids[facts.name] = server_id
     if not run.gates.fresh or not ids:
         return False
-    running = {ids[look.name] for look in run.ensemble.probes.ask_all(list(ids)) if look.up}
+    running = {ids[facts.name] for facts in run.ensemble.probes.ask_all(list(ids)) if facts.up}
     return run.gates.fresh and live_of(health).quorums.contains_quorum(running)
 
 
-def _give_vote_back(run: ActiveRun, meant: Server, shorter: Members, seat: Seat | None) -> reconfig.Outcome:
-    """Make the server a voter again as soon as ZooKeeper allows it, but only from the configuration `shorter`. Raises nothing."""
-    deadline = run.clock.monotonic() + BACK_S
+def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: Seat | None) -> reconfig.Outcome:
+    """Make the server a voter again as soon as ZooKeeper allows it, but only from the configuration `as_observer`. Raises nothing."""
+    deadline = Deadline(BACK_S, run.clock)
     last = reconfig.Outcome(reconfig.Answer.UNKNOWN, "no answer yet")
-    while (left_s := deadline - run.clock.monotonic()) > 0 and not run.stop.is_set():
+    while (left_s := deadline.left_s) > 0 and not run.stop.is_set():
         # errors do not matter: the server is started in any case, and the others may need it to answer at all
         with contextlib.suppress(ZkprovError), run.ledger.patient_for(left_s):
             # after this write, earlier requests of this session are decided, and its reads are up to date
@@ -143,9 +172,9 @@ def _give_vote_back(run: ActiveRun, meant: Server, shorter: Members, seat: Seat 
             now = run.ledger.live()
             if now.get(meant.id) == meant:
                 return reconfig.Outcome(reconfig.Answer.APPLIED, f"config {now.version_hex}")
-            if not now.same_list(shorter):
+            if not now.same_list(as_observer):
                 return reconfig.Outcome(reconfig.Answer.REFUSED, f"another client changed the members: {now}")
-            left_s = max(0.1, deadline - run.clock.monotonic())
+            left_s = max(0.1, deadline.left_s)
             last = reconfig.join(run.client, meant, now, seat=seat, patience_s=left_s, stop=run.stop, clock=run.clock)
         if last.answer is not reconfig.Answer.APPLIED:
             run.clock.wait(run.stop, GLANCE_S)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered, HookDone, HostRebooted, HostRebooting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
@@ -22,40 +22,42 @@ from zkprov.hosts.reboot import this_machine
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.boot import Boot
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.restart.plan import may_reboot
+from zkprov.operations.restart.reboot_rules import Boots, why_no_reboot
 from zkprov.plan.step import Step
 from zkprov.system.tasks import at_once
+from zkprov.system.waiting import Deadline
 
-LOOK_S = 0.3
+POLL_S = 0.3
 """Seconds between two questions to a host that is away."""
-TOLD_S = 5.0
+REPORT_S = 5.0
 """Seconds between two events about the time that is left."""
 GRACE_S = 20.0
 """If the connection was lost during the request, the host counts as not rebooting after this many seconds."""
-STAND_S = 5.0
+OTHERS_S = 5.0
 """Time limit in seconds for the gates of the other members after a hook. They may need the server that is down."""
 PENDING_S = 4.0
 """For this many seconds after the request, a host may look as if it did not reboot."""
 
 
 def hosts_of(ensemble: Ensemble, topology: Topology) -> tuple[str, ...]:
-    return tuple(f.name for f in topology.members if ensemble.inventory.host(f.name) is not None)
+    return tuple(facts.name for facts in topology.members if ensemble.inventory.host(facts.name) is not None)
 
 
 def read_boots(ensemble: Ensemble, names: Sequence[str]) -> dict[str, Boot | str]:
     """Host → its boot, or why it could not be read."""
 
-    def one(name: str) -> Boot | str:
+    def read_boot(name: str) -> Boot | str:
         try:
             return ensemble.host(name).machine.boot()
         except NotHealthyError as problem:
             return problem.problem
 
-    return dict(zip(names, at_once(ensemble.tasks, one, names), strict=True))
+    return dict(zip(names, at_once(ensemble.tasks, read_boot, names), strict=True))
 
 
-def check_not_this_machine(ensemble: Ensemble, boots: dict[str, Boot | str], names: Sequence[str]) -> None:
+def check_not_this_machine(ensemble: Ensemble, boots: Boots, names: Sequence[str]) -> None:
     """Raises `BadInput` if one of `names` is the machine on which zkprov runs, whatever the connection is."""
     here = None
     with contextlib.suppress(NotHealthyError):  # for example, not on Linux
@@ -63,22 +65,22 @@ def check_not_this_machine(ensemble: Ensemble, boots: dict[str, Boot | str], nam
     for name in names:
         host = ensemble.inventory.host(name)
         boot = boots.get(name)
-        if host is not None and (host.connection == "local" or (isinstance(boot, Boot) and boot.boot == here)):
+        has_our_boot = isinstance(boot, Boot) and boot.boot == here
+        if host is not None and (host.is_local or has_our_boot):
             raise this_machine(host)
 
 
 def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
     """The host's boot. Raises `GateFailed` if the host must not reboot now, `BadInput` if zkprov runs on it."""
-    names = dict.fromkeys(
-        (*hosts_of(run.ensemble, topology_of(run.ensemble.surveys.last or run.ensemble.survey())), step.host)
-    )
+    topology = topology_of(run.ensemble.surveys.last or run.ensemble.survey())
+    names = dict.fromkeys((*hosts_of(run.ensemble, topology), step.host))
     boots = read_boots(run.ensemble, tuple(names))
     check_not_this_machine(run.ensemble, boots, [step.host])
     boot = boots[step.host]
     overridden = Rule.SPARE_VOTER in run.plan.options.overrides
-    if refusal := may_reboot([step.host], boots, "zkprov status", overridden=overridden):
+    if refusal := why_no_reboot([step.host], boots, overridden=overridden):
         what = "; ".join((refusal.headline, *refusal.evidence))
-        raise GateFailed(GateResult(f"{refusal.rule} reboot", Verdict.FAIL, what, remedy="zkprov status"))
+        raise GateFailed(failed_gate(Gate.REBOOT, what, rule=Rule(refusal.rule), remedy=STATUS))
     assert isinstance(boot, Boot)  # noqa: S101 — otherwise it was refused
     return boot
 
@@ -86,40 +88,43 @@ def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
 def await_host(run: ActiveRun, step: Step) -> None:
     """Wait until the host of a resumed step answers and is not shutting down. An earlier attempt may have requested a reboot."""
     host = run.ensemble.host(step.host)
-    ordered_until = run.clock.monotonic() + PENDING_S
+    pending = Deadline(PENDING_S, run.clock)
 
-    def there(seen: Boot) -> str:
-        pending = seen.ordered == (run.plan.id, step.server, seen.boot) and run.clock.monotonic() < ordered_until
-        return "it is shutting down" if seen.state == "stopping" or pending else ""
+    def why_wait(boot: Boot) -> str:
+        was_requested = boot.ordered == (run.plan.id, step.server, boot.boot)
+        is_stopping = boot.state == "stopping" or (was_requested and pending.left_s > 0)
+        return "it is shutting down" if is_stopping else ""
 
-    _until(run, host, step, there)
+    _await_boot(run, host, step, why_wait)
 
 
-def reboot(run: ActiveRun, host: Host, step: Step, *, asks: bool) -> None:
+def reboot(run: ActiveRun, host: Host, step: Step, *, others_are_quorum: bool) -> None:
     """Reboot the host, and wait until it is back and its server runs.
 
     Raises `GateFailed` if it does not come back in time, `NotHealthyError` if the hook or the request fails.
 
-    `asks`: whether the other members are a quorum, so that they can be asked meanwhile
+    `others_are_quorum`: only then can the other members be asked meanwhile
     """
     limit_s = run.plan.options.reboot_timeout_s
-    was = _until(run, host, step, lambda _: "").boot
-    _hook(run, "before", step)
+    former_boot = _await_boot(run, host, step).boot
+    _run_hook(run, "before", step)
     # a hook may take long, and may reboot the host itself
-    seen = _until(run, host, step, lambda _: "")
-    if seen.boot == was and asks:
+    seen = _await_boot(run, host, step)
+    if seen.boot == former_boot and others_are_quorum:
         await_others(run, step)
         run.record_intent(step)
+
     ordered_at = run.clock.monotonic()
     # an earlier attempt's request may just have been carried out
-    if seen.boot == was and host.machine.note_reboot(step.server, run.holder):
-        run.events.emit(Acting(what=f"{step.host}: reboot", boot=was))
+    if seen.boot == former_boot and host.machine.note_reboot(step.server, run.holder):
+        run.events.emit(Acting(what=f"{step.host}: reboot", boot=former_boot))
         run.stands = f"{step.host} was stopped, and its host was told to reboot"
-        _order(run, host, was, limit_s)
-        seen = _until(run, host, step, lambda now: "it has not rebooted yet" if now.boot == was else "")
-    if seen.boot != was:
+        _request_reboot(run, host, former_boot, limit_s)
+        seen = _await_boot(run, host, step, lambda now: "it has not rebooted yet" if now.boot == former_boot else "")
+
+    if seen.boot != former_boot:
         took_s = round(run.clock.monotonic() - ordered_at, 1)
-        run.events.emit(HostRebooted(host=step.host, was=was, boot=seen.boot, took_s=took_s))
+        run.events.emit(HostRebooted(host=step.host, was=former_boot, boot=seen.boot, took_s=took_s))
     run.stands = f"{step.host} was stopped, and its host was rebooted"
     await_server(run, host, step)
 
@@ -127,15 +132,18 @@ def reboot(run: ActiveRun, host: Host, step: Step, *, asks: bool) -> None:
 def await_others(run: ActiveRun, step: Step) -> Health:
     """A survey in which all other members are healthy. Raises `GateFailed` if one is not, so that the step's server serves instead."""
     run.gates.leaving = run.gates.leaving | {step.server}
-    deadline = run.clock.monotonic() + run.gates.patience_s(STAND_S)
-    while gate := run.gates.first_stop((health := run.gates.health()).gates):
-        if gate.unsafe or run.clock.monotonic() > deadline:
+    deadline = Deadline(run.gates.patience_s(OTHERS_S), run.clock)
+    while True:
+        health = run.gates.health()
+        gate = run.gates.first_stop(health.gates)
+        if gate is None:
+            return health
+        if gate.unsafe or deadline.is_over:
             raise GateFailed(gate)
-        run.gates.pause(LOOK_S)
-    return health
+        run.gates.pause(POLL_S)
 
 
-def cannot_be_taken_back(run: ActiveRun, step: Step) -> bool:
+def may_have_rebooted(run: ActiveRun, step: Step) -> bool:
     """Whether this run has rebooted the step's host, or that is unknown."""
     try:
         seen = run.ensemble.host(step.host).machine.boot()
@@ -147,53 +155,51 @@ def cannot_be_taken_back(run: ActiveRun, step: Step) -> bool:
     return done
 
 
-def _order(run: ActiveRun, host: Host, was: str, limit_s: float) -> None:
+def _request_reboot(run: ActiveRun, host: Host, former_boot: str, limit_s: float) -> None:
     """Request the reboot. If the connection was lost, the boot shows whether it happens. Raises the error if it does not."""
     try:
-        host.machine.reboot(was, limit_s)
+        host.machine.reboot(former_boot, limit_s)
     except NotHealthyError as problem:
         run.events.emit(Answered(answer="unknown", why=str(problem)))
-        deadline = run.clock.monotonic() + GRACE_S
-        while _goes_on(host, was):
-            if run.clock.monotonic() > deadline:
-                raise
-            run.gates.pause(LOOK_S)
+        if not run.wait_until(lambda: not _keeps_running(host, former_boot), timeout_s=GRACE_S, every_s=POLL_S):
+            raise
 
 
-def _goes_on(host: Host, was: str) -> bool:
+def _keeps_running(host: Host, former_boot: str) -> bool:
     try:
         seen = host.machine.boot()
     except NotHealthyError:
         return False
-    return seen.boot == was and seen.state != "stopping"
+    return seen.boot == former_boot and seen.state != "stopping"
 
 
 def await_server(run: ActiveRun, host: Host, step: Step) -> None:
     """Wait until the server of a rebooted host runs. It is started if it did not start with its host."""
-    _hook(run, "after", step)
+    _run_hook(run, "after", step)
 
-    def up(seen: Boot) -> str:
+    def why_wait(seen: Boot) -> str:
         return f"it is {seen.state}" if seen.under_way and not host.service.is_active() else ""
 
-    _until(run, host, step, up)
+    _await_boot(run, host, step, why_wait)
     if not host.service.is_active():
         run.events.emit(Acting(what=f"{step.host}: start, because it did not start with its host"))
         host.service.start()
 
 
-def _hook(run: ActiveRun, when: str, step: Step) -> None:
+def _run_hook(run: ActiveRun, when: str, step: Step) -> None:
     if run.ensemble.hosts.run_hooks(when, "reboot", step.host, run.plan.id, limit_s=run.plan.options.reboot_timeout_s):
         run.events.emit(HookDone(hook=f"{when}-reboot", host=step.host))
 
 
-def _until(run: ActiveRun, host: Host, step: Step, lacks: Callable[[Boot], str]) -> Boot:
-    """The host's boot, once it answers and `lacks` returns no reason to wait. Raises `GateFailed` after the time limit."""
+def _await_boot(run: ActiveRun, host: Host, step: Step, why_wait: Callable[[Boot], str] = lambda _: "") -> Boot:
+    """The host's boot, once it answers and `why_wait` returns no reason to wait. Raises `GateFailed` after the time limit."""
     limit_s = run.plan.options.reboot_timeout_s
-    began = told_at = run.clock.monotonic()
+    began = run.clock.monotonic()
+    reported_at = began
     while True:
         try:
             seen = host.machine.boot()
-            why = lacks(seen)
+            why = why_wait(seen)
             if not why:
                 return seen
         except NotHealthyError as problem:
@@ -202,9 +208,9 @@ def _until(run: ActiveRun, host: Host, step: Step, lacks: Callable[[Boot], str])
         if now - began > limit_s:
             what = f"{step.host} is not back after {short_duration(limit_s)}: {why} (the limit is --reboot-timeout)"
             remedy = f"bring {step.host} back, then: zkprov resume"
-            raise GateFailed(GateResult(Gate.REBOOT, Verdict.FAIL, what, remedy=remedy))
-        if now - told_at >= TOLD_S:
+            raise GateFailed(failed_gate(Gate.REBOOT, what, remedy=remedy))
+        if now - reported_at >= REPORT_S:
             left_s = round(limit_s - (now - began), 1)
             run.events.emit(HostRebooting(host=step.host, left_s=left_s, of_s=limit_s, why=why))
-            told_at = now
-        run.gates.pause(LOOK_S)
+            reported_at = now
+        run.gates.pause(POLL_S)

@@ -11,6 +11,8 @@ from zkprov.checks.health import Health
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import ZkprovError
+from zkprov.model.release.release import Release
+from zkprov.operations.restart.restarted import is_resumed
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import former_release_of, owning_step, releases_before, switches_release
 from zkprov.plan.step import Step, StepKind
@@ -20,27 +22,36 @@ def allowed_releases(run: ActiveRun, step: Step) -> Mapping[int, frozenset[str]]
     """Id → the releases that the member may run during the step. After a resume, the step's server may run the old or the new one."""
     if not switches_release(run.plan):
         return None
-    found = {i: frozenset({release}) for i, release in releases_before(run.plan, step.number).items()}
-    if step.release and step.kind is StepKind.RESTART and run.attempt > 0 and step.number == run.first:
-        found[step.server] |= {step.release}
-    return found
+    before = releases_before(run.plan, step.number)
+    allowed = {server_id: frozenset({release}) for server_id, release in before.items()}
+    if step.release and step.kind is StepKind.RESTART and is_resumed(run, step):
+        allowed[step.server] |= {step.release}
+    return allowed
 
 
-def runs_now(ensemble: Ensemble, plan: Plan, step: Step) -> dict[int, str]:
+def accept_running(running: Mapping[int, Release]) -> dict[int, frozenset[str]]:
+    """Id → the releases that the gate `release` allows: for each member, the one that it runs."""
+    return {server_id: frozenset({str(release)}) for server_id, release in running.items()}
+
+
+def present_releases(ensemble: Ensemble, plan: Plan, step: Step) -> dict[int, str]:
     """Id → the release of each member: as it reports it, otherwise by the steps that are done.
 
     If the step's server does not answer, it is the release of its next start.
     """
     step = owning_step(plan, step)
-    reported = {i: str(release) for i, release in running_releases(topology_of(ensemble.survey(clients=False))).items()}
-    found = releases_before(plan, step.number)
+    running = running_releases(topology_of(ensemble.survey(clients=False)))
+    reported = {server_id: str(release) for server_id, release in running.items()}
+    expected = releases_before(plan, step.number)
     if step.kind is StepKind.RESTART and step.server not in reported:
         with contextlib.suppress(ZkprovError):
-            found[step.server] = ensemble.host(step.host).releases.current() or found[step.server]
-    return {**found, **reported}
+            expected[step.server] = ensemble.host(step.host).releases.current() or expected[step.server]
+    return {**expected, **reported}
 
 
-def runs_it_already(run: ActiveRun, step: Step, health: Health) -> bool:
+def runs_new_release(run: ActiveRun, step: Step, health: Health) -> bool:
     """Whether an interrupted attempt has already switched the step's server to the new release."""
     running = running_releases(health.topology).get(step.server)
-    return bool(step.release) and str(running) == step.release != former_release_of(run.plan, step)
+    if not step.release or str(running) != step.release:
+        return False
+    return step.release != former_release_of(run.plan, step)

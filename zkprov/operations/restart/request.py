@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
+
+import msgspec
 
 from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.changes.stop_or_remove import member_named
@@ -11,17 +14,25 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.steady_health import steady_health
-from zkprov.ensemble.write.reconfig import REFUSALS, why_no_reconfig, why_no_right
+from zkprov.ensemble.write.reconfig import NO_RIGHT, why_no_reconfig, why_no_right
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.operations.configure.plan import files_to_write, remaining_differences
 from zkprov.operations.remove_node.request import live_members, present_members
-from zkprov.operations.restart.plan import BEFORE, RestartRequest, excused_in_restart, plan_restart
+from zkprov.operations.restart.plan import RestartRequest, excused_in_restart, leader_among, plan_restart
 from zkprov.operations.restart.reboot import check_not_this_machine, hosts_of, read_boots
+from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots
 from zkprov.operations.restart.start_request import request_start
-from zkprov.operations.restart.tls_rounds import Round, rounds_of
+from zkprov.operations.restart.tls_rounds import rounds_of
 from zkprov.plan.plan import Options, Plan, Refusal
+
+
+class MissingRights(NamedTuple):
+    """Why zkprov may not do something; empty if it may, or need not."""
+
+    to_reconfigure: str = ""
+    to_write_ledger: str = ""
 
 
 def request_restart(
@@ -34,75 +45,87 @@ def request_restart(
     Raises `BadInput` for a server that is not a member, and for a reboot of this machine.
     """
     topology = topology_of(ensemble.surveys.take_patiently())
-    names = present_members(ensemble, servers or [str(s.id) for s in live_members(topology).servers])
-    provenance = new_provenance(ensemble, made_by)
-    if lacks_quorum(topology) and (start := request_start(ensemble, names, options, provenance, every=not servers)):
+    names = present_members(ensemble, servers or [str(server.id) for server in live_members(topology).servers])
+    request = RestartRequest(new_provenance(ensemble, made_by), options, names, every=not servers)
+    if start := _start_without_quorum(ensemble, topology, request):
         return start
-    files: dict[str, tuple[str, ...]] = {}
-    rounds: tuple[Round, ...] = ()
-    remaining: tuple[str, ...] = ()
-    if options.configure:
-        from zkprov.operations.configure.request import find_drift
 
-        known = [n for n in names if ensemble.inventory.host(n)]
-        drift = find_drift(ensemble, known)
-        found = files_to_write(drift)
-        remaining = remaining_differences(drift)
-        if isinstance(found, Refusal):
-            return found
-        if not found:
-            return None
-        files = found
-        names = tuple(n for n in names if n in found or n not in known)
-        rounds = rounds_of(drift, files)
-        if len(rounds) > 1 and (servers or options.reboot):
-            evidence = ("zkprov_posture differs from the zoo.cfg of the members",)
-            way = Suggestion("zkprov restart --config", "changes all members, one at a time")
-            return Refusal(
-                Rule.ASK_EVERY_SERVER, "servers with and without TLS cannot connect to each other.", evidence, (way,)
-            )
-    boots = {}
-    patched = False
+    if options.configure:
+        with_files = _with_changed_files(ensemble, request)
+        if not isinstance(with_files, RestartRequest):
+            return with_files
+        request = with_files
     if options.reboot:
-        hosts = dict.fromkeys((*hosts_of(ensemble, topology), *(n for n in names if ensemble.inventory.host(n))))
-        check_not_this_machine(ensemble, {}, names)
-        boots = read_boots(ensemble, tuple(hosts))
-        check_not_this_machine(ensemble, boots, names)
-        patched = ensemble.hosts.has_hook(BEFORE)
-    asked = [member_named(topology, n) for n in names]
-    no_right, unrecorded = missing_rights(
-        ensemble, topology, options.handover and any(x.part == "leader" for x in asked)
-    )
+        boots = _boots_before_reboot(ensemble, topology, request.names)
+        request = msgspec.structs.replace(request, boots=boots, patched=ensemble.hosts.has_hook(PATCH_HOOK))
+
+    asked = [member_named(topology, name) for name in request.names]
+    missing = missing_rights(ensemble, topology, hands_over=options.handover and leader_among(asked) is not None)
+    request = msgspec.structs.replace(request, no_right=missing.to_reconfigure, unrecorded=missing.to_write_ledger)
+
     health = steady_health(ensemble, excused_in_restart(topology, asked, options))
     # a leader serves for a moment after it has lost its quorum
-    if lacks_quorum(health.topology) and (
-        start := request_start(ensemble, names, options, provenance, every=not servers)
-    ):
+    if start := _start_without_quorum(ensemble, health.topology, request):
         return start
-    request = RestartRequest(
-        provenance,
-        options,
-        names,
-        files,
-        no_right,
-        boots,
-        patched,
-        unrecorded,
-        every=not servers,
-        rounds=rounds,
-        remaining=remaining,
-    )
     return plan_restart(health, ensemble.inventory, request)
 
 
-def missing_rights(ensemble: Ensemble, topology: Topology, over: bool) -> tuple[str, str]:
-    """Why zkprov may not change the configuration, which a handover (`over`) needs, and why it may not write an existing ledger."""
+def _start_without_quorum(ensemble: Ensemble, topology: Topology, request: RestartRequest) -> Plan | Refusal | None:
+    """None if the ensemble has a quorum."""
+    if not lacks_quorum(topology):
+        return None
+    return request_start(ensemble, request.names, request.options, request.provenance, every=request.every)
+
+
+def _with_changed_files(ensemble: Ensemble, request: RestartRequest) -> RestartRequest | Refusal | None:
+    """The request for only those members whose files differ, with these files. None if no file differs."""
+    from zkprov.operations.configure.request import find_drift
+
+    known = [name for name in request.names if ensemble.inventory.host(name)]
+    drift = find_drift(ensemble, known)
+    files = files_to_write(drift)
+    if isinstance(files, Refusal):
+        return files
+    if not files:
+        return None
+
+    rounds = rounds_of(drift, files)
+    if len(rounds) > 1 and (not request.every or request.options.reboot):
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "servers with and without TLS cannot connect to each other.",
+            evidence=("zkprov_posture differs from the zoo.cfg of the members",),
+            next=(Suggestion("zkprov restart --config", "changes all members, one at a time"),),
+        )
+    # the plan refuses members that are not in the inventory
+    names = tuple(name for name in request.names if name in files or name not in known)
+    return msgspec.structs.replace(
+        request, names=names, files=files, rounds=rounds, remaining=remaining_differences(drift)
+    )
+
+
+def _boots_before_reboot(ensemble: Ensemble, topology: Topology, names: Sequence[str]) -> Boots:
+    """The boots of all members' hosts. Raises `BadInput` if one of `names` is the machine on which zkprov runs."""
+    known = [name for name in names if ensemble.inventory.host(name)]
+    hosts = tuple(dict.fromkeys((*hosts_of(ensemble, topology), *known)))
+    # a local host is recognized before any host is asked
+    check_not_this_machine(ensemble, {}, names)
+    boots = read_boots(ensemble, hosts)
+    check_not_this_machine(ensemble, boots, names)
+    return boots
+
+
+def missing_rights(ensemble: Ensemble, topology: Topology, *, hands_over: bool) -> MissingRights:
+    """A restart writes an existing ledger, and a handover of leadership changes the configuration."""
     live = topology.live
-    recorded = ledger_in(topology) is not None
-    over = over and live is not None and bool(live.version)
-    if live is None or not (over or recorded):
-        return "", ""
+    if live is None:
+        return MissingRights()
+    has_ledger = ledger_in(topology) is not None
+    reconfigures = hands_over and bool(live.version)
+    if not (reconfigures or has_ledger):
+        return MissingRights()
+
     with acting_session(ensemble) as client:
-        unrecorded = why_no_right(client) if recorded else ""
-        no_right = why_no_reconfig(client, live.servers[0], ensemble.clock) if over else ""
-    return no_right, unrecorded if unrecorded == REFUSALS["NoAuthError"] else ""
+        may_not_write = has_ledger and why_no_right(client) == NO_RIGHT
+        no_reconfig = why_no_reconfig(client, live.servers[0], ensemble.clock) if reconfigures else ""
+    return MissingRights(to_reconfigure=no_reconfig, to_write_ledger=NO_RIGHT if may_not_write else "")

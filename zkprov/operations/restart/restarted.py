@@ -14,8 +14,13 @@ STOPPED = "stopped"
 """In place of a process, if it is known that none runs."""
 
 
+def is_resumed(run: ActiveRun, step: Step) -> bool:
+    """Whether an earlier attempt of the run was interrupted at this step."""
+    return run.attempt > 0 and step.number == run.first
+
+
 def process_of(survey: Survey, name: str) -> str:
-    """What tells the server's process from all others, or `STOPPED`; empty if unknown."""
+    """The id of the server's process, or `STOPPED`; empty if unknown."""
     disk = survey.disk(name)
     if disk is None:
         return ""

@@ -13,10 +13,10 @@ import msgspec
 
 from zkprov.checks.changes.lost_quorum import Part, ids_with, parts_of, ways_to_quorum
 from zkprov.checks.changes.stop_or_remove import member_named
-from zkprov.checks.cluster.overwritten import REPAIR
+from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.own_disk import how_to_correct_id, why_not_start
+from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.recognize import Shape
 from zkprov.checks.verdict import GateResult, Verdict
@@ -24,13 +24,13 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.proved_steps import make_step
-from zkprov.operations.restart.start_rule import STATUS, Extent, Start, why_data_could_be_lost
+from zkprov.operations.restart.start_rule import SHOW_STATUS, Extent, Start, why_data_could_be_lost
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import WHILE_DOWN_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of
-from zkprov.plan.refusals import AGAIN, as_command, refuse_by_gate
+from zkprov.plan.refusals import AGAIN, refuse_by_gate
 from zkprov.plan.step import Step, StepKind
 
 
@@ -56,17 +56,18 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     if gate := gate_against_start(health):
         return _refuse_by(gate, request.command)
     parts = parts_of(topology)
-    asked = frozenset(i for name in request.names if (i := member_named(topology, name).id) is not None)
+    named = [member_named(topology, name) for name in request.names]
+    asked = frozenset(member.id for member in named if member.id is not None)
     # the same command may be repeated after it has started some of them
     wanted = asked - ids_with(parts, Part.WAITS)
     if not wanted or request.every or request.options.configure or request.options.reboot:
-        ways = ways_to_quorum(topology) or (as_command(health.gate(Gate.ONE_LEADER).remedy),)
+        suggestions = ways_to_quorum(topology) or health.gate(Gate.ONE_LEADER).next
         evidence = ("without a quorum, zkprov only starts members that are down and named in --only",)
         return Refusal(
             Rule.ASK_EVERY_SERVER,
             "the ensemble has no quorum.",
-            evidence,
-            (*ways, STATUS),
+            evidence=evidence,
+            next=(*suggestions, SHOW_STATUS),
             exit_code=ExitCode.NOT_HEALTHY,
         )
     if unfit := sorted(wanted - ids_with(parts, Part.STARTABLE)):
@@ -76,10 +77,10 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     if refusal := why_data_could_be_lost(start, request.options.accepted):
         return refusal
     order = start.order
-    plan = plan_of(
-        health, live, inventory, request, kind=PlanKind.START, steps=_steps(health, live, order, start.running)
-    )
-    started = tuple(Restarted(topology.name_of(i), server, False) for i in order if (server := live.get(i)))
+    steps = _steps(health, live, order, start.running)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.START, steps=steps)
+    servers = [server for server in map(live.get, order) if server is not None]
+    started = tuple(Restarted(topology.name_of(server.id), server, up=False) for server in servers)
     notes = tuple(_notes(start))
     unchecked = tuple(_unchecked(topology, live, request))
     return msgspec.structs.replace(plan, restarted=started, notes=notes, unchecked=unchecked, format=WHILE_DOWN_FORMAT)
@@ -88,21 +89,27 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
 def gate_against_start(health: Health) -> GateResult | None:
     """The gate that forbids starting a member: a danger, an overwritten zoo.cfg, or no proof of one quorum (R1)."""
     # a server that has stopped because of a full disk must be started again
-    harmless = {Gate.NO_INCIDENT} if all(i.shape is Shape.FULL_DISK for i in health.incidents) else set()
+    only_full_disks = all(incident.shape is Shape.FULL_DISK for incident in health.incidents)
+    harmless = {Gate.NO_INCIDENT} if only_full_disks else set()
     for gate in health.gates:
-        if gate.unsafe and gate.verdict is Verdict.FAIL and gate.gate not in harmless:
+        if gate.is_danger and gate.gate not in harmless:
             return gate
-    overwritten = next((gate for gate in health.gates if gate.remedy == REPAIR), None)
+    for gate in health.gates:
+        if REPAIR_ZOO_CFG in gate.next:
+            return gate
     proof = health.gate(Gate.ONE_QUORUM)
-    return overwritten or (proof if proof.verdict is not Verdict.PASS else None)
+    return None if proof.verdict is Verdict.PASS else proof
 
 
 def _refuse_by(gate: GateResult, command: str) -> Refusal:
-    if not (gate.unsafe and gate.verdict is Verdict.FAIL):
+    if not gate.is_danger:
         return refuse_by_gate(gate, command)
-    ways = (as_command(gate.remedy), STATUS) if gate.remedy else (STATUS,)
+    suggestions = (*gate.next, SHOW_STATUS)
     return Refusal(
-        Rule.ONE_QUORUM, f"the ensemble is unsafe: {gate.summary}.", tuple(map(str, gate.evidence[:8])), ways
+        Rule.ONE_QUORUM,
+        f"the ensemble is unsafe: {gate.summary}.",
+        evidence=tuple(map(str, gate.evidence[:8])),
+        next=suggestions,
     )
 
 
@@ -112,20 +119,34 @@ def _refuse_unfit(topology: Topology, live: Members, server_id: int, part: Part)
     facts = topology.member(server_id)
     server = live.get(server_id)
     disk = facts.disk.value if facts else None
-    ways = [*ways_to_quorum(topology), STATUS]
+    suggestions = [*ways_to_quorum(topology), SHOW_STATUS]
     if part is Part.EMPTY:
-        return Refusal(Rule.EMPTY_JOINER, f"{name} is down and has no data.", ("its disk is empty",), tuple(ways))
+        return Refusal(
+            Rule.EMPTY_JOINER,
+            f"{name} is down and has no data.",
+            evidence=("its disk is empty",),
+            next=tuple(suggestions),
+        )
     if facts is None or disk is None or server is None:
         why = str(facts.disk) if facts else "it is not in the inventory"
-        ways.insert(0, ("", f"make {name} reachable, and its files readable for zkprov"))
+        suggestions.insert(0, manual_step(f"make {name} reachable, and its files readable for zkprov"))
     else:
         why = (
             why_not_start(disk, server) or "it does not answer: it may be loading its data, hang, or have a new address"
         )
-        if corrected := how_to_correct_id(name, disk, server):
-            ways[:0] = [corrected, Suggestion(f"zkprov restart --only {name}", AGAIN)]
-    rule, code = (Rule.ASK_EVERY_SERVER, 4) if part is Part.UNREAD else (Rule.EMPTY_JOINER, 3)
-    return Refusal(rule, f"{name} is down and cannot be started safely.", (f"{name}: {why}",), tuple(ways), code)
+        if corrected := suggest_correcting_id(name, disk, server):
+            suggestions[:0] = [corrected, Suggestion(f"zkprov restart --only {name}", AGAIN)]
+
+    headline = f"{name} is down and cannot be started safely."
+    if part is Part.UNREAD:
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            headline,
+            evidence=(f"{name}: {why}",),
+            next=tuple(suggestions),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
+    return Refusal(Rule.EMPTY_JOINER, headline, evidence=(f"{name}: {why}",), next=tuple(suggestions))
 
 
 def _steps(health: Health, live: Members, order: Sequence[int], running: Set[int]) -> list[Step]:
@@ -133,7 +154,10 @@ def _steps(health: Health, live: Members, order: Sequence[int], running: Set[int
     for number, server_id in enumerate(order, 1):
         name = health.topology.name_of(server_id)
         here = frozenset({*running, *order[:number]})
-        steps.append(make_step(health, StepKind.REVIVE, server_id, name, live, live, here, number=number))
+        step = make_step(
+            health, StepKind.REVIVE, server=server_id, host=name, before=live, after=live, here=here, number=number
+        )
+        steps.append(step)
     return steps
 
 

@@ -11,6 +11,7 @@ from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import ZkprovError
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
+from zkprov.operations.restart.start_rule import Extent
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
 from zkprov.system.tasks import at_once
@@ -34,7 +35,8 @@ def request_start(
     live = health.topology.live
     if live is None or not lacks_quorum(health.topology):
         return None
-    request = StartRequest(provenance, options, tuple(names), read_extents(ensemble, health.topology), every)
+    reached = read_extents(ensemble, health.topology)
+    request = StartRequest(provenance, options, names=tuple(names), reached=reached, every=every)
     return plan_start(health, live, ensemble.inventory, request)
 
 
@@ -43,10 +45,10 @@ def _is_electing(topology: Topology) -> bool:
     return topology.live is not None and lacks_quorum(topology) and topology.live.quorums.contains_quorum(running)
 
 
-def read_extents(ensemble: Ensemble, topology: Topology) -> dict[int, tuple[int, int]]:
+def read_extents(ensemble: Ensemble, topology: Topology) -> dict[int, Extent]:
     """Id → the epoch and the last zxid on its disk. Members without data, or with an unreadable one, are left out."""
 
-    def read(name: str) -> tuple[int, int] | None:
+    def read(name: str) -> Extent | None:
         disk = topology.survey.disk(name)
         if disk is None or is_blank(disk) or ensemble.inventory.host(name) is None:
             return None
@@ -55,9 +57,9 @@ def read_extents(ensemble: Ensemble, topology: Topology) -> dict[int, tuple[int,
             logged = ensemble.host(name).data.logged_transaction() if disk.history.last is None else None
         except ZkprovError:
             return None
-        return disk.history.current or 0, max(disk.history.end or 0, logged[0] if logged else 0)
+        logged_zxid = logged.zxid if logged else 0
+        return Extent(epoch=disk.history.current or 0, zxid=max(disk.history.end or 0, logged_zxid))
 
-    found = zip(
-        topology.members, at_once(ensemble.tasks, read, [facts.name for facts in topology.members]), strict=True
-    )
-    return {topology.member_id(facts): extent for facts, extent in found if extent is not None}
+    extents = at_once(ensemble.tasks, read, [facts.name for facts in topology.members])
+    by_member = zip(topology.members, extents, strict=True)
+    return {topology.member_id(facts): extent for facts, extent in by_member if extent is not None}

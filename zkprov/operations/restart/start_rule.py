@@ -6,6 +6,7 @@ The planner applies it to the whole plan, and the run again before each step.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence, Set
+from typing import NamedTuple
 
 from zkprov.checks.changes.lost_quorum import (
     OLDER_DATA,
@@ -20,12 +21,17 @@ from zkprov.checks.changes.lost_quorum import (
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.plan.plan import Refusal
 
-Extent = tuple[int, int]
-"""The epoch and the last zxid on a disk. An election compares them in this order."""
-STATUS = Suggestion("zkprov status", "shows all servers")
+SHOW_STATUS = Suggestion("zkprov status", "shows all servers")
+
+
+class Extent(NamedTuple):
+    """The epoch and the last zxid on a disk. An election compares them in this order."""
+
+    epoch: int = 0
+    zxid: int = 0
 
 
 class Start:
@@ -45,14 +51,16 @@ class Start:
         self.together = self.running | self.wanted
         """The members with data that run after the start."""
         self.intact = (self.together & live.voters) - frozenset(self.doubts)
-        self.empty = frozenset(i for i in ids_with(self.parts, Part.EMPTY) & live.voters if runs(topology, i))
+        """The voters among them whose data is not in doubt."""
+        empty_voters = ids_with(self.parts, Part.EMPTY) & live.voters
+        self.empty = frozenset(server_id for server_id in empty_voters if _runs(topology, server_id))
         """The voters that run without data."""
 
     def is_quorum(self, ids: Set[int]) -> bool:
         return self.live.quorums.contains_quorum(frozenset(ids))
 
     def newest_of(self, ids: Set[int]) -> Extent:
-        return max((self.reached.get(i, (0, 0)) for i in ids), default=(0, 0))
+        return max((self.reached.get(server_id, Extent()) for server_id in ids), default=Extent())
 
     @property
     def order(self) -> list[int]:
@@ -67,8 +75,8 @@ class Start:
     def newer(self) -> frozenset[int]:
         """The voters that stay down, and have newer data than all intact ones that run after the start."""
         best = self.newest_of(self.intact or self.together & self.live.voters)
-        ahead = (i for i in self.live.voters - self.together if self.newest_of({i}) > best)
-        return frozenset(i for i in ahead if not self._wins_by_epoch(i, best))
+        ahead = (server_id for server_id in self.live.voters - self.together if self.newest_of({server_id}) > best)
+        return frozenset(server_id for server_id in ahead if not self._wins_by_epoch(server_id, best))
 
     @property
     def risky(self) -> frozenset[int]:
@@ -76,18 +84,24 @@ class Start:
         doubtful = self.together & frozenset(self.doubts)
         if not self.is_quorum(self.intact):
             return doubtful
-        return frozenset(i for i in doubtful if self._wins_by_epoch(i, self.newest_of(self.intact)))
+        return frozenset(
+            server_id for server_id in doubtful if self._wins_by_epoch(server_id, self.newest_of(self.intact))
+        )
 
     def _wins_by_epoch(self, server_id: int, other: Extent) -> bool:
         """Whether a doubtful disk has a later epoch than `other`, but fewer transactions."""
         epoch, zxid = self.newest_of({server_id})
-        return server_id in self.doubts and epoch > other[0] and zxid < other[1]
+        other_epoch, other_zxid = other
+        return server_id in self.doubts and epoch > other_epoch and zxid < other_zxid
 
     def extent_lines(self, ids: Set[int]) -> tuple[str, ...]:
-        return tuple(f"{self.topology.name_of(i)}: {_extent_text(self.reached.get(i))}" for i in sorted(ids))
+        return tuple(
+            f"{self.topology.name_of(server_id)}: {_extent_text(self.reached.get(server_id))}"
+            for server_id in sorted(ids)
+        )
 
 
-def runs(topology: Topology, server_id: int) -> bool:
+def _runs(topology: Topology, server_id: int) -> bool:
     facts = topology.member(server_id)
     return facts is not None and facts.up
 
@@ -113,12 +127,17 @@ def why_step_could_lose_data(
     topology = start.topology
     if fallen := earlier - start.running:
         headline = f"the run has started {topology.names_of(fallen)}, which no longer runs with its data."
-        return Refusal(Rule.EMPTY_JOINER, headline, ("a quorum without it could lack acknowledged writes",), (STATUS,))
+        return Refusal(
+            Rule.EMPTY_JOINER,
+            headline,
+            evidence=("a quorum without it could lack acknowledged writes",),
+            next=(SHOW_STATUS,),
+        )
     first = start.running | {server_id}
     is_overtaken = start.newest_of(start.intact - first) > start.newest_of(start.intact & first)
     if is_overtaken and start.is_quorum(first | start.empty):
         headline = f"{topology.name_of(server_id)} would complete a quorum before the newest data runs."
-        return Refusal(Rule.EMPTY_JOINER, headline, start.extent_lines(start.intact), (STATUS,))
+        return Refusal(Rule.EMPTY_JOINER, headline, evidence=start.extent_lines(start.intact), next=(SHOW_STATUS,))
     return why_data_could_be_lost(start, accepted)
 
 
@@ -127,19 +146,24 @@ def _empty_completes_quorum(start: Start) -> Refusal | None:
         return None
     names_of = start.topology.names_of
     evidence = (f"running without data: {names_of(start.empty)}", f"with data: {names_of(start.together)}")
-    ways = (*ways_to_quorum(start.topology), STATUS)
-    return Refusal(Rule.EMPTY_JOINER, "a server without data would complete the quorum.", evidence, ways)
+    suggestions = (*ways_to_quorum(start.topology), SHOW_STATUS)
+    return Refusal(
+        Rule.EMPTY_JOINER, "a server without data would complete the quorum.", evidence=evidence, next=suggestions
+    )
 
 
 def _empty_wins_election(start: Start) -> Refusal | None:
     """An election compares the epochs first, and a server can have kept its epoch without its data."""
-    topology, (best_epoch, _) = start.topology, start.newest_of(start.together & start.live.voters)
+    topology = start.topology
+    best_epoch, _ = start.newest_of(start.together & start.live.voters)
     for name in map(topology.name_of, sorted(start.empty)):
         disk = topology.survey.disk(name)
         if disk is not None and (disk.history.current or 0) > best_epoch:
             evidence = (f"{name}: epoch {disk.history.current}, no transaction", *start.extent_lines(start.together))
-            ways = (("", f"stop the server on {name}"), STATUS)
-            return Refusal(Rule.EMPTY_JOINER, "a server without data would win the election.", evidence, ways)
+            suggestions = (manual_step(f"stop the server on {name}"), SHOW_STATUS)
+            return Refusal(
+                Rule.EMPTY_JOINER, "a server without data would win the election.", evidence=evidence, next=suggestions
+            )
     return None
 
 
@@ -148,16 +172,22 @@ def _data_in_doubt(start: Start) -> Refusal | None:
     risky = start.risky
     if not risky:
         return None
-    doubts = tuple(f"{topology.name_of(i)}: {start.doubts[i]}" for i in sorted(risky))
+    doubts = tuple(f"{topology.name_of(server_id)}: {start.doubts[server_id]}" for server_id in sorted(risky))
     evidence = (*doubts, *start.extent_lines(start.together & start.live.voters))
-    ways = list(ways_despite_doubts(topology, start.wanted))
+    suggestions = list(ways_despite_doubts(topology, start.wanted))
     startable = ids_with(start.parts, Part.STARTABLE) - frozenset(start.doubts)
     if start.is_quorum(start.intact | startable):
-        ways.insert(0, (start_command(topology, startable), "starts the intact data") if startable else STATUS)
+        first = Suggestion(start_command(topology, startable), "starts the intact data") if startable else SHOW_STATUS
+        suggestions.insert(0, first)
     if start.is_quorum(start.intact) and (winners := risky & start.running):
-        ways.insert(0, ("", f"first stop the server on {topology.names_of(winners)}: it would win the election"))
+        suggestions.insert(
+            0, manual_step(f"first stop the server on {topology.names_of(winners)}: it would win the election")
+        )
     return Refusal(
-        Rule.EMPTY_JOINER, f"the data on {topology.names_of(risky)} may be incomplete.", evidence, tuple(ways)
+        Rule.EMPTY_JOINER,
+        f"the data on {topology.names_of(risky)} may be incomplete.",
+        evidence=evidence,
+        next=tuple(suggestions),
     )
 
 
@@ -167,17 +197,24 @@ def _newer_stays_down(start: Start) -> Refusal | None:
     if not newer:
         return None
     accepting = f"{start_command(topology, start.wanted)} --accept {OLDER_DATA}"
-    ways = [(accepting, "if it cannot start; what only it has is then lost")]
-    if newer <= ids_with(start.parts, Part.STARTABLE):
-        ways.insert(0, (start_command(topology, newer | start.wanted), "starts the newest data first"))
+    last_resort = Suggestion(accepting, "if it cannot start; what only it has is then lost")
+    if unstartable := newer - ids_with(start.parts, Part.STARTABLE):
+        first = manual_step(
+            f"bring {topology.names_of(unstartable)} back; if a server hangs, stop it; then: zkprov status"
+        )
     else:
-        unfit = topology.names_of(newer - ids_with(start.parts, Part.STARTABLE))
-        ways.insert(0, ("", f"bring {unfit} back; if a server hangs, stop it; then: zkprov status"))
+        first = Suggestion(start_command(topology, newer | start.wanted), "starts the newest data first")
     evidence = start.extent_lines((start.together & start.live.voters) | newer)
     return Refusal(
-        Rule.EMPTY_JOINER, f"newer data is on {topology.names_of(newer)}, which would stay down.", evidence, tuple(ways)
+        Rule.EMPTY_JOINER,
+        f"newer data is on {topology.names_of(newer)}, which would stay down.",
+        evidence=evidence,
+        next=(first, last_resort),
     )
 
 
-def _extent_text(reached: Extent | None) -> str:
-    return "its data was not read" if reached is None else f"epoch {reached[0]}, up to {reached[1]:#x}"
+def _extent_text(extent: Extent | None) -> str:
+    if extent is None:
+        return "its data was not read"
+    epoch, zxid = extent
+    return f"epoch {epoch}, up to {zxid:#x}"

@@ -12,18 +12,20 @@ import msgspec
 from zkprov.checks.changes.lost_quorum import Part, ids_with, lacks_quorum, parts_of, ways_to_quorum
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
-from zkprov.checks.verdict import Evidence, GateResult, Verdict
+from zkprov.checks.verdict import Evidence, failed_gate
 from zkprov.engine.admission.left_fences import holder_after_release
 from zkprov.engine.admission.open_run import idle_run_on
 from zkprov.engine.journal.event_kinds import Acting, StepFailed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.quorumless_run import QuorumlessRun
-from zkprov.engine.run.active_run import LOOK_S
+from zkprov.engine.run.active_run import LOOK_S, StepReport
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.texts import remedy_of, stop_text
+from zkprov.engine.run.suggestions import RunError, suggestions_for
+from zkprov.engine.run.texts import describe_stop, time_limit_evidence
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.engine.steps.server_start import StartWatch
@@ -31,6 +33,8 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS, Suggestion, suggestion_lines
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.restart.start_plan import gate_against_start
 from zkprov.operations.restart.start_request import read_extents, request_start
@@ -39,8 +43,6 @@ from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
-
-DATA_GATE = "R5 data"
 
 
 class StartRun(QuorumlessRun):
@@ -52,9 +54,9 @@ class StartRun(QuorumlessRun):
         if all(facts.serving for facts in self.ensemble.probes.ask_all(plan.hosts)):
             return Result(plan.id, State.DONE, ExitCode.DONE, f"nothing to do: {', '.join(plan.hosts)} already started")
         self.ensemble.surveys.forget_recent()
-        made = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
-        fresh = request_start(self.ensemble, plan.hosts, plan.options, made)
-        if not isinstance(fresh, Plan) or (fresh.base, fresh.restarted) != (plan.base, plan.restarted):
+        provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
+        fresh = request_start(self.ensemble, plan.hosts, plan.options, provenance)
+        if not isinstance(fresh, Plan) or fresh.base != plan.base or fresh.restarted != plan.restarted:
             what = "the members or their data have changed since the plan was made"
             raise StaleError(what, place=f"plan {plan.id}", remedy=self.traits.command(plan))
         return None
@@ -66,7 +68,7 @@ class StartRun(QuorumlessRun):
         """End the run. Servers that it has started keep running."""
         return self._end(Result(self.plan.id, State.ABORTED, ExitCode.DONE, f"Aborted run {self.plan.id}."))
 
-    def act(self, step: Step) -> tuple[str, float]:
+    def act(self, step: Step) -> StepReport:
         host = self._fenced_host(step.host)
         topology = self._check_safe(step)
         since = self.clock.monotonic()
@@ -77,10 +79,10 @@ class StartRun(QuorumlessRun):
 
         running = ids_with(parts_of(topology), Part.WAITS) | {step.server}
         if not self.plan.base.quorums.contains_quorum(running):
-            return "runs, and waits for a quorum", 0.0
+            return StepReport("runs, and waits for a quorum")
         # the next server starts only after the election, so that it cannot form a quorum without the newest data
         self._await(host, lambda facts: facts.serving, since)
-        return "serves", 0.0
+        return StepReport("serves")
 
     def carry_out(self, first: int) -> Result:
         plan = self.plan
@@ -110,7 +112,7 @@ class StartRun(QuorumlessRun):
         if gate := gate_against_start(health):
             raise GateFailed(gate)
         if why := why_not_start(health.topology.survey.disk(step.host), self.plan.server(step.server)):
-            raise GateFailed(GateResult("R5 disk", Verdict.FAIL, f"{step.host}: {why}", remedy="zkprov status"))
+            raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=STATUS))
         if lacks_quorum(health.topology):
             self._check_data(health.topology, step)
         return health.topology
@@ -118,14 +120,15 @@ class StartRun(QuorumlessRun):
     def _check_data(self, topology: Topology, step: Step) -> None:
         """Raises `GateFailed` if the rest of the plan could lose acknowledged writes, as the members are now."""
         plan = self.plan
-        earlier = {s.server for s in plan.steps[: step.number - 1]}
-        later = {s.server for s in plan.steps[step.number :]} & ids_with(parts_of(topology), Part.STARTABLE)
+        earlier = {other.server for other in plan.steps[: step.number - 1]}
+        later = {other.server for other in plan.steps[step.number :]} & ids_with(parts_of(topology), Part.STARTABLE)
         live = topology.live or plan.base
         rest = Start(topology, live, later | {step.server}, read_extents(self.ensemble, topology))
         if refusal := why_step_could_lose_data(rest, step.server, earlier, plan.options.accepted):
             evidence = tuple(Evidence("", line) for line in refusal.evidence)
-            remedy = "\n".join(f"{command}    {what}".strip() for command, what in refusal.next)
-            raise GateFailed(GateResult(DATA_GATE, Verdict.FAIL, refusal.headline.rstrip("."), evidence, remedy=remedy))
+            remedy = [Suggestion(*suggestion) for suggestion in refusal.next]
+            summary = refusal.headline.rstrip(".")
+            raise GateFailed(failed_gate(Gate.DATA, summary, rule=Rule.EMPTY_JOINER, evidence=evidence, remedy=remedy))
 
     def _await(self, host: Host, is_ready: Callable[[ServerFacts], bool], since: float) -> None:
         """Raises `GateFailed` if the server exits, cannot succeed, or is not ready in time."""
@@ -140,48 +143,56 @@ class StartRun(QuorumlessRun):
             for name in self.plan.hosts:
                 self._await(self.ensemble.host(name), lambda facts: facts.serving, self.clock.monotonic())
 
-    def _failed(self, wrong: GateFailed | ZkprovError) -> Result:
+    def _failed(self, error: RunError) -> Result:
         step = self.current_step or self.plan.steps[0]
-        self.events.try_emit(StepFailed(step=step.name, why=str(wrong), gate=""))
-        if isinstance(wrong, GateFailed):
-            headline, evidence = stop_text(self.plan, step, wrong.gate)
-            evidence += (str(wrong.limit),) if wrong.limit is not None else ()
-            remedy = wrong.gate.remedy
-            code = 3 if wrong.gate.unsafe else 4
-        else:
-            headline, evidence = stop_text(self.plan, step, str(wrong))
-            remedy = remedy_of(wrong)
-            code = wrong.exit_code
-        state = State.STOPPED if isinstance(wrong, InterruptedRun) else State.ABORTED
-        following = remedy.splitlines()
-        is_about_others = isinstance(wrong, GateFailed) and wrong.gate.gate == DATA_GATE
-        if state is State.ABORTED and not is_about_others and (others := self.plan.hosts[step.number :]):
-            following.append(f"zkprov restart --only {','.join(others)}    if {step.host} cannot be started")
-        return Result(self.plan.id, state, code, headline, evidence, next=tuple(following))
+        self.events.try_emit(StepFailed(step=step.name, why=str(error), gate=""))
+        stop = describe_stop(self.plan, step, error)
+        state = State.STOPPED if isinstance(error, InterruptedRun) else State.ABORTED
+
+        suggestions = suggestions_for(error)
+        is_about_others = isinstance(error, GateFailed) and error.gate.gate == Gate.DATA
+        others = self.plan.hosts[step.number :]
+        if state is State.ABORTED and not is_about_others and others:
+            start_others = f"zkprov restart --only {','.join(others)}"
+            suggestions += (Suggestion(start_others, f"if {step.host} cannot be started"),)
+        return Result(
+            self.plan.id,
+            state,
+            error.exit_code,
+            stop.headline,
+            evidence=(*stop.evidence, *time_limit_evidence(error)),
+            next=suggestion_lines(suggestions),
+        )
 
     def _end(self, result: Result) -> Result:
         """Record the end, and release the hosts unless the run can be resumed. Adds the ensemble's state."""
         if result.state is not State.STOPPED:
-            left = (f"{name} could not be reached and still has this run's fence" for name in self.release_hosts())
-            topology = topology_of(self.ensemble.survey(clients=False))
-            if result.state is State.DONE and not any(facts.serving for facts in topology.members):
-                headline = f"Started {', '.join(self.plan.hosts)}, but the ensemble still has no quorum."
-                result = msgspec.structs.replace(result, exit_code=ExitCode.NOT_HEALTHY, headline=headline)
-            following = result.next or [f"{way}    {what}".strip() for way, what in ways_to_quorum(topology)]
-            result = msgspec.structs.replace(
-                result,
-                evidence=(*result.evidence, *left),
-                unchecked=self.plan.unchecked,
-                stands=_state_text(topology),
-                next=tuple(following) or ("zkprov status",),
-            )
+            unreached = self.release_hosts()
+            fences = tuple(f"{name} could not be reached and still has this run's fence" for name in unreached)
+            result = self._with_ensemble_state(msgspec.structs.replace(result, evidence=(*result.evidence, *fences)))
         self.try_record_end(result.state)
         return emit_run_ended(self, result)
+
+    def _with_ensemble_state(self, result: Result) -> Result:
+        topology = topology_of(self.ensemble.survey(clients=False))
+        if result.state is State.DONE and not any(facts.serving for facts in topology.members):
+            headline = f"Started {', '.join(self.plan.hosts)}, but the ensemble still has no quorum."
+            result = msgspec.structs.replace(result, exit_code=ExitCode.NOT_HEALTHY, headline=headline)
+
+        suggestions = ways_to_quorum(topology) or (STATUS,)
+        return msgspec.structs.replace(
+            result,
+            unchecked=self.plan.unchecked,
+            stands=_state_text(topology),
+            next=result.next or suggestion_lines(suggestions),
+        )
 
 
 def _state_text(topology: Topology) -> str:
     serving = [facts for facts in topology.members if facts.serving]
     if not serving:
         return "there is no quorum yet"
-    leader = next((f"; {facts.name} leads" for facts in serving if leads(facts)), "")
-    return f"{len(serving)} of {len(topology.members)} members serve{leader}"
+    text = f"{len(serving)} of {len(topology.members)} members serve"
+    if leaders := [facts.name for facts in serving if leads(facts)]:
+        text += f"; {leaders[0]} leads"
+    return text

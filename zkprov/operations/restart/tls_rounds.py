@@ -24,22 +24,41 @@ class Round(NamedTuple):
 
 def rounds_of(drift: Drift, files: Mapping[str, tuple[str, ...]]) -> tuple[Round, ...]:
     """The rolling restarts that write `files`: only one, unless servers must change between plain text and TLS."""
-    members = [h for h in drift.hosts if h.host in files]
-    changing = {h.host: found for h in members if (found := _setting(h, QUORUM_TLS))}
-    if not changing:
+    members = [member for member in drift.hosts if member.host in files]
+    wanted_tls = {}
+    for member in members:
+        if setting := _differing_setting(member, QUORUM_TLS):
+            wanted_tls[member.host] = _is_true(setting.wanted)
+    if not wanted_tls:
         return (Round(files),)
-    wants_tls = any(_is_true(found.wanted) for found in changing.values())
-    accepting = {h.host for h in members if (found := _setting(h, ACCEPT_BOTH)) and _is_true(found.there)}
-    closed = [h.host for h in members if h.host not in accepting]
+    wants_tls = any(wanted_tls.values())
+
+    rounds = []
+    if hosts := [member.host for member in members if not _accepts_both(member)]:
+        rounds.append(_accept_both(hosts, files, wants_tls=wants_tls))
+    switch = f"{QUORUM_TLS}={str(wants_tls).lower()}"
+    rounds.append(Round(dict.fromkeys(wanted_tls, ()), settings=(switch,)))
+    rounds.append(Round(files))
+    return tuple(rounds)
+
+
+def _accept_both(hosts: list[str], files: Mapping[str, tuple[str, ...]], *, wants_tls: bool) -> Round:
+    """The round after which these hosts accept connections with and without TLS."""
+    accept_both = f"{ACCEPT_BOTH}=true"
+    if not wants_tls:
+        return Round(dict.fromkeys(hosts, ()), settings=(accept_both,))
     # the files for TLS name the certificates, which a server needs to accept both
-    both = (f"{QUORUM_TLS}=false",) * wants_tls + (f"{ACCEPT_BOTH}=true",)
-    first = Round({host: files[host] if wants_tls else () for host in closed}, both)
-    second = Round(dict.fromkeys(changing, ()), (f"{QUORUM_TLS}={str(wants_tls).lower()}",))
-    return (*((first,) if closed else ()), second, Round(files))
+    return Round({host: files[host] for host in hosts}, settings=(f"{QUORUM_TLS}=false", accept_both))
 
 
-def _setting(host: HostDrift, key: str) -> SettingDrift | None:
-    return next((s for f in host.files if f.file == ZOO_CFG for s in f.settings if s.key == key), None)
+def _accepts_both(host: HostDrift) -> bool:
+    setting = _differing_setting(host, ACCEPT_BOTH)
+    return setting is not None and _is_true(setting.there)
+
+
+def _differing_setting(host: HostDrift, key: str) -> SettingDrift | None:
+    settings = [setting for file in host.files if file.file == ZOO_CFG for setting in file.settings]
+    return next((setting for setting in settings if setting.key == key), None)
 
 
 def _is_true(value: str | None) -> bool:

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from zkprov.checks.gate_names import Gate
-from zkprov.plan.plan import Plan
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.traits import Permit, Traits
 
 
 def _restart(plan: Plan) -> list[str]:
     restarts_all = len(plan.restarted) >= len(plan.base.servers)
     only = [] if restarts_all else _only_option(plan)
-    return ["restart", *only, *_change_options(plan), *_accept_options(plan)]
+    return ["restart", *only, *change_options(plan.options), *_accept_options(plan)]
 
 
 def _plan_restart(plan: Plan) -> str:
-    return " ".join(["restart", *_only_option(plan), *_change_options(plan)])
+    return " ".join(["restart", *_only_option(plan), *change_options(plan.options)])
 
 
 def _start(plan: Plan) -> list[str]:
@@ -25,11 +25,12 @@ def _only_option(plan: Plan) -> list[str]:
     return ["--only", ",".join(member.host for member in plan.restarted)]
 
 
-def _change_options(plan: Plan) -> list[str]:
+def change_options(options: Options) -> list[str]:
+    """The options of `zkprov restart` that change more than the process."""
     words = []
-    if plan.options.configure:
+    if options.configure:
         words.append("--config")
-    if plan.options.reboot:
+    if options.reboot:
         words.append("--reboot")
     return words
 

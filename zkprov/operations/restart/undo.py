@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import topology_of
@@ -17,11 +19,10 @@ from zkprov.engine.steps.server_start import serves_in_time
 from zkprov.engine.steps.undo import config_line_of, give_vote_back
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
-from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.restart.reboot import cannot_be_taken_back
+from zkprov.operations.restart.reboot import may_have_rebooted
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.restarts import former_release_of, releases_before
 from zkprov.plan.step import Step
@@ -29,20 +30,48 @@ from zkprov.plan.step import Step
 
 def undo_restart(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """Like `restart_as_before`, but None if the host was rebooted, unless the operator aborts the run."""
-    asked = cause is UndoCause.ABORT
-    again = restart_as_before(run, step, asked=asked)
-    return None if again and step.reboots and not asked and cannot_be_taken_back(run, step) else again
+    on_abort = cause is UndoCause.ABORT
+    undone = restart_as_before(run, step, on_abort=on_abort)
+    if undone and step.reboots and not on_abort and may_have_rebooted(run, step):
+        return None
+    return undone
 
 
-def restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool = True) -> str | None:
+def restart_as_before(run: ActiveRun, step: Step, *, on_abort: bool, restores_files: bool = True) -> str | None:
     """Let a server that this run has stopped serve as before. Returns what was done, or None if it does not serve as before.
 
     This needs only the host's fence: the ensemble may be waiting for this server, and the journal may be read-only.
 
-    `back`: whether files that were written may be replaced by the former ones
+    `on_abort`: whether the operator has aborted the run
+    `restores_files`: whether files that were written may be replaced by the former ones
     """
     with run.events.ignoring_lost_events():
-        return _restart_as_before(run, step, asked=asked, back=back)
+        try:
+            changes = _read_changes(run, step)
+        except (InterruptedRun, BusyError):
+            raise
+        except ZkprovError as error:
+            _report_not_undone(run, step, error.problem)
+            return None
+        if changes is None:
+            return NOTHING_CHANGED
+        return _undo_changes(run, step, changes, on_abort=on_abort, restores_files=restores_files)
+
+
+class _HostChanges(NamedTuple):
+    """What the run has changed on a host.
+
+    `former_release`: the release before the step; empty if the step keeps the release
+    `switched`: whether the next start runs another release than that
+    `can_switch_back`: whether the former release is still installed, or is not needed
+    """
+
+    host: Host
+    files_written: bool
+    server_runs: bool
+    former_release: str
+    switched: bool
+    can_switch_back: bool
 
 
 def _was_never_stopped(run: ActiveRun, step: Step) -> bool:
@@ -51,95 +80,129 @@ def _was_never_stopped(run: ActiveRun, step: Step) -> bool:
     return switches and not run.plan.begun_step(step.number)
 
 
-def _restart_as_before(run: ActiveRun, step: Step, *, asked: bool, back: bool) -> str | None:
-    run_id = run.plan.id
+def _read_changes(run: ActiveRun, step: Step) -> _HostChanges | None:
+    """Takes the host's fence for this attempt. None if the run has not touched the server."""
     host = run.ensemble.host(step.host)
-    try:
-        if _was_never_stopped(run, step) or host.fence.held_by() != run_id:
-            return NOTHING_CHANGED
-        host.fence.take(FenceHolder(run_id, run.attempt))
-        written, active = host.files.has_replaced(run_id), host.service.is_active()
-        former = former_release_of(run.plan, step)
-        switched = bool(former) and next_start_differs(host, step, former, run_id)
-        installed = not switched or bool(step.layout) or former in host.releases.installed()
-    except (InterruptedRun, BusyError):
-        raise
-    except ZkprovError as problem:
-        _not_undone(run, step, problem.problem)
+    if _was_never_stopped(run, step) or host.fence.held_by() != run.plan.id:
         return None
+    host.fence.take(run.holder)
+
+    files_written = host.files.has_replaced(run.plan.id)
+    server_runs = host.service.is_active()
+    former = former_release_of(run.plan, step)
+    switched = bool(former) and next_start_differs(host, step, former, run.plan.id)
+    can_switch_back = not switched or bool(step.layout) or former in host.releases.installed()
+    return _HostChanges(
+        host,
+        files_written=files_written,
+        server_runs=server_runs,
+        former_release=former,
+        switched=switched,
+        can_switch_back=can_switch_back,
+    )
+
+
+def _undo_changes(
+    run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool, restores_files: bool
+) -> str | None:
+    host = changes.host
     survey = run.ensemble.survey(clients=False)
     facts = survey.by_name(step.host)
-    # the release of the next start may differ from the one that runs
-    if not step.layout:
-        switched = switched and not (facts is not None and facts.serving and str(reported_release(facts)) == former)
-    if facts is not None and facts.serving and not switched:
-        if not written:
-            return _with_its_vote(run, step, f"{step.host} serves" + (f" with {former}" if former else ""))
-        # it serves with the new files
-        if asked:
-            host.files.drop_replaced(FenceHolder(run_id, run.attempt))
-        return None
-    said = []
-    written = written and back
-    if written or switched:
-        gone = "" if installed or not switched else f"{former} is no longer installed there, so it keeps {step.release}"
-        stays = gone or (_why_it_runs_on(run, step, survey, written=written) if active else "")
-        if active and not stays and host.service.run_hook_before_stop():
-            # the hook may have taken long, so look again
-            stays = _why_it_runs_on(run, step, run.ensemble.survey(clients=False), written=written)
-        if stays:
-            _not_undone(run, step, stays)
+    if facts is not None and facts.serving:
+        # the release of the next start may differ from the one that runs
+        runs_former_release = not step.layout and str(reported_release(facts)) == changes.former_release
+        if runs_former_release or not changes.switched:
+            return _leave_serving(run, step, changes, on_abort=on_abort)
+
+    if not restores_files:
+        changes = changes._replace(files_written=False)
+    restored = []
+    if changes.files_written or changes.switched:
+        if obstacle := _why_not_restored(run, step, changes, survey):
+            _report_not_undone(run, step, obstacle)
             return None
-        host.service.stop(STOP_S)
-        if switched:
-            # this comes first, because it may return zoo.cfg to its place
-            live = topology_of(survey).live or run.plan.base
-            restore_next_start(host, step, former, live, run_id, run.attempt)
-            run.events.emit(Undoing(what=f"{step.host}: switched back to {former}"))
-            said.append(f"is back on {former}")
-        if written:
-            host.files.put_back(FenceHolder(run_id, run.attempt))
-            run.events.emit(Undoing(what=f"{step.host} has its former {', '.join(step.files) or 'zoo.cfg'} again"))
-            said.append("has its former files")
+        restored = _stop_and_restore(run, step, changes, survey)
         # all hosts, because only the others know the address of a member whose own line has 0.0.0.0
         survey = run.ensemble.survey(clients=False)
-        facts = survey.by_name(step.host)
-    if not host.service.is_active():
-        if why := why_not_start(facts.disk.value if facts else None, run.plan.server(step.server)):
-            _not_undone(run, step, f"{why} (R5)")
-            return None
-        report_other_release(run, step.host, releases_before(run.plan, step.number).get(step.server, ""))
-        if not _try_start(run, host, step, asked=asked):
-            return None
-    if not serves_in_time(run, host, step.host):
+
+    runs = host.service.is_active() or _try_start(run, host, step, survey, on_abort=on_abort)
+    if not runs or not serves_in_time(run, host, step.host):
         return None
-    return _with_its_vote(run, step, f"{step.host} " + " and ".join((*said, "serves again")))
+    return _with_its_vote(run, step, f"{step.host} " + " and ".join([*restored, "serves again"]))
 
 
-def _try_start(run: ActiveRun, host: Host, step: Step, *, asked: bool) -> bool:
-    """Returns whether the server was started. One that cannot be must not keep an operator from ending the run."""
+def _leave_serving(run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool) -> str | None:
+    """A server that serves with its former release is not stopped, even if it has the new files."""
+    if changes.files_written:
+        if on_abort:
+            changes.host.files.drop_replaced(run.holder)
+        return None
+    if changes.former_release:
+        return _with_its_vote(run, step, f"{step.host} serves with {changes.former_release}")
+    return _with_its_vote(run, step, f"{step.host} serves")
+
+
+def _why_not_restored(run: ActiveRun, step: Step, changes: _HostChanges, survey: Survey) -> str:
+    """Why the host keeps its changes; empty if its server may be stopped now. Runs the hook before the stop."""
+    if not changes.can_switch_back:
+        return f"{changes.former_release} is no longer installed there, so it keeps {step.release}"
+    if not changes.server_runs:
+        return ""
+    obstacle = _why_not_stopped(run, step, survey, files_written=changes.files_written)
+    if not obstacle and changes.host.service.run_hook_before_stop():
+        # the hook may have taken long, so survey again
+        return _why_not_stopped(run, step, run.ensemble.survey(clients=False), files_written=changes.files_written)
+    return obstacle
+
+
+def _stop_and_restore(run: ActiveRun, step: Step, changes: _HostChanges, survey: Survey) -> list[str]:
+    """Returns what the server has again, in words."""
+    host = changes.host
+    host.service.stop(STOP_S)
+    restored = []
+    if changes.switched:
+        # this comes first, because it may return zoo.cfg to its place
+        former = changes.former_release
+        live = topology_of(survey).live or run.plan.base
+        restore_next_start(host, step, former, live, run.plan.id, run.attempt)
+        run.events.emit(Undoing(what=f"{step.host}: switched back to {former}"))
+        restored.append(f"is back on {former}")
+    if changes.files_written:
+        host.files.put_back(run.holder)
+        names = ", ".join(step.files) or "zoo.cfg"
+        run.events.emit(Undoing(what=f"{step.host} has its former {names} again"))
+        restored.append("has its former files")
+    return restored
+
+
+def _try_start(run: ActiveRun, host: Host, step: Step, survey: Survey, *, on_abort: bool) -> bool:
+    """Returns whether the server was started. A failed start must not keep an operator from ending the run."""
+    if why := why_not_start(survey.disk(step.host), run.plan.server(step.server)):
+        _report_not_undone(run, step, f"{why} (R5)")
+        return False
+    report_other_release(run, step.host, releases_before(run.plan, step.number).get(step.server, ""))
     try:
         host.service.start()
-    except NotHealthyError as problem:
-        if not asked:
+    except NotHealthyError as error:
+        if not on_abort:
             raise
-        _not_undone(run, step, problem.problem)
+        _report_not_undone(run, step, error.problem)
         return False
     return True
 
 
-def _why_it_runs_on(run: ActiveRun, step: Step, survey: Survey, *, written: bool) -> str:
+def _why_not_stopped(run: ActiveRun, step: Step, survey: Survey, *, files_written: bool) -> str:
     """Why a running server is not stopped, in words; empty if it may be. Even if it does not serve, it may vote."""
     reasons = ok_to_stop(check_health(survey), [step.host]).reasons
     if not reasons or Rule.SPARE_VOTER in run.plan.options.overrides:
         return ""
-    new = "the new files" if written else step.release
-    quorum = any(r.rule == Rule.SPARE_VOTER for r in reasons)
-    why = "without it the others are no quorum (R4)" if quorum else str(reasons[0])
+    new = "the new files" if files_written else step.release
+    is_needed = any(reason.rule == Rule.SPARE_VOTER for reason in reasons)
+    why = "without it the others are no quorum (R4)" if is_needed else str(reasons[0])
     return f"it runs with {new}, and {why}"
 
 
-def _not_undone(run: ActiveRun, step: Step, why: str) -> None:
+def _report_not_undone(run: ActiveRun, step: Step, why: str) -> None:
     run.report_not_undone(f"{step.host} remains as it is: {why}")
 
 

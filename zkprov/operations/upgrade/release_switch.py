@@ -10,7 +10,8 @@ member may run at each step, which replaces the gate `release` meanwhile.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence, Set
+import itertools
+from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 
 import msgspec
@@ -22,23 +23,25 @@ from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release, concerns
 from zkprov.model.release.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.operations.proved_steps import make_step, with_wait
 from zkprov.operations.restart.plan import (
     RestartRequest,
+    RollingRestart,
+    as_restarted,
     in_restart_order,
-    notes_of,
-    restart_step,
+    leader_among,
+    restart_notes,
     why_no_handover,
     why_no_quorum_left,
 )
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
-from zkprov.plan.plan import Plan, Refusal, Restarted
+from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.provenance import plan_of, with_backup
 from zkprov.plan.refusals import AGAIN, refusal_for, why_state_forbids
 from zkprov.plan.step import Step, StepKind
@@ -67,8 +70,11 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
         """The `--accept` options of this request, each with a blank before it."""
         return "".join(f" --accept {risk}" for risk in self.options.accepted)
 
-    def path(self, health: Health, running: Mapping[int, Release], rest: Sequence[Release]) -> ReleasePath:
-        """The upgrade path. `rest`: the releases that run, without the target."""
+    def is_installed(self, release: str, host: str) -> bool:
+        return release in self.laid.get(host, ())
+
+    def path(self, health: Health, running: Mapping[int, Release], others: Sequence[Release]) -> ReleasePath:
+        """The upgrade path. `others`: the releases that run, without the target."""
         raise NotImplementedError
 
     def notes(self, old: Release) -> Iterable[str]:
@@ -87,41 +93,58 @@ def plan_release_change(health: Health, inventory: Inventory, request: SwitchReq
     # only a handover of leadership needs a dynamic configuration, which is checked below
     if stop := why_state_forbids(health, request.command, unneeded=frozenset({Gate.DYNAMIC})):
         return stop
+
     running = running_releases(health.topology)
-    rest = sorted({r for r in running.values() if r != request.target})
-    if not rest:
+    others = sorted(set(running.values()) - {request.target})
+    if not others:
         return None
-    hops = refuse_mixed(health, running) if rest[0] < request.target < rest[-1] else request.path(health, running, rest)
-    if isinstance(hops, Refusal):
-        return hops
+    if others[0] < request.target < others[-1]:
+        return refuse_mixed(health, running)
+    path = request.path(health, running, others)
+    if isinstance(path, Refusal):
+        return path
+    return _plan_along(path, health, live, inventory, request)
+
+
+def _plan_along(
+    path: Sequence[Release], health: Health, live: Members, inventory: Inventory, request: SwitchRequest
+) -> Plan | Refusal:
+    """The plan that takes the members along the upgrade path."""
+    running = running_releases(health.topology)
     members = [member_named(health.topology, name) for name in request.names]
-    asked = in_restart_order([x for x in members if x.id is not None and running.get(x.id) != request.target])
-    if no_way := _no_way(health, asked, running, hops, inventory, request):
-        return no_way
-    here = voters_in_sync(health)
-    if short := why_no_quorum_left(health, live, asked, request):
-        return short
-    leader = next((x for x in asked if x.part == "leader"), None)
-    old = next(r for r in running.values() if r != request.target)
-    why_not = why_no_handover(health, leader, here, request) if leader is not None else "the leader is not restarted"
-    restarted = tuple(Restarted(x.name, s, x.up) for x in asked if x.id is not None and (s := live.get(x.id)))
-    steps = _steps(health, live, restarted, old, hops, here, request, hands_over=not why_not)
+    behind = [member for member in members if member.id is not None and running.get(member.id) != request.target]
+    asked = in_restart_order(behind)
+    refusal = _refuse_hosts(health, asked, path, inventory, request) or why_no_quorum_left(health, live, asked, request)
+    if refusal:
+        return refusal
+
+    roll = RollingRestart(health, live, members=as_restarted(asked, live), in_sync=voters_in_sync(health))
+    leader = leader_among(asked)
+    no_handover = why_no_handover(health, leader, roll.in_sync, request) if leader is not None else ""
+    old = next(release for release in running.values() if release != request.target)
+    steps = _steps(roll, old, path, request, hands_over=leader is not None and not no_handover)
+
+    notes = list(restart_notes(roll, request, no_handover))
+    if done := [server_id for server_id, release in running.items() if release == request.target]:
+        notes.append(f"{request.target} already runs on {listed(done, names_in(health.topology))}")
+    notes += first_start_notes(steps)
+    notes += request.notes(old)
+    # servers also run the releases in between, and restart under load with them
+    notes += [f"{release}: {concern}" for release in path for concern in concerns(release)]
+    if not request.target.allows_membership_changes:
+        notes.append(f"{request.target}: {request.target.least_advice}")
+    notes.append("members cannot be added or removed until all run the same release")
+
     plan = plan_of(health, live, inventory, request, kind=request.kind, steps=steps)
-    done = [i for i, r in running.items() if r == request.target]
-    own = (
-        *notes_of(health, live, restarted, here, why_not if leader is not None else "", request),
-        *([f"{request.target} already runs on {listed(done, names_in(health.topology))}"] if done else []),
-        *first_start_notes(steps),
-        *request.notes(old),
-        # servers also run the releases in between, and restart under load with them
-        *(f"{release}: {concern}" for release in hops for concern in concerns(release)),
-        *([] if request.target.allows_membership_changes else [f"{request.target}: {request.target.least_advice}"]),
-        "members cannot be added or removed until all run the same release",
-    )
     plan = msgspec.structs.replace(
-        plan, restarted=restarted, notes=own, releases={i: str(r) for i, r in sorted(running.items())}
+        plan, restarted=roll.members, notes=tuple(notes), releases=releases_to_record(health)
     )
     return with_backup(plan, health, inventory)
+
+
+def releases_to_record(health: Health) -> dict[int, str]:
+    """`Plan.releases`: id → the release that the member runs now."""
+    return {server_id: str(release) for server_id, release in sorted(running_releases(health.topology).items())}
 
 
 def settings_of_first_start(health: Health, host: str, before: Release, release: Release) -> tuple[str, ...]:
@@ -131,167 +154,216 @@ def settings_of_first_start(health: Health, host: str, before: Release, release:
 
 
 def first_start_notes(steps: Iterable[Step]) -> tuple[str, ...]:
-    hosts = ", ".join(s.host for s in steps if s.kind is StepKind.RESTART and s.settings)
+    hosts = ", ".join(step.host for step in steps if step.kind is StepKind.RESTART and step.settings)
     return (f"no snapshot yet on {hosts}: each starts once with {TRUST_EMPTY}, and then has one",) if hosts else ()
 
 
-def who_runs(health: Health, running: Mapping[int, Release]) -> tuple[str, ...]:
+def release_lines(health: Health, running: Mapping[int, Release]) -> tuple[str, ...]:
     """One line for each release, with the members that run it."""
-    by_release = {r: [i for i in running if running[i] == r] for r in sorted(set(running.values()))}
-    return tuple(f"{release} runs on {listed(ids, names_in(health.topology))}" for release, ids in by_release.items())
+    names = names_in(health.topology)
+    lines = []
+    for release in sorted(set(running.values())):
+        ids = [server_id for server_id in running if running[server_id] == release]
+        lines.append(f"{release} runs on {listed(ids, names)}")
+    return tuple(lines)
 
 
 def refuse_mixed(health: Health, running: Mapping[int, Release]) -> Refusal:
     """Refuse because the members run different releases, and the target is none to which all of them can change."""
-    ways = ways_to_one_release(health, running)
-    return Refusal(Rule.ASK_EVERY_SERVER, "the members run different releases.", who_runs(health, running), ways)
-
-
-def ways_to_one_release(health: Health, running: Mapping[int, Release]) -> tuple[tuple[str, str], ...]:
-    """Commands after which all members run one release, each with its purpose."""
-    if ways := commands_to_one_release(running.values()):
-        return ways
-    first, second, *_ = sorted(set(running.values()))
-    oldest = [i for i in sorted(running) if running[i] == first]
-    names = names_in(health.topology)
-    path = ", then ".join(map(str, upgrade_path(first, second))) or "a release that others run"
-    return (
-        ("", f"change {listed(oldest, names)} manually to {path}, one server at a time; before each stop:"),
-        Suggestion(f"zkprov ok-to-stop {listed(oldest[:1], names)}", ""),
+    suggestions = steps_to_one_release(health, running)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "the members run different releases.",
+        evidence=release_lines(health, running),
+        next=suggestions,
     )
 
 
-def commands_to_one_release(running: Iterable[Release]) -> tuple[tuple[str, str], ...]:
+def steps_to_one_release(health: Health, running: Mapping[int, Release]) -> Suggestions:
+    """Commands after which all members run one release, each with its purpose."""
+    if suggestions := commands_to_one_release(running.values()):
+        return suggestions
+    first, second, *_ = sorted(set(running.values()))
+    oldest = [server_id for server_id in sorted(running) if running[server_id] == first]
+    names = names_in(health.topology)
+    path = ", then ".join(map(str, upgrade_path(first, second))) or "a release that others run"
+    return (
+        manual_step(f"change {listed(oldest, names)} manually to {path}, one server at a time; before each stop:"),
+        Suggestion(f"zkprov ok-to-stop {listed(oldest[:1], names)}"),
+    )
+
+
+def commands_to_one_release(running: Iterable[Release]) -> Suggestions:
     """The upgrade and the downgrade that are allowed between two releases. No single command brings three together."""
     releases = sorted(set(running))
     if len(releases) != 2:
         return ()
     old, new = releases
-    up = Suggestion(f"zkprov upgrade --to {new}", "completes the interrupted upgrade")
-    back = Suggestion(f"zkprov downgrade --to {old} --reason …", "returns to the older release")
-    return (up,) * may_upgrade(old, new).allowed + (back,) * may_downgrade(new, old).allowed
+    commands = []
+    if may_upgrade(old, new).allowed:
+        commands.append(Suggestion(f"zkprov upgrade --to {new}", "completes the interrupted upgrade"))
+    if may_downgrade(new, old).allowed:
+        commands.append(Suggestion(f"zkprov downgrade --to {old} --reason …", "returns to the older release"))
+    return tuple(commands)
 
 
-def _no_way(
-    health: Health,
-    asked: Sequence[Leaver],
-    running: Mapping[int, Release],
-    hops: Sequence[Release],
-    inventory: Inventory,
-    request: SwitchRequest,
+def _refuse_hosts(
+    health: Health, asked: Sequence[Leaver], path: Sequence[Release], inventory: Inventory, request: SwitchRequest
 ) -> Refusal | None:
     """Refuse if a host cannot change its release, a release on the path is not available, or a rollback is impossible."""
     again = Suggestion(request.command, AGAIN)
-    name_it = ("", f"add it to zkprov_releases ({inventory.path})")
-    hosts = {x.name: inventory.host(x.name) for x in asked}
-    strange = tuple(f"{n} is not in the group {inventory.ensemble}" for n, host in hosts.items() if host is None)
-    if strange:
-        way_out = ("", f"add it to {inventory.path}, so that zkprov can stop and start it")
+    if unknown := [member.name for member in asked if inventory.host(member.name) is None]:
         return Refusal(
             Rule.ASK_EVERY_SERVER,
             "zkprov cannot upgrade every member.",
-            strange,
-            (way_out, again),
+            evidence=tuple(f"{name} is not in the group {inventory.ensemble}" for name in unknown),
+            next=(manual_step(f"add it to {inventory.path}, so that zkprov can stop and start it"), again),
             exit_code=ExitCode.NOT_HEALTHY,
         )
-    known = [(x, host) for x in asked if (host := hosts[x.name]) is not None]
-    if fixed := tuple(
-        f"{host.name}: {why}" for _, host in known if (why := host.why_no_switch or request.fixed.get(host.name))
-    ):
-        ways = (
-            [Suggestion("zkprov adopt", "lets the units start releases that zkprov can switch")]
-            if request.fixed
-            else []
-        )
-        ways.append(
-            Suggestion(f"zkprov ok-to-stop {asked[0].name}", "before you change it manually; the same for each member")
-        )
-        return Refusal(Rule.NONE, "zkprov cannot change the release of every member.", fixed, tuple(ways))
-    unfit = [
-        f"{x.name}: {r}: {why}"
-        for x, _ in known
-        for r in hops
-        for why in why_next_start_fails(health.topology, x.name, r)
-    ]
-    if unfit:
-        correct = ("", "correct these lines; that needs no restart")
-        headline = "a member would not start with the new release."
-        return Refusal(Rule.ASK_EVERY_SERVER, headline, tuple(unfit), (correct, again), exit_code=ExitCode.NOT_HEALTHY)
-    unnamed = [
-        r
-        for r in map(str, hops)
-        if all(h.source_of(r) is None and r not in request.laid.get(h.name, ()) for _, h in known)
-    ]
-    if unnamed:
-        others = tuple(f"the upgrade path also needs {r}" for r in unnamed[1:])
-        listed = dict.fromkeys(release for _, host in known for release in host.releases)
-        evidence = (f"zkprov_releases has {', '.join(listed) or 'no release'}", *others)
+
+    hosts = [host for member in asked if (host := inventory.host(member.name)) is not None]
+    return (
+        _refuse_unswitchable(hosts, request)
+        or refuse_failing_start(health, hosts, path, then=(again,))
+        or _refuse_unavailable(hosts, path, inventory, request)
+        or _refuse_without_rollback(health, asked, inventory, request)
+    )
+
+
+def _refuse_unswitchable(hosts: Sequence[InventoryHost], request: SwitchRequest) -> Refusal | None:
+    reasons = {host.name: host.why_no_switch or request.fixed.get(host.name) for host in hosts}
+    evidence = tuple(f"{name}: {why}" for name, why in reasons.items() if why)
+    if not evidence:
+        return None
+    suggestions = []
+    if request.fixed:
+        suggestions.append(Suggestion("zkprov adopt", "lets the units start releases that zkprov can switch"))
+    suggestions.append(
+        Suggestion(f"zkprov ok-to-stop {hosts[0].name}", "before you change it manually; the same for each member")
+    )
+    return Refusal(
+        Rule.NONE, "zkprov cannot change the release of every member.", evidence=evidence, next=tuple(suggestions)
+    )
+
+
+def refuse_failing_start(
+    health: Health, hosts: Sequence[InventoryHost], path: Sequence[Release], then: Suggestions = ()
+) -> Refusal | None:
+    """Refuse if a release on the path would not start with a member's files. `then`: what follows their correction."""
+    evidence = []
+    for host, release in itertools.product(hosts, path):
+        problems = why_next_start_fails(health.topology, host.name, release)
+        evidence += [f"{host.name}: {release}: {problem}" for problem in problems]
+    if not evidence:
+        return None
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "a member would not start with the new release.",
+        evidence=tuple(evidence),
+        next=(manual_step("correct these lines; that needs no restart"), *then),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _refuse_unavailable(
+    hosts: Sequence[InventoryHost], path: Sequence[Release], inventory: Inventory, request: SwitchRequest
+) -> Refusal | None:
+    releases = [str(release) for release in path]
+    suggestions = (_add_to_releases(inventory), Suggestion(request.command, AGAIN))
+
+    def can_have(host: InventoryHost, release: str) -> bool:
+        return host.source_of(release) is not None or request.is_installed(release, host.name)
+
+    if unnamed := [release for release in releases if not any(can_have(host, release) for host in hosts)]:
+        named = ", ".join(dict.fromkeys(release for host in hosts for release in host.releases))
+        evidence = [f"zkprov_releases has {named or 'no release'}"]
+        evidence += [f"the upgrade path also needs {release}" for release in unnamed[1:]]
         return Refusal(
             Rule.NONE,
             f"{unnamed[0]} is not in zkprov_releases.",
-            evidence,
-            (name_it, again),
+            evidence=tuple(evidence),
+            next=suggestions,
             exit_code=ExitCode.WRONG_USAGE,
         )
-    lacking = [
-        f"{host.name}: {why}"
-        for _, host in known
-        for release in map(str, hops)
-        if release not in request.laid.get(host.name, ()) and (why := why_not_installable(host, release))
-    ]
-    if lacking:
-        return Refusal(
-            Rule.NONE,
-            "a release on the upgrade path is not available.",
-            tuple(lacking),
-            (name_it, again),
-            exit_code=ExitCode.WRONG_USAGE,
-        )
-    stuck = [
-        (host, running[x.id])
-        for x, host in known
-        if x.id is not None and str(running[x.id]) not in request.laid.get(host.name, ())
-    ]
-    if stuck:
-        evidence = tuple(f"{host.name} runs {r}, but has no separate installation of it" for host, r in stuck)
-        # only a local installation is found by the inventory
-        install = [
-            name_it
-            if host.connection == "local"
-            else ("", f"install it as {host.install_dir}/apache-zookeeper-{r}-bin")
-            for host, r in stuck
-        ]
-        return Refusal(
-            Rule.UNDO_WHAT_IS_SURE, "a rollback would be impossible.", evidence, (*dict.fromkeys(install), again)
-        )
-    return None
+
+    evidence = []
+    for host, release in itertools.product(hosts, releases):
+        if not request.is_installed(release, host.name) and (why := why_not_installable(host, release)):
+            evidence.append(f"{host.name}: {why}")
+    if not evidence:
+        return None
+    return Refusal(
+        Rule.NONE,
+        "a release on the upgrade path is not available.",
+        evidence=tuple(evidence),
+        next=suggestions,
+        exit_code=ExitCode.WRONG_USAGE,
+    )
+
+
+def _refuse_without_rollback(
+    health: Health, asked: Sequence[Leaver], inventory: Inventory, request: SwitchRequest
+) -> Refusal | None:
+    running = running_releases(health.topology)
+    evidence = []
+    installs = []
+    for member in asked:
+        host = inventory.host(member.name)
+        if host is None or member.id is None:
+            continue
+        release = running[member.id]
+        if request.is_installed(str(release), host.name):
+            continue
+        evidence.append(f"{host.name} runs {release}, but has no separate installation of it")
+        if host.is_local:
+            # only a local installation is found by the inventory
+            installs.append(_add_to_releases(inventory))
+        else:
+            installs.append(manual_step(f"install it as {host.install_dir}/apache-zookeeper-{release}-bin"))
+    if not evidence:
+        return None
+    suggestions = (*dict.fromkeys(installs), Suggestion(request.command, AGAIN))
+    return Refusal(
+        Rule.UNDO_WHAT_IS_SURE, "a rollback would be impossible.", evidence=tuple(evidence), next=suggestions
+    )
+
+
+def _add_to_releases(inventory: Inventory) -> Suggestion:
+    return manual_step(f"add it to zkprov_releases ({inventory.path})")
 
 
 def _steps(
-    health: Health,
-    live: Members,
-    restarted: Sequence[Restarted],
-    old: Release,
-    hops: Sequence[Release],
-    here: Set[int],
-    request: SwitchRequest,
-    *,
-    hands_over: bool,
+    roll: RollingRestart, old: Release, path: Sequence[Release], request: SwitchRequest, *, hands_over: bool
 ) -> list[Step]:
-    hosts = tuple(x.host for x in restarted)
-    install = make_step(health, StepKind.LAY_OUT, restarted[0].server.id, "", live, live, here)
-    steps = [msgspec.structs.replace(install, number=n, release=str(r), hosts=hosts) for n, r in enumerate(hops, 1)]
-    continued = len(restarted) < len(live.servers)
+    first = roll.members[0]
+    hosts = tuple(member.host for member in roll.members)
+    install = make_step(
+        roll.health,
+        StepKind.LAY_OUT,
+        server=first.server.id,
+        host="",
+        before=roll.live,
+        after=roll.live,
+        here=roll.in_sync,
+    )
+    steps = [
+        msgspec.structs.replace(install, number=number, release=str(release), hosts=hosts)
+        for number, release in enumerate(path, 1)
+    ]
+
     settle_s = request.options.settle_s
-    for before, release in zip((old, *hops), hops, strict=False):
+    # if some members run the target already, an earlier run has done the soak
+    needs_soak = len(roll.members) >= len(roll.live.servers)
+    first_wait_s = max(request.options.soak_s, settle_s) if needs_soak else settle_s
+    for before, release in itertools.pairwise((old, *path)):
         # the leader comes last, and hands over leadership if both releases allow it
-        may = hands_over and before.allows_membership_changes and release.allows_membership_changes
-        for member in restarted:
-            over = may and member is restarted[-1]
-            once = settings_of_first_start(health, member.host, before, release)
-            undo = f"start it with {before} again"
-            given = {"release": str(release), "settings": once, "undo": undo}
-            step = restart_step(health, live, member, here, len(steps) + 1, hands_over=over, **given)
-            first = member is restarted[0] and not continued
-            steps += with_wait(step, max(request.options.soak_s, settle_s) if first else settle_s)
+        last_hands_over = hands_over and before.allows_membership_changes and release.allows_membership_changes
+        for member in roll.members:
+            step = msgspec.structs.replace(
+                roll.step(member, len(steps) + 1, hands_over=last_hands_over and member is roll.members[-1]),
+                release=str(release),
+                settings=settings_of_first_start(roll.health, member.host, before, release),
+                undo=f"start it with {before} again",
+            )
+            steps += with_wait(step, first_wait_s if member is first else settle_s)
     return steps

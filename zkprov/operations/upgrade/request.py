@@ -13,10 +13,11 @@ from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.errors import BadInput
 from zkprov.model.release.release import Release
 from zkprov.operations.remove_node.request import live_members, members_leaving
+from zkprov.operations.restart.releases import accept_running
 from zkprov.operations.restart.request import missing_rights
 from zkprov.operations.upgrade.plan import DowngradeRequest, UpgradeRequest, plan_upgrade
 from zkprov.operations.upgrade.release_switch import SwitchRequest, plan_release_change
-from zkprov.operations.upgrade.steps import installed_releases
+from zkprov.operations.upgrade.steps import InstalledReleases, installed_releases
 from zkprov.plan.plan import Options, Plan, Refusal
 
 Switch = TypeVar("Switch", bound=SwitchRequest)
@@ -26,7 +27,7 @@ def request_upgrade(
     ensemble: Ensemble, target: str, options: Options, made_by: str | None = None
 ) -> Plan | Refusal | None:
     """Plan to upgrade all members to `target`. None if all run it. Raises `BadInput` for an invalid release."""
-    request, health = _switch(ensemble, UpgradeRequest, target, options, made_by)
+    request, health = _prepare_switch(ensemble, UpgradeRequest, target, options, made_by)
     return plan_upgrade(health, ensemble.inventory, request)
 
 
@@ -36,11 +37,11 @@ def request_downgrade(
     """Like `request_upgrade`, to an older release. Also raises `BadInput` without a reason."""
     if not options.reason.strip():
         raise BadInput("a downgrade needs a reason", place="--reason", remedy="give a reason; the journal keeps it")
-    request, health = _switch(ensemble, DowngradeRequest, target, options, made_by)
+    request, health = _prepare_switch(ensemble, DowngradeRequest, target, options, made_by)
     return plan_release_change(health, ensemble.inventory, request)
 
 
-def _switch(
+def _prepare_switch(
     ensemble: Ensemble, kind: type[Switch], target: str, options: Options, made_by: str | None
 ) -> tuple[Switch, Health]:
     """The request, and the ensemble's health with its present releases accepted."""
@@ -48,13 +49,22 @@ def _switch(
     if str(wanted) != target.strip():
         raise BadInput(f"not a ZooKeeper release: {target[:40]!r}", place="--to", remedy="write it like 3.9.5")
     topology = topology_of(ensemble.surveys.take_patiently())
-    names, _ = members_leaving(ensemble, [str(s.id) for s in live_members(topology).servers])
-    no_right, unrecorded = missing_rights(ensemble, topology, options.handover)
+    names, _ = members_leaving(ensemble, [str(server.id) for server in live_members(topology).servers])
+    missing = missing_rights(ensemble, topology, hands_over=options.handover)
+
     running = running_releases(topology)
-    laid, fixed = installed_releases(ensemble, names) if set(running.values()) - {wanted} else ({}, {})
-    health = steady_health(ensemble, releases={i: frozenset({str(r)}) for i, r in running.items()})
-    made = new_provenance(ensemble, made_by)
+    all_run_target = set(running.values()) <= {wanted}
+    installed = InstalledReleases({}, {}) if all_run_target else installed_releases(ensemble, names)
+    health = steady_health(ensemble, releases=accept_running(running))
+
     request = kind(
-        made, options, names, no_right=no_right, unrecorded=unrecorded, target=wanted, laid=laid, fixed=fixed
+        new_provenance(ensemble, made_by),
+        options,
+        names,
+        no_right=missing.to_reconfigure,
+        unrecorded=missing.to_write_ledger,
+        target=wanted,
+        laid=installed.by_host,
+        fixed=installed.unswitchable,
     )
     return request, health

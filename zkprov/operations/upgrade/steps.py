@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 import msgspec
 
@@ -18,8 +19,8 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import NotSwitchable, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.release.release import Release
-from zkprov.model.suggestion import Suggestion
-from zkprov.operations.restart.releases import allowed_releases, runs_now
+from zkprov.model.suggestion import manual_step
+from zkprov.operations.restart.releases import allowed_releases, present_releases
 from zkprov.operations.restart.steps import RollingHandler
 from zkprov.operations.upgrade.release_switch import commands_to_one_release
 from zkprov.plan.plan import Plan
@@ -27,19 +28,25 @@ from zkprov.plan.restarts import owning_step, releases_before, target_release
 from zkprov.plan.step import Step, StepKind
 
 
-def installed_releases(ensemble: Ensemble, names: Sequence[str]) -> tuple[dict[str, tuple[str, ...]], dict[str, str]]:
-    """(host → installed releases, host → why zkprov cannot switch it). Hosts that the inventory excludes are not asked."""
-    laid = {}
-    fixed = {}
+class InstalledReleases(NamedTuple):
+    """`by_host`: host → its releases. `unswitchable`: host → why zkprov cannot switch its release."""
+
+    by_host: dict[str, tuple[str, ...]]
+    unswitchable: dict[str, str]
+
+
+def installed_releases(ensemble: Ensemble, names: Sequence[str]) -> InstalledReleases:
+    """Hosts whose release cannot be switched according to the inventory are not asked."""
+    installed = InstalledReleases(by_host={}, unswitchable={})
     for name in names:
         host = ensemble.inventory.host(name)
         if host is None or host.why_no_switch:
             continue
         try:
-            laid[name] = ensemble.host(name).releases.installed()
-        except NotSwitchable as problem:
-            fixed[name] = f"{problem.problem}: {problem.remedy}"
-    return laid, fixed
+            installed.by_host[name] = ensemble.host(name).releases.installed()
+        except NotSwitchable as error:
+            installed.unswitchable[name] = f"{error.problem}: {error.remedy}"
+    return installed
 
 
 def install_releases(run: ActiveRun, step: Step, *, any_unit: bool = False) -> str:
@@ -71,23 +78,23 @@ class UpgradeHandler(RollingHandler):
     def summary(self, run: ActiveRun) -> Summary:
         """The new release, and what to change in the inventory."""
         target = target_release(run.plan)
-        others = [h.name for h in run.ensemble.inventory.hosts if h.release != target]
+        others = [host.name for host in run.ensemble.inventory.hosts if host.release != target]
         write = f"set zkprov_release: {target} in {run.ensemble.inventory.path}, or plan configure reports a difference"
-        return Summary(f"all run {target}", next=(write,) if others else ())
+        return Summary(f"all run {target}", next=(manual_step(write),) if others else ())
 
-    def turns(self, run: ActiveRun, step: Step) -> str:
-        runs = _running_releases(run, step)
-        return "; ".join(
-            f"{release} on {server_names(run.plan, (i for i in sorted(runs) if runs[i] == release))}"
-            for release in sorted(set(runs.values()))
-        )
+    def progress_text(self, run: ActiveRun, step: Step) -> str:
+        running = _running_releases(run, step)
+        return _releases_text(run.plan, running, sorted(set(running.values())))
 
     def aborted(self, run: ActiveRun, abort: Abort) -> Result:
         """Adds the release of each member, and how to complete or roll back an upgrade."""
         result = super().aborted(run, abort)
-        mixed, again = _releases(run.plan, runs_now(run.ensemble, run.plan, abort.step))
-        result = msgspec.structs.replace(result, stands=f"{result.stands}; {mixed}", next=(*result.next, *again))
-        if not again:
+        running = present_releases(run.ensemble, run.plan, abort.step)
+        releases = sorted(set(map(Release.parse, running.values())))
+        state = _releases_text(run.plan, running, map(str, releases))
+        commands = _commands_after_abort(releases)
+        result = msgspec.structs.replace(result, stands=f"{result.stands}; {state}", next=(*result.next, *commands))
+        if not commands:
             return result
         return msgspec.structs.replace(with_missing_members(run, result), exit_code=ExitCode.NOT_HEALTHY)
 
@@ -96,16 +103,23 @@ def _running_releases(run: ActiveRun, step: Step) -> dict[int, str]:
     """Id → release. If the members cannot be asked, it is their release by the steps that are done."""
     if not run.stop.is_set():
         with contextlib.suppress(ZkprovError):
-            return runs_now(run.ensemble, run.plan, step)
+            return present_releases(run.ensemble, run.plan, step)
     return releases_before(run.plan, owning_step(run.plan, step).number)
 
 
-def _releases(plan: Plan, runs: Mapping[int, str]) -> tuple[str, tuple[str, ...]]:
-    """The release of each member in words, and commands that bring all to one release."""
-    releases = sorted({Release.parse(r) for r in runs.values()})
-    text = "; ".join(f"{r} on {server_names(plan, (i for i in sorted(runs) if runs[i] == str(r)))}" for r in releases)
+def _releases_text(plan: Plan, running: Mapping[int, str], releases: Iterable[str]) -> str:
+    """Each of the releases with its members, such as `3.8.6 on zk1; 3.9.5 on zk2, zk3`."""
+    parts = []
+    for release in releases:
+        ids = [server_id for server_id in sorted(running) if running[server_id] == release]
+        parts.append(f"{release} on {server_names(plan, ids)}")
+    return "; ".join(parts)
+
+
+def _commands_after_abort(releases: Sequence[Release]) -> tuple[str, ...]:
+    """Commands that bring all members to one release; none if they run one. `releases`: oldest first."""
     if len(releases) < 2:
-        return text, ()
+        return ()
+    commands = tuple(suggestion.command for suggestion in commands_to_one_release(releases))
     # if no command is allowed, this one says what to do manually
-    upgrade = Suggestion(f"zkprov upgrade --to {releases[-1]}", "")
-    return text, tuple(command for command, _ in commands_to_one_release(releases) or (upgrade,))
+    return commands or (f"zkprov upgrade --to {releases[-1]}",)

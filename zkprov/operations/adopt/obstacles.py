@@ -1,0 +1,218 @@
+"""What only the operator can solve before an adoption. One refusal names all of it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence, Set
+
+import msgspec
+
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.own_disk import how_to_find_server
+from zkprov.model.cluster.members import Members
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.hosts import STOPPED, SUPER_PASSWORD, Inventory
+from zkprov.model.release.release import TABLE, Release
+from zkprov.model.release.upgrade_path import may_upgrade
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.text.shell import shell_command
+from zkprov.operations.adopt.findings import AdoptionGaps, member_disks
+from zkprov.operations.adopt.layout_plan import LayoutChange, member_hosts
+from zkprov.plan.plan import Refusal
+from zkprov.plan.refusals import AGAIN
+
+COMMAND = "zkprov adopt"
+ONCE_FIXED = Suggestion(COMMAND, AGAIN)
+MAKE_READABLE = manual_step("make it readable: check zkprov_config_dir and the access to the host")
+CLOSED_FOLDER = 'docs/adopting.md, "If ZooKeeper cannot write next to zoo.cfg"'
+
+
+def common_obstacles(
+    topology: Topology, live: Members, inventory: Inventory, gaps: AdoptionGaps, change: LayoutChange
+) -> list[Refusal]:
+    """What stops every adoption and conversion, besides `change.obstacles`."""
+    rewritten = {member.host for member in gaps.members if member.restart or member.host in change.moves}
+    refusals = (
+        _refuse_not_in_inventory(topology, live, inventory),
+        _refuse_unread(topology),
+        _refuse_other_zoo_cfg(topology),
+        _refuse_no_right(topology, gaps),
+        _refuse_closed_folders(topology, inventory, change),
+        refuse_other_manager(inventory, rewritten, (*change.lines, *gaps.lines)),
+    )
+    return [refusal for refusal in refusals if refusal is not None]
+
+
+def join_obstacles(obstacles: Sequence[Refusal]) -> Refusal:
+    """One refusal for at least one obstacle. Several obstacles are numbered."""
+    if len(obstacles) == 1:
+        (only,) = obstacles
+        if any(command == COMMAND for command, _ in only.next):
+            return only
+        return msgspec.structs.replace(only, next=(*only.next, ONCE_FIXED))
+
+    evidence = []
+    suggestions = []
+    for number, obstacle in enumerate(obstacles, 1):
+        evidence.append(f"{number}. {obstacle}")
+        evidence += [f"   {line}" for line in obstacle.evidence]
+        suggestions += _numbered_suggestions(obstacle, number)
+    return Refusal(
+        Rule.NONE,
+        f"{len(obstacles)} obstacles must be removed before the adoption.",
+        evidence=tuple(evidence),
+        next=(*dict.fromkeys(suggestions), ONCE_FIXED),
+        exit_code=max(obstacle.exit_code for obstacle in obstacles),
+    )
+
+
+def _numbered_suggestions(obstacle: Refusal, number: int) -> list[Suggestion]:
+    """The suggestions without the final `zkprov adopt`. The first one names the number of the obstacle."""
+    own = [
+        Suggestion(command, purpose.removesuffix(", then:")) for command, purpose in obstacle.next if command != COMMAND
+    ]
+    if own:
+        own[0] = Suggestion(own[0].command, f"for {number}: {own[0].purpose}")
+    return own
+
+
+def refuse_old_release(topology: Topology) -> Refusal | None:
+    """R12: a release that cannot change its configuration safely must be upgraded first."""
+    running = {facts.name: Release.read(facts.srvr.value.release) for facts in topology.members if facts.srvr.value}
+    old = {
+        name: release
+        for name, release in running.items()
+        if release is not None and not release.allows_membership_changes
+    }
+    if not old:
+        return None
+
+    paths = "; ".join(dict.fromkeys(map(_upgrade_path_text, old.values())))
+    return Refusal(
+        Rule.DYNAMIC_CONFIG,
+        "the release of a member is too old for changes.",
+        evidence=tuple(f"{name} runs {release}; {release.least_advice}" for name, release in old.items()),
+        next=(
+            Suggestion(f"zkprov upgrade --to {TABLE.best}", f"first, one step at a time: {paths}"),
+            Suggestion(COMMAND, "after that"),
+        ),
+    )
+
+
+def _upgrade_path_text(old: Release) -> str:
+    releases = (old, *may_upgrade(old, TABLE.best).via, TABLE.best)
+    return " -> ".join(map(str, releases))
+
+
+def _refuse_not_in_inventory(topology: Topology, live: Members, inventory: Inventory) -> Refusal | None:
+    """The settings are written on all members."""
+    evidence = []
+    for server in live.servers:
+        facts = topology.member(server.id)
+        if facts is None or inventory.host(facts.name) is None:
+            name = facts.name if facts else server.address
+            evidence.append(f"{name} is not in the group {inventory.ensemble}")
+    if not evidence:
+        return None
+    add_them = manual_step(f"add every member to {inventory.path}, with its folders and its address")
+    return Refusal(
+        Rule.DYNAMIC_CONFIG,
+        "a member is not in the inventory.",
+        evidence=tuple(evidence),
+        next=(add_them, ONCE_FIXED),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _refuse_unread(topology: Topology) -> Refusal | None:
+    evidence = tuple(f"{facts.name}: {facts.disk}" for facts in topology.members if facts.disk.value is None)
+    if not evidence:
+        return None
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "the zoo.cfg of a member cannot be read.",
+        evidence=evidence,
+        next=(MAKE_READABLE, ONCE_FIXED),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _refuse_other_zoo_cfg(topology: Topology) -> Refusal | None:
+    """Changes of another zoo.cfg than the one that the server uses would have no effect."""
+    elsewhere = {name: disk for name, disk in member_disks(topology).items() if disk.server_elsewhere}
+    if not elsewhere:
+        return None
+    first_disk = next(iter(elsewhere.values()))
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "a member uses another zoo.cfg than the inventory names.",
+        evidence=tuple(f"{name}: {disk.server_elsewhere}" for name, disk in elsewhere.items()),
+        next=(manual_step(how_to_find_server(first_disk, "correct zkprov_config_dir")), ONCE_FIXED),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _refuse_no_right(topology: Topology, gaps: AdoptionGaps) -> Refusal | None:
+    if not gaps.right:
+        return None
+    if gaps.other_password:
+        if_lost = f"if it is lost, remove {SUPER_DIGEST} from every zoo.cfg: adopt then writes a new one"
+        password = f"give the password of that digest in {SUPER_PASSWORD}; {if_lost}"
+    elif any(SUPER_DIGEST in disk.settings for disk in member_disks(topology).values()):
+        password = f"export the super user's password as {SUPER_PASSWORD}"
+    else:
+        password = f"choose a password, and export it as {SUPER_PASSWORD}; adopt then writes its digest"
+    grant = Suggestion("zkprov grant", "or, if the ensemble has a super user, let it grant the right to zkprov")
+    return Refusal(
+        Rule.DYNAMIC_CONFIG,
+        "zkprov would have no right to change the members.",
+        evidence=(gaps.right,),
+        next=(manual_step(password), grant, ONCE_FIXED),
+    )
+
+
+def _refuse_closed_folders(topology: Topology, inventory: Inventory, change: LayoutChange) -> Refusal | None:
+    """ZooKeeper writes its dynamic configuration next to zoo.cfg.
+
+    If it cannot, it only logs that, and has lost the configuration at its next start.
+    """
+    unwritable = {name for name, disk in member_disks(topology).items() if disk.config_writable is False}
+    unwritable -= {*change.moves, *change.moves_later}
+    closed = [host for host in member_hosts(topology, inventory) if host.name in unwritable]
+    if not closed:
+        return None
+
+    names = ", ".join(host.name for host in closed)
+    return Refusal(
+        Rule.DYNAMIC_CONFIG,
+        "ZooKeeper cannot write its configuration next to zoo.cfg.",
+        evidence=tuple(f"{host.name}: the server's user cannot create files in {host.zoo_cfg_dir}" for host in closed),
+        next=(
+            manual_step(f"let the server use a zoo.cfg in a folder of its own: see {CLOSED_FOLDER}"),
+            manual_step("or, only if root runs no program from that folder:"),
+            Suggestion(shell_command("chown {} {}", closed[0].user, closed[0].zoo_cfg_dir), f"on {names}"),
+            ONCE_FIXED,
+        ),
+    )
+
+
+def refuse_other_manager(inventory: Inventory, names: Set[str], missing: Sequence[str]) -> Refusal | None:
+    """R10: another program that writes zoo.cfg on these hosts would remove the line that names the dynamic configuration."""
+    managed = [host.name for host in inventory.hosts if host.name in names and host.foreign_config_manager != STOPPED]
+    if not managed:
+        return None
+    evidence = (
+        f"{', '.join(managed)}: Puppet, Chef, Ansible or Salt could write zoo.cfg there",
+        "after the adoption, that would bring back an old configuration",
+        *(f"missing  {line}" for line in missing),
+    )
+    stopped = f"for the whole group, set zkprov_foreign_config_manager: {STOPPED} in {inventory.path}, then:"
+    suggestions = (
+        manual_step("make sure that no such program writes zoo.cfg on these hosts"),
+        manual_step(stopped),
+        Suggestion(COMMAND),
+    )
+    return Refusal(
+        Rule.LIVE_CONFIG, "another configuration manager may overwrite zoo.cfg.", evidence=evidence, next=suggestions
+    )

@@ -1,0 +1,96 @@
+"""Which hosts may be rebooted. The planner asks this for all hosts, and the run again before each reboot."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.host.boot import Boot, one_machine
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.text.durations import short_duration
+from zkprov.plan.plan import Refusal
+
+PATCH_HOOK = "before-reboot"
+"""The operator's hook that patches a host while its server is stopped."""
+
+Boots = Mapping[str, Boot | str]
+"""The host of each member → its boot, or why it was not read."""
+
+
+def why_no_reboot(
+    hosts: Sequence[str], boots: Boots, *, overridden: bool, command: str = "", without_reboot: str = ""
+) -> Refusal | None:
+    """Refuse reboots that would stop other servers too.
+
+    `overridden`: whether servers of other ensembles may be stopped. Two members of this ensemble are never stopped together.
+    `command`, `without_reboot`: the refused command with and without `--reboot`, for the suggestions
+    """
+    if refusal := _refuse_unread(hosts, boots, command):
+        return refusal
+    known = {name: boot for name, boot in boots.items() if isinstance(boot, Boot)}
+    if refusal := _refuse_shared_machine(hosts, known, without_reboot):
+        return refusal
+    return None if overridden else _refuse_other_ensembles(hosts, known, command)
+
+
+def _refuse_unread(hosts: Sequence[str], boots: Boots, command: str) -> Refusal | None:
+    """A host that was not read may be the same machine as another one."""
+    unread = {name: why for name, why in boots.items() if isinstance(why, str)}
+    unread |= {name: "not read" for name in hosts if name not in boots}
+    if not unread:
+        return None
+    first = next(iter(unread))
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        f"cannot determine whether {first} shares a machine with another member.",
+        evidence=tuple(f"{name}: {why}" for name, why in unread.items()),
+        next=(Suggestion(command, "again, when the hosts of all members answer"),),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _refuse_shared_machine(hosts: Sequence[str], boots: Mapping[str, Boot], without_reboot: str) -> Refusal | None:
+    for name in hosts:
+        if neighbours := one_machine(boots, name):
+            together = (name, *neighbours)
+            return Refusal(
+                Rule.SPARE_VOTER,
+                f"rebooting {name} would stop {len(together)} members at once.",
+                evidence=(f"{', '.join(together)} run on one machine (boot id {boots[name].boot})",),
+                next=(Suggestion(without_reboot, "restarts them one at a time, without a reboot"),),
+            )
+    return None
+
+
+def _refuse_other_ensembles(hosts: Sequence[str], boots: Mapping[str, Boot], command: str) -> Refusal | None:
+    shared = [name for name in hosts if boots[name].others]
+    if not shared:
+        return None
+    return Refusal(
+        Rule.SPARE_VOTER,
+        f"rebooting {shared[0]} would also stop servers of other ensembles.",
+        evidence=tuple(f"{name}: {', '.join(boots[name].others)}" for name in shared),
+        next=(
+            manual_step("stop these first, if `zkprov ok-to-stop` allows it in their ensembles; then:"),
+            Suggestion(command),
+            Suggestion(f"{command} --override R4 --reason …", "stops them with the host"),
+        ),
+    )
+
+
+def reboot_notes(hosts: Sequence[str], boots: Boots, *, patched: bool, limit_s: float) -> Iterator[str]:
+    """Notes of a plan about its reboots.
+
+    `patched`: whether the operator has a hook that patches hosts
+    `limit_s`: the time limit for each reboot
+    """
+    hook = f"there is no hook {PATCH_HOOK}, so nothing is patched"
+    if patched:
+        hook = f"the hook {PATCH_HOOK} runs while its server is stopped"
+    yield f"each host must be back within {short_duration(limit_s)}; {hook}"
+
+    for name in hosts:
+        boot = boots.get(name)
+        if isinstance(boot, Boot) and boot.others:
+            yield f"rebooting {name} also stops {', '.join(boot.others)}"

@@ -76,14 +76,16 @@ def test_one_restart_brings_all_that_a_member_needs() -> None:
         (None, {"my_id": 7, "acting": ListOnDisk(members([3], version=0, host="localhost"), "zoo.cfg")}, 3, True),
     ],
 )
-def test_which_id_it_gets(in_inventory: int | None, on_disk: dict[str, Any], expected: int, writes_myid: bool) -> None:
+def test_myid_is_written_only_if_it_lacks_the_chosen_id(
+    in_inventory: int | None, on_disk: dict[str, Any], expected: int, writes_myid: bool
+) -> None:
     plan = planned(standalone(**on_disk), host=msgspec.structs.replace(HOST, id=in_inventory))
     assert isinstance(plan, Plan), plan
     assert plan.lacks[expected][f"server.{expected}"].startswith("10.0.0.1:")
     assert ("myid" in plan.steps[1].files) is writes_myid
 
 
-def test_a_line_that_needs_the_server_line_is_no_obstacle() -> None:
+def test_standalone_enabled_false_does_not_prevent_the_conversion() -> None:
     assert isinstance(planned(standalone(settings={**SETTINGS, "standaloneEnabled": "false"})), Plan)
 
 
@@ -107,12 +109,14 @@ LARGER = LedgerEntries("uuid", {number: LedgerMember(0, "") for number in (1, 2,
         ([standalone(), other(Outcome.TIMEOUT)], {}, "zk2"),
     ],
 )
-def test_refused(servers: list[ServerFacts], asked: dict[str, Any], evidence: str) -> None:
+def test_an_unsuited_standalone_server_is_refused_with_the_reason(
+    servers: list[ServerFacts], asked: dict[str, Any], evidence: str
+) -> None:
     refusal = planned(*servers, **asked)
     assert isinstance(refusal, Refusal)
     assert evidence in " ".join(refusal.evidence)
 
 
-def test_it_is_not_converted_while_another_host_has_data() -> None:
+def test_a_server_is_not_converted_while_another_host_has_data() -> None:
     assert lone_standalone(survey_of(standalone(), other(Outcome.ABSENT))) is not None
     assert lone_standalone(survey_of(standalone(), other(Disk(2, {}, has_data=True)))) is None

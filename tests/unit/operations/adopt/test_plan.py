@@ -1,4 +1,4 @@
-"""What is an adoption's own among the rolls: who is stuck goes first, what the files said then, and how it stands half way."""
+"""The plan of an adoption: the order of its restarts, its obstacles, and its state after an abort."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def begun(plan: Plan, *ids: int) -> Plan:
 
 
 @pytest.mark.parametrize("settle_s", [0.0, 30.0])
-def test_who_is_stuck_goes_first_and_the_leader_stays_last(settle_s: float) -> None:
+def test_a_stuck_member_restarts_first_and_the_leader_stays_last(settle_s: float) -> None:
     plan = planned(survey_of(STATIC), settle_s=settle_s)
     assert [s for kind, s in turns(plan) if kind == "restart"] == [1, 2, 3]
     found = stuck_first(plan, 2, frozenset({2}))
@@ -69,7 +69,7 @@ def test_who_is_stuck_goes_first_and_the_leader_stays_last(settle_s: float) -> N
     assert last.steps[-1].kind is StepKind.ADOPT
 
 
-def test_half_way() -> None:
+def test_an_aborted_adoption_names_the_restarted_and_the_waiting_members() -> None:
     plan = planned(survey_of(STATIC))
     flag = plan.steps[0]
     first = plan.steps[1]
@@ -85,7 +85,7 @@ def test_half_way() -> None:
     assert unfinished_adoption(one, first, None).startswith("restarted: zk1; not yet: zk2, zk3")
 
 
-def test_what_the_files_said() -> None:
+def test_only_the_digest_of_a_changed_zoo_cfg_changes() -> None:
     was = digests(survey_of(STATIC).topology)
     assert was == digests(survey_of(STATIC).topology) and was.keys() == {1, 2, 3}
     for word in ("set tickTime=1 2", "reverted 2 list=2 flag=false"):
@@ -93,7 +93,7 @@ def test_what_the_files_said() -> None:
         assert {i for i in was if was[i] != now[i]} == {2}, word
 
 
-def test_the_same_servers_whatever_is_said_of_clients() -> None:
+def test_configurations_that_differ_only_in_client_addresses_have_the_same_servers() -> None:
     live = survey_of(STATIC).live
     silent = Members.of(*(msgspec.structs.replace(s, client=None) for s in live.servers))
     moved = live.with_server(msgspec.structs.replace(live.servers[0], client=ClientAddress(2999)))
@@ -109,7 +109,7 @@ def on_disks(**changes: object) -> Plan | Refusal | None:
     return asked(made)
 
 
-def test_zookeeper_must_be_able_to_write_beside_its_zoo_cfg() -> None:
+def test_a_folder_that_zookeeper_cannot_write_is_refused() -> None:
     """It only logs that it cannot: the list would get its version in memory alone."""
     found = on_disks(config_writable=False)
     assert isinstance(found, Refusal) and found.headline == "ZooKeeper cannot write its configuration next to zoo.cfg."
@@ -127,7 +127,7 @@ def test_zookeeper_must_be_able_to_write_beside_its_zoo_cfg() -> None:
         ),
     ],
 )
-def test_a_server_that_runs_on_another_file(file: str, told: str) -> None:
+def test_a_server_that_runs_with_another_zoo_cfg_is_refused(file: str, told: str) -> None:
     found = on_disks(
         server_elsewhere=f"zoo.cfg: missing, and a ZooKeeper server runs there on {file}", server_file=file
     )
@@ -166,7 +166,7 @@ def test_a_closed_folder_is_no_obstacle_if_the_adoption_moves_the_file(keep_unit
     assert found.headline.startswith("ZooKeeper cannot write" if keep_unit else "no archive of")
 
 
-def test_only_a_server_with_the_flag_is_told_that_it_is_overridden() -> None:
+def test_the_note_about_an_overridden_flag_names_only_servers_that_have_it() -> None:
     made = survey_of(STATIC)
     for i, settings in ((1, {}), (2, {"4lw.commands.whitelist": "srvr"})):
         disk = made.topology.member(i).disk.value

@@ -1,4 +1,4 @@
-"""What a plan of restarting keeps, whatever the ensemble: R4 before each stop, the order, and the list; against oracles of our own."""
+"""The plan of a rolling restart keeps a quorum at each stop (R4), restarts the leader last, and keeps the configuration."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def majority(voters: set[int], ids: set[int]) -> bool:
 
 
 @given(st.data())
-def test_nobody_is_stopped_whom_the_rest_needs(data: st.DataObject) -> None:
+def test_no_server_is_stopped_that_the_quorum_needs(data: st.DataObject) -> None:
     count = data.draw(st.integers(1, 7))
     voters = set(range(1, count + 1))
     observers = set(range(11, 11 + data.draw(st.integers(0, 2))))
@@ -80,7 +80,7 @@ def test_nobody_is_stopped_whom_the_rest_needs(data: st.DataObject) -> None:
 
 
 @given(st.data())
-def test_whoever_leads_meanwhile_comes_last(data: st.DataObject) -> None:
+def test_a_new_leader_is_moved_to_the_end_of_the_restarts(data: st.DataObject) -> None:
     asked = data.draw(st.lists(st.integers(1, 7), unique=True, min_size=1))
     settle = data.draw(st.sampled_from([0.0, 5.0]))
     files = {f"zk{i}": ("zoo.cfg",) for i in data.draw(st.lists(st.sampled_from(asked), unique=True))}
@@ -110,7 +110,7 @@ def test_whoever_leads_meanwhile_comes_last(data: st.DataObject) -> None:
 
 
 @pytest.mark.parametrize("flag", ["mixed", "old"])
-def test_a_list_that_may_not_be_changed_is_left_as_it_is(flag: str) -> None:
+def test_mixed_or_old_releases_restart_without_a_handover(flag: str) -> None:
     """Two releases side by side, or one that is too old for reconfig: no hand-over, and a restart all the same."""
     made = healthy(3)
     for i in (1,) if flag == "mixed" else (1, 2, 3):
@@ -123,7 +123,7 @@ def test_a_list_that_may_not_be_changed_is_left_as_it_is(flag: str) -> None:
     assert any("without a handover" in n for n in plan.notes) and any("release" in n for n in plan.notes)
 
 
-def test_a_danger_stops_a_restart_too() -> None:
+def test_a_restart_of_an_unsafe_ensemble_is_refused() -> None:
     made = healthy(3)
     alone = next(s for s in made.servers if s.name == "zk2")
     assert alone.srvr.value is not None

@@ -94,7 +94,7 @@ def test_a_start_that_could_lose_data_is_refused(made: FakeSurvey, rule: str, wo
 
 
 @pytest.mark.parametrize(("names", "options"), [("zk1", {}), ("zk2", {"configure": True}), ("zk2", {"reboot": True})])
-def test_nothing_else_is_done_without_a_quorum(names: str, options: dict[str, bool]) -> None:
+def test_without_a_quorum_anything_but_a_start_is_refused(names: str, options: dict[str, bool]) -> None:
     assert refused(ONE_WAITS, names, **options).next[0][0] == "zkprov restart --only zk2,zk3"
 
 

@@ -1,4 +1,4 @@
-"""What the plan of an upgrade keeps in any ensemble, such as which server is the first and which the last."""
+"""The plan of an upgrade: its path, the order of its restarts, its refusals and its notes."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def planned(made: FakeSurvey, target: str = "3.9.5", **options: Any) -> Plan:
 
 
 @given(st.data())
-def test_the_way_of_every_member(data: st.DataObject) -> None:
+def test_all_releases_are_installed_first_and_every_member_follows_the_path(data: st.DataObject) -> None:
     count = data.draw(st.integers(3, 7))
     observers = set(range(11, 11 + data.draw(st.integers(0, 2))))
     leader = data.draw(st.integers(1, count))
@@ -96,7 +96,7 @@ def test_the_way_of_every_member(data: st.DataObject) -> None:
     ) == {"3.9.5"}
 
 
-def test_whoever_leads_meanwhile_comes_last_of_its_release() -> None:
+def test_a_new_leader_is_moved_to_the_end_of_the_restarts_of_its_release() -> None:
     plan = planned(on(healthy(3), "3.7.2"))
     first = next(s for s in plan.steps if s.kind is StepKind.RESTART)
     turned = leader_last(plan, first.number, first.server)
@@ -109,14 +109,14 @@ def test_whoever_leads_meanwhile_comes_last_of_its_release() -> None:
     assert leader_last(plan, second.number, 1) == plan
 
 
-def test_a_list_that_old_releases_have_is_left_as_it_is() -> None:
+def test_an_upgrade_from_an_old_release_has_no_handover() -> None:
     plan = planned(on(healthy(3), "3.5.8"))
     assert not plan.reconfigures and traits_of(plan).unneeded_gates(plan) == {"dynamic"}
     assert any("without a handover" in n for n in plan.notes)
     assert any("multiAddress" in n for n in plan.notes)
 
 
-def test_a_target_that_is_worse_than_needed_is_only_noted() -> None:
+def test_a_known_bug_of_a_release_on_the_path_is_only_a_note() -> None:
     notes = planned(on(healthy(3), "3.8.6"), "3.9.2").notes
     assert any("3.9.2: a follower can fail to join" in n and "ZOOKEEPER-4394" in n for n in notes)
     assert not any("ZOOKEEPER" in n for n in planned(on(healthy(3), "3.8.6"), "3.9.5").notes)
@@ -134,7 +134,7 @@ def test_a_target_that_is_worse_than_needed_is_only_noted() -> None:
         ({"authProvider.1": PROVIDER, "fips-mode": "true"}, Flags(), True),
     ],
 )
-def test_clients_are_not_locked_out(more: dict[str, str], flags: Flags, refused: bool) -> None:
+def test_an_upgrade_that_could_lock_clients_out_is_refused(more: dict[str, str], flags: Flags, refused: bool) -> None:
     made = on(healthy(3), "3.9.5")
     for i in (1, 2, 3):
         made = made.having(i, disk=disk_of(i, made.live, settings={**SETTINGS, **more}, flags=flags))
@@ -150,7 +150,7 @@ def test_clients_are_not_locked_out(more: dict[str, str], flags: Flags, refused:
     assert isinstance(upgrade(on(made, "3.9.4"), "3.9.5"), Plan), "that release lets them in"
 
 
-def test_the_admin_server_is_kept() -> None:
+def test_an_upgrade_that_would_disable_the_admin_server_is_refused() -> None:
     made = on(healthy(3), "3.9.5")
     found = upgrade(made, "3.10.0")
     assert isinstance(found, Refusal) and "admin.enableServer=true" in found.next[0][1]
@@ -182,7 +182,7 @@ def test_a_dangerous_or_unknown_release_that_runs_is_a_warning() -> None:
     assert not healthy(3).health().gate("release").warnings
 
 
-def test_the_gate_goes_by_the_plan() -> None:
+def test_the_gate_release_allows_the_releases_of_the_plan() -> None:
     made = on(healthy(3), "3.8.6", 2, 3)
     topology = made.health().topology
     meant = {1: {"3.9.5"}, 2: {"3.8.6"}, 3: {"3.8.6"}}
@@ -213,7 +213,7 @@ def test_each_step_knows_its_former_release_and_its_restart() -> None:
         ({"connection": "local", "classpath": "/z/*"}, ""),
     ],
 )
-def test_hosts_that_are_not_switched(more: dict[str, Any], word: str) -> None:
+def test_a_host_whose_release_cannot_be_switched_says_why(more: dict[str, Any], word: str) -> None:
     why = InventoryHost("zk1", "10.0.0.1", **more).why_no_switch
     assert word in why and bool(why) is bool(word)
 
@@ -226,7 +226,7 @@ def test_all_hosts_that_say_they_cannot_be_switched_are_named() -> None:
     assert refusal.next[0][0] == "zkprov adopt" and "zkprov ok-to-stop" in refusal.next[1][0]
 
 
-def test_what_can_be_laid_out() -> None:
+def test_a_release_without_a_suitable_source_is_not_installable() -> None:
     known = {"3.9.5": ReleaseSource(archive="/z.tar.gz")}
     over_ssh = InventoryHost("zk1", "10.0.0.1", connection="ssh", releases=known)
     assert why_not_installable(over_ssh, "3.9.5") == "" and "does not name 3.8.6" in why_not_installable(
@@ -238,7 +238,7 @@ def test_what_can_be_laid_out() -> None:
     )
 
 
-def test_without_a_known_member_it_is_refused() -> None:
+def test_an_upgrade_without_a_known_member_is_refused() -> None:
     refused = upgrade(healthy(3).without(1, 2, 3), "3.9.5")
     assert isinstance(refused, Refusal) and refused.next
 

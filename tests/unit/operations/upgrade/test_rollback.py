@@ -34,7 +34,7 @@ def downgrade(made: FakeSurvey, target: str) -> Plan | Refusal | None:
 
 
 @given(st.sampled_from(ALL), st.sampled_from((*ALL, "3.4.14")))
-def test_the_way_back_is_a_step_that_was_a_step_forward(new: str, old: str) -> None:
+def test_a_downgrade_goes_back_only_one_step_of_an_upgrade(new: str, old: str) -> None:
     made = downgrade(on(healthy(3), new), old)
     if new == old:
         assert made is None
@@ -49,7 +49,7 @@ def test_the_way_back_is_a_step_that_was_a_step_forward(new: str, old: str) -> N
             assert not nearer or may_downgrade(Release.parse(new), Release.parse(nearer)).allowed
 
 
-def test_those_that_went_back_already_stay() -> None:
+def test_members_that_were_downgraded_already_are_not_restarted() -> None:
     made = downgrade(on(on(healthy(3), "3.9.5"), "3.8.6", 2), "3.8.6")
     assert isinstance(made, Plan) and [s.server for s in made.steps if s.kind is StepKind.RESTART] == [1, 3]
     assert "3.8.6 already runs on zk2" in made.notes
@@ -57,7 +57,7 @@ def test_those_that_went_back_already_stay() -> None:
     assert isinstance(made, Refusal) and made.rule == "R8"
 
 
-def test_what_only_the_newer_one_reads() -> None:
+def test_a_downgrade_is_refused_if_the_older_release_cannot_read_the_snapshots() -> None:
     made = on(healthy(3), "3.6.4")
     picked = made.health().topology.members[1]
     disk = picked.disk.value
@@ -69,7 +69,7 @@ def test_what_only_the_newer_one_reads() -> None:
     assert isinstance(downgrade(on(compressed, "3.7.2"), "3.6.4"), Plan)
 
 
-def test_only_what_was_measured_is_called_so() -> None:
+def test_the_note_says_tested_only_for_a_tested_downgrade() -> None:
     for new, old, measured in (("3.9.5", "3.8.6", True), ("3.9.5", "3.9.1", False)):
         back = downgrade(on(healthy(3), new), old)
         assert isinstance(back, Plan), back

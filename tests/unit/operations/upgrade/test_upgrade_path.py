@@ -14,7 +14,7 @@ from zkprov.model.release.upgrade_path import may_step, upgrade_path
 from zkprov.plan.kinds import PlanKind
 
 
-def test_ways() -> None:
+def test_a_path_has_the_releases_in_between_and_is_empty_if_there_is_none() -> None:
     def told(old: str, new: str) -> list[str]:
         return [str(r) for r in upgrade_path(Release.parse(old), Release.parse(new))]
 
@@ -27,7 +27,7 @@ def test_ways() -> None:
     st.sampled_from(("3.5.10", "3.6.4", "3.7.2", "3.8.4", "3.9.5", "4.0.0")),
     st.sets(st.sampled_from((*ALL, "3.4.14", "3.5.3", "3.6.0", "3.7.0", "3.8.4"))),
 )
-def test_one_minor_release_at_a_time_of_those_that_can_be_had(old: str, new: str, known: set[str]) -> None:
+def test_a_path_takes_only_allowed_steps_and_no_needless_one(old: str, new: str, known: set[str]) -> None:
     first = Release.parse(old)
     last = Release.parse(new)
     had = frozenset(Release.parse(r) for r in known)
@@ -47,7 +47,7 @@ def test_one_minor_release_at_a_time_of_those_that_can_be_had(old: str, new: str
             assert not any(may_step(before, r) and may_step(r, after) for r in over)
 
 
-def test_the_whole_way_of_the_issue() -> None:
+def test_the_path_from_3_5_to_3_9_uses_the_available_releases() -> None:
     had = frozenset(Release.parse(r) for r in ALL)
     assert [str(r) for r in upgrade_path(Release.parse("3.5.10"), Release.parse("3.9.5"), had)] == list(ALL[1:])
     # without 3.7 the table has a step over it; a patch release of one's own is as good
@@ -59,5 +59,5 @@ def test_the_whole_way_of_the_issue() -> None:
     ]
 
 
-def test_the_kind_of_plan() -> None:
+def test_the_plan_has_the_kind_upgrade() -> None:
     assert planned(on(healthy(3), "3.8.6")).kind == PlanKind.UPGRADE

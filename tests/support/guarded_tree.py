@@ -1,4 +1,4 @@
-"""ZooKeeper's ACLs in memory, for tests of who can write what. Each client has identities of its own; answers come at once."""
+"""ZooKeeper's ACLs in memory, for tests of permissions. Each client has its own identities, and is answered at once."""
 
 from __future__ import annotations
 

@@ -9,6 +9,8 @@ class EmptyAnswer:
     def ready(self) -> bool:
         return True
 
+    def wait(self, timeout: float) -> None: ...
+
     def get(self, block: bool) -> None:
         return None
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from zkprov.model.security.acls import Acl, Identity, Right
 
@@ -15,24 +15,32 @@ CONFIG = "/zookeeper/config"
 LEDGER = "/zkprov"
 ANSWER_S = 8.0
 NEVER_A_VERSION = 0x7FFFFFFF
+"""No znode has this version, so a write that expects it only tests the permission."""
 
 
-def read(client: KazooClient, path: str) -> tuple[Acl, int]:
+class VersionedAcl(NamedTuple):
+    acl: Acl
+    version: int
+
+
+def read(client: KazooClient, path: str) -> VersionedAcl:
     """The ACL and its version. Raises kazoo's exceptions."""
     acls, stat = client.get_acls_async(path).get(timeout=ANSWER_S)
-    return acl_of(acls), int(stat.aversion)
+    return VersionedAcl(acl_of(acls), int(stat.aversion))
 
 
-def read_all(client: KazooClient, paths: Iterable[str]) -> dict[str, tuple[Acl, int]]:
+def read_all(client: KazooClient, paths: Iterable[str]) -> dict[str, VersionedAcl]:
     """Path → its ACL and the version of the ACL, without missing znodes. Raises kazoo's other exceptions."""
     from kazoo.exceptions import NoNodeError
 
-    found = {}
-    for path, answer in [(path, client.get_acls_async(path)) for path in paths]:
+    # All requests are sent before the first answer is awaited.
+    pending = [(path, client.get_acls_async(path)) for path in paths]
+    by_path = {}
+    for path, answer in pending:
         with contextlib.suppress(NoNodeError):
             acls, stat = answer.get(timeout=ANSWER_S)
-            found[path] = acl_of(acls), int(stat.aversion)
-    return found
+            by_path[path] = VersionedAcl(acl_of(acls), int(stat.aversion))
+    return by_path
 
 
 def children(client: KazooClient, path: str) -> list[str]:
@@ -55,8 +63,7 @@ def may_write(client: KazooClient, path: str) -> bool:
     from kazoo.exceptions import BadVersionError, NoAuthError
 
     try:
-        acl, _ = read(client, path)
-        write(client, path, acl, NEVER_A_VERSION)
+        write(client, path, read(client, path).acl, NEVER_A_VERSION)
     except BadVersionError:
         return True
     except NoAuthError:
@@ -80,10 +87,10 @@ def below(client: KazooClient, path: str) -> Iterator[str]:
 
 
 def acl_of(acls: Iterable[Any]) -> Acl:
-    return tuple(Right(Identity(a.id.scheme, a.id.id), a.perms) for a in acls)
+    return tuple(Right(Identity(entry.id.scheme, entry.id.id), entry.perms) for entry in acls)
 
 
 def kazoo_acls(acl: Acl) -> list[Any]:
     from kazoo.security import ACL, Id
 
-    return [ACL(r.perms, Id(r.who.scheme, r.who.id)) for r in acl]
+    return [ACL(right.perms, Id(right.who.scheme, right.who.id)) for right in acl]

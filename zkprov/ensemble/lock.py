@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import contextlib
 import threading
-import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, TypeVar
 
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.errors import BusyError, InterruptedRun
 from zkprov.model.text.printable import printable
+from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
@@ -25,15 +25,15 @@ PATIENCE_S = 15.0
 """Time for an answer, also during an election, in addition to the time to wait for another run's lock."""
 GIVE_BACK_S = 1.0
 """Time limit for returning the lock. If that fails, the lock ends with the session, which is closed next."""
-
-
+SEQUENCE_DIGITS = 10
+"""ZooKeeper appends a number of this length to the name of a sequential znode."""
 LONGEST_NAME = 200
 """Limit for a holder's name. Any client may have written it, if the lock was open."""
 ASIDE_S = 1.0
 """Seconds between two calls of `meanwhile`."""
 
 
-def take(
+def take(  # noqa: PLR0913, PLR0917 - the signature of `Servers.take_lock`
     client: KazooClient,
     path: str,
     who: str,
@@ -54,26 +54,28 @@ def take(
 
     lock = client.Lock(path, who)
 
-    def holder() -> str:
-        try:
-            found = next(iter(_within(PATIENCE_S, lock.contenders, stop) or []), "another run")
-        except UnicodeDecodeError:
-            return "a client that is not zkprov"
-        return printable(found[:LONGEST_NAME])
-
-    def tell(left_s: float) -> None:
+    def report_holder(left_s: float) -> None:
         # The other run may be restarting the server that is asked here, so a lost connection is ignored. The
         # lock itself is requested until the time is over.
         with contextlib.suppress(*lost_connection_errors()):
             # over a slow link, even a free lock takes more than a second
             if not _is_first(client, lock, path, stop):
-                meanwhile(holder(), left_s)
+                meanwhile(_read_holder(lock, stop), left_s)
 
     with Exchange(path, "take the lock", Shown.TWICE):
         with contextlib.suppress(LockTimeout):
-            if _within(wait_s + PATIENCE_S, lambda: lock.acquire(timeout=wait_s), stop, tell):
+            if _within(wait_s + PATIENCE_S, lambda: lock.acquire(timeout=wait_s), stop, report_holder):
                 return lock
-        raise busy_with(holder(), path)
+        raise busy_with(_read_holder(lock, stop), path)
+
+
+def _read_holder(lock: Lock, stop: threading.Event) -> str:
+    try:
+        contenders = _within(PATIENCE_S, lock.contenders, stop)
+    except UnicodeDecodeError:
+        return "a client that is not zkprov"
+    holder = contenders[0] if contenders else "another run"
+    return printable(holder[:LONGEST_NAME])
 
 
 def lost_connection_errors() -> tuple[type[Exception], ...]:
@@ -101,10 +103,13 @@ def _is_first(client: KazooClient, lock: Lock, path: str, stop: threading.Event)
     from kazoo.exceptions import NoNodeError
 
     try:
-        found = _within(PATIENCE_S, lambda: client.get_children(path), stop)
+        contenders = _within(PATIENCE_S, lambda: client.get_children(path), stop)
     except NoNodeError:
         return True
-    return not found or min(found, key=lambda name: name[-10:]).startswith(lock.prefix)
+    if not contenders:
+        return True
+    first: str = min(contenders, key=lambda name: name[-SEQUENCE_DIGITS:])
+    return first.startswith(lock.prefix)
 
 
 def busy_with(holder: str, path: str) -> BusyError:
@@ -127,25 +132,27 @@ def _within(
     returned: list[T] = []
     raised: list[BaseException] = []
 
-    def carried_out() -> None:
+    def keep_result() -> None:
         try:
             returned.append(work())
         except BaseException as error:  # raised again below
             raised.append(error)
 
-    thread = threading.Thread(target=carried_out, daemon=True, name="zkprov-lock")
+    thread = threading.Thread(target=keep_result, daemon=True, name="zkprov-lock")
     thread.start()
-    deadline = time.monotonic() + limit_s
-    aside = time.monotonic() + ASIDE_S
+
+    deadline = Deadline(limit_s)
+    next_report = Deadline(ASIDE_S)
     while thread.is_alive():
         if stop.is_set():
             raise InterruptedRun("stopped by a signal before the run began")
-        if time.monotonic() > deadline:
+        if deadline.is_over:
             raise OperationTimeoutError("no answer in time")
-        if time.monotonic() > aside:
-            aside = time.monotonic() + ASIDE_S
-            meanwhile(max(0.0, deadline - PATIENCE_S - time.monotonic()))
+        if next_report.is_over:
+            next_report = Deadline(ASIDE_S)
+            meanwhile(max(0.0, deadline.left_s - PATIENCE_S))
         thread.join(0.02)
+
     if raised:
         raise raised[0]
     return returned[0]

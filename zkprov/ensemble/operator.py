@@ -1,4 +1,4 @@
-"""Says who changes the ensemble, for plans and records."""
+"""Names the operator that changes the ensemble, for plans and records."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
 
 
-def operator_name(given: str | None = None) -> str:
+def operator_name(chosen: str | None = None) -> str:
     """`--as`, else the CI actor, else `user@host`."""
-    if given:
-        return given[:200]
+    if chosen:
+        return chosen[:200]
     actor = os.environ.get("GITHUB_ACTOR") or os.environ.get("GITLAB_USER_LOGIN")
     with contextlib.suppress(Exception):
         user = actor or getpass.getuser()
@@ -29,5 +29,9 @@ def operator_name(given: str | None = None) -> str:
 def new_provenance(ensemble: Ensemble, made_by: str | None) -> Provenance:
     """For a plan that is made now. `made_by`: see `operator_name`."""
     return Provenance(
-        ensemble.ids.token(3), ensemble.clock.now(), operator_name(made_by), __version__, ensemble.templates_digest()
+        plan_id=ensemble.ids.token(3),
+        made_at=ensemble.clock.now(),
+        made_by=operator_name(made_by),
+        zkprov=__version__,
+        templates_digest=ensemble.templates_digest(),
     )

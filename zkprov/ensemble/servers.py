@@ -114,7 +114,7 @@ class Writing(Protocol):
     def disconnect(self, client: KazooClient) -> None:
         """End the session of a client in any state. Never raises."""
 
-    def take_lock(
+    def take_lock(  # noqa: PLR0913, PLR0917 - each is needed, and the ledger is the only caller
         self,
         client: KazooClient,
         path: str,

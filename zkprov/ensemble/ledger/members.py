@@ -14,8 +14,10 @@ from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ledger.store import Ledger
+from zkprov.ensemble.ledger.store import FirstEntries, Ledger
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import NotHealthyError, ZkprovError
+from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LedgerMember
 from zkprov.plan.plan import Plan
@@ -31,63 +33,85 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
     leader = health.gate(Gate.ONE_LEADER)
     live = health.topology.live
     if live is None or leader.stops:
-        raise NotHealthyError(leader.summary, place="one leader", remedy=f"{leader.remedy}\nzkprov status".strip())
-    season = plan.options.season_s
-    shown = {i for i in live.voters if (f := health.topology.member(i)) is not None and has_list_on_disk(f, live)}
+        remedy = f"{leader.remedy}\n{STATUS}" if leader.remedy else STATUS
+        raise NotHealthyError(leader.summary, place="one leader", remedy=remedy)
+
+    topology = health.topology
+    season_s = plan.options.season_s
     # an empty server that is allowed to vote is a newcomer, even if the ledger is new (R2)
-    seeds = {s.server for s in plan.steps if s.kind is StepKind.SEED}
-    voting = serving_voters(health.topology) - seeds
-    marks = mark_disks(ensemble, health.topology)
-    ledger.ensure(live, voting, marks, season, confirmed=shown, down=live.voters - voting - seeds)
-    if not (seeds or _needs_update(health.topology)):
-        return
-    ledger.now_ms()
-    topology = topology_of(ensemble.survey())
-    known = ledger_of(topology.survey)
-    if known is None:
+    seeds = {step.server for step in plan.steps if step.kind is StepKind.SEED}
+    voting = serving_voters(topology) - seeds
+    first = FirstEntries(
+        live=live,
+        voting=voting,
+        disks=mark_disks(ensemble, topology),
+        season_s=season_s,
+        confirmed={voter for voter in live.voters if _has_configuration_on_disk(topology, voter, live)},
+        down=live.voters - voting - seeds,
+    )
+    ledger.ensure_created(first)
+
+    if seeds or _needs_update(topology):
+        ledger.now_ms()  # the write gives the next survey the ensemble's present time
+        _update_entries(ledger, topology_of(ensemble.survey()), live, season_s)
+
+
+def _update_entries(ledger: Ledger, topology: Topology, live: Members, season_s: float) -> None:
+    recorded = ledger_of(topology.survey)
+    if recorded is None:
         return
     disks = disks_of(topology)
-    grown = serving_voters(topology) - {n.id for n in newcomers_in(topology)}
-    for server_id in sorted(live.voters):
-        entry = known.members.get(server_id)
-        disk = disks.get(server_id)
-        facts = topology.member(server_id)
-        if entry is None or is_another_disk(entry, disk):
-            if facts is None or not facts.serving:
-                # it does not vote, so its newcomer period has not begun (R2)
-                continue
-            confirmed = live.version if has_list_on_disk(facts, live) else 0
-            ledger.add_member(
-                server_id, LedgerMember(0, disk or "", confirmed, entry is None and server_id in grown, season)
+    seasoned = serving_voters(topology) - {newcomer.id for newcomer in newcomers_in(topology)}
+
+    for voter in sorted(live.voters):
+        entry = recorded.members.get(voter)
+        disk = disks.get(voter)
+        if entry is not None and not is_another_disk(entry, disk):
+            completed = msgspec.structs.replace(
+                entry, disk=entry.disk or disk or "", seasoned=entry.seasoned or voter in seasoned
             )
+            if completed != entry:
+                ledger.update_member(voter, completed)
             continue
-        now = msgspec.structs.replace(
-            entry, disk=entry.disk or disk or "", seasoned=entry.seasoned or server_id in grown
+
+        facts = topology.member(voter)
+        if facts is None or not facts.serving:
+            continue  # it does not vote, so its newcomer period has not begun (R2)
+        new_entry = LedgerMember(
+            since_ms=0,
+            disk=disk or "",
+            confirmed=live.version if has_list_on_disk(facts, live) else 0,
+            seasoned=entry is None and voter in seasoned,
+            season_s=season_s,
         )
-        if now != entry:
-            ledger.update_member(server_id, now)
+        ledger.add_member(voter, new_entry)
+
+
+def _has_configuration_on_disk(topology: Topology, server_id: int, live: Members) -> bool:
+    facts = topology.member(server_id)
+    return facts is not None and has_list_on_disk(facts, live)
 
 
 def has_unrecorded_voter(topology: Topology) -> bool:
     """Whether the ledger lacks a voter, or knows it by another disk."""
-    known = ledger_of(topology.survey)
     disks = disks_of(topology)
-    if known is None or topology.live is None:
-        return False
-    entries = {i: known.members.get(i) for i in topology.live.voters}
-    return any(entry is None or is_another_disk(entry, disks.get(i)) for i, entry in entries.items())
+    entries = _entries_of_voters(topology)
+    return any(entry is None or is_another_disk(entry, disks.get(voter)) for voter, entry in entries.items())
 
 
 def _needs_update(topology: Topology) -> bool:
     """Whether the ledger lacks a voter or its disk, knows it by another disk, or has it as a newcomer."""
-    known = ledger_of(topology.survey)
-    disks = disks_of(topology)
-    if known is None or topology.live is None:
-        return False  # its entries were just written
-    entries = {i: known.members.get(i) for i in topology.live.voters}
-    return any(
-        e is None or not e.seasoned or not e.disk or is_another_disk(e, disks.get(i)) for i, e in entries.items()
-    )
+    entries = [entry for entry in _entries_of_voters(topology).values() if entry is not None]
+    is_incomplete = any(not entry.seasoned or not entry.disk for entry in entries)
+    return is_incomplete or has_unrecorded_voter(topology)
+
+
+def _entries_of_voters(topology: Topology) -> dict[int, LedgerMember | None]:
+    """Voter → its entry. Empty if the survey saw no ledger, whose first entries are complete anyway."""
+    recorded = ledger_of(topology.survey)
+    if recorded is None or topology.live is None:
+        return {}
+    return {voter: recorded.members.get(voter) for voter in topology.live.voters}
 
 
 def mark_disks(ensemble: Ensemble, topology: Topology) -> dict[int, str]:
@@ -99,5 +123,5 @@ def mark_disks(ensemble: Ensemble, topology: Topology) -> dict[int, str]:
         disk = facts.disk.value
         if disk is not None and disk.has_data and not (disk.disk_id and disk.data_marked):
             with contextlib.suppress(ZkprovError):
-                marks[topology.member_id(facts)] = ensemble.host(facts.name).mark_disk()
+                marks[topology.member_id(facts)] = ensemble.host(facts.name).data.mark_disk()
     return marks

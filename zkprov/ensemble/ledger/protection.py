@@ -6,7 +6,7 @@ Older releases created `/zkprov` and `/zkprov/lock` with the ACL `world:anyone`.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Sequence, Set
+from collections.abc import Iterable, Mapping, Sequence, Set
 from typing import TYPE_CHECKING, Any
 
 from zkprov.ensemble import acls
@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
 ROOT = acls.LEDGER
+RUN = f"{ROOT}/run"
 CLOSED = f"{ROOT}/closed"
 SINCE = f"{CLOSED}/since"
 FOLDERS = (f"{ROOT}/members", f"{ROOT}/retired")
@@ -25,8 +26,7 @@ MOST = 1000
 
 
 def protected_since(client: KazooClient, ours: Set[Identity]) -> int | None:
-    """The zxid since which only identities with rights could write the ledger; None if any client can, or could until
-    now.
+    """The zxid since which only identities with rights could write the ledger; None if there is no such proof.
 
     A corrected ACL does not make old content trustworthy, because any client could have written it before. So
     `/zkprov/closed/since` is created once all ACLs are right. Whatever was written after that was written by an
@@ -40,12 +40,13 @@ def protected_since(client: KazooClient, ours: Set[Identity]) -> int | None:
     """
     from kazoo.exceptions import NoNodeError
 
-    found = acls.read_all(client, (acls.CONFIG, CLOSED, ROOT, f"{ROOT}/run"))
-    acl, version = found.get(CLOSED, ((), -1))
-    if version != 0 or not written_only_by(acl, _trusted(found, ours)):
+    by_path = acls.read_all(client, (acls.CONFIG, CLOSED, ROOT, RUN))
+    closed = by_path.get(CLOSED)
+    if closed is None or closed.version != 0 or not written_only_by(closed.acl, _trusted(by_path, ours)):
         return None
-    if any(path in found and is_open(found[path][0]) for path in (ROOT, f"{ROOT}/run")):
+    if any(is_open(by_path[path].acl) for path in (ROOT, RUN) if path in by_path):
         return None
+
     try:
         _, stat = client.get_async(SINCE).get(timeout=acls.ANSWER_S)
     except NoNodeError:
@@ -61,65 +62,79 @@ def close_ledger(client: KazooClient, acl: list[Any], ours: Set[Identity]) -> tu
     """
     from kazoo.exceptions import NoAuthError, NodeExistsError
 
-    found = acls.read_all(client, (acls.CONFIG, ROOT, *ENTRIES))
-    if protected_since(client, ours) is not None and not any(is_open(a) for a, _ in found.values()):
+    by_path = acls.read_all(client, (acls.CONFIG, ROOT, *ENTRIES))
+    has_open_znode = any(is_open(znode.acl) for znode in by_path.values())
+    if protected_since(client, ours) is not None and not has_open_znode:
         return ()
-    if _hides_others(found.get(acls.CONFIG, ((), 0))[0], ours):
+    if _hides_others(_config_acl(by_path), ours):
         return ()
-    trusted = _trusted(found, ours)
-    corrected = list[str]()
+
+    trusted = _trusted(by_path, ours)
+    corrected: list[str] = []
 
     def correct(paths: Iterable[str]) -> None:
-        for path, (now, _) in acls.read_all(client, paths).items():
-            if not written_only_by(now, trusted):
+        for path, znode in acls.read_all(client, paths).items():
+            if not written_only_by(znode.acl, trusted):
                 client.set_acls_async(path, acl).get(timeout=acls.ANSWER_S)
                 corrected.append(path)
 
     with contextlib.suppress(NoAuthError):
-        if ROOT not in found:
+        if ROOT not in by_path:
             with contextlib.suppress(NodeExistsError):
                 client.create_async(ROOT, b"", acl).get(timeout=acls.ANSWER_S)
         # without the record, nothing counts as protected, wherever this is interrupted
-        _forget(client)
+        _delete_record(client)
         # a parent before its children, because they can be replaced while it is open
         correct([ROOT])
         correct(ENTRIES)
         for folder in FOLDERS:
             correct(f"{folder}/{child}" for child in acls.children(client, folder)[:MOST])
-        _record(client, acl)
+        _create_record(client, acl)
     return tuple(corrected)
 
 
-def _trusted(found: dict[str, tuple[Acl, int]], ours: Set[Identity]) -> frozenset[Identity]:
+def _config_acl(by_path: Mapping[str, acls.VersionedAcl]) -> Acl:
+    """Empty before 3.5, which has no /zookeeper/config."""
+    return by_path[acls.CONFIG].acl if acls.CONFIG in by_path else ()
+
+
+def _trusted(by_path: Mapping[str, acls.VersionedAcl], ours: Set[Identity]) -> frozenset[Identity]:
     """The identities of this zkprov, and those that may change the ensemble."""
-    return frozenset({*ours, *(r.who for r in writers(found.get(acls.CONFIG, ((), 0))[0]))})
+    may_reconfigure = {right.who for right in writers(_config_acl(by_path))}
+    return frozenset({*ours, *may_reconfigure})
 
 
 def _hides_others(config: Acl, ours: Set[Identity]) -> bool:
     """Whether others may change the ensemble, whose hashes the server does not show to this zkprov."""
-    own = {who.id.partition(":")[0] for who in ours if who.scheme == "digest"}
-    return any(r.who.masked and r.who.id.partition(":")[0] not in own for r in config if r.perms & WRITE)
+    own_users = {_user_of(identity) for identity in ours if identity.scheme == "digest"}
+    hidden_users = {_user_of(right.who) for right in config if right.perms & WRITE and right.who.masked}
+    return bool(hidden_users - own_users)
 
 
-def _forget(client: KazooClient) -> None:
+def _user_of(digest: Identity) -> str:
+    """The id of a digest is `user:hash`."""
+    return digest.id.partition(":")[0]
+
+
+def _delete_record(client: KazooClient) -> None:
     """Remove the record, and whatever a client may have put in its place."""
     from kazoo.exceptions import NoNodeError
 
-    found = [CLOSED]
-    for path in found:  # it grows in the loop
-        found += [f"{path}/{child}" for child in acls.children(client, path)]
-    for path in reversed(found):
+    paths = [CLOSED]
+    for path in paths:  # it grows in the loop
+        paths += [f"{path}/{child}" for child in acls.children(client, path)]
+    for path in reversed(paths):
         with contextlib.suppress(NoNodeError):
             client.delete_async(path).get(timeout=acls.ANSWER_S)
 
 
-def _record(client: KazooClient, acl: Sequence[Any]) -> None:
+def _create_record(client: KazooClient, acl: Sequence[Any]) -> None:
     from kazoo.exceptions import NoNodeError
 
     with contextlib.suppress(NoNodeError):  # a release before 3.5 has no /zookeeper/config
         if acls.may_write(client, acls.CONFIG):
             # The super user needs no entry. Others could not check it, because the server hides the hash from them.
-            config, _ = acls.read(client, acls.CONFIG)
+            config = acls.read(client, acls.CONFIG).acl
             acl = acls.kazoo_acls((Right(ANYONE, READ), *writers(config)))
     for path in (CLOSED, SINCE):
         client.create_async(path, b"", list(acl)).get(timeout=acls.ANSWER_S)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import threading
 from collections.abc import Callable, Mapping, Sequence, Set
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
@@ -21,6 +21,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
 from zkprov.model.inventory.kafka import RegisteredBroker
 from zkprov.model.security.acls import Identity
+from zkprov.model.suggestion import NARROW_GAP, STATUS, Suggestion
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired, how_to_clear, how_to_delete_manually
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import plain_name
@@ -49,11 +50,22 @@ if TYPE_CHECKING:
 
     TakeLock = Callable[[KazooClient, str, str, float, threading.Event, Callable[[str, float], None]], Lock]
 
-MAX_RUN_BYTES = 512_000
+ENSEMBLE = f"{LEDGER}/ensemble"
+MEMBERS = f"{LEDGER}/members"
+RETIRED = f"{LEDGER}/retired"
+BROKERS = f"{LEDGER}/brokers"
+CLOCK = f"{LEDGER}/clock"
+PAUSED = f"{LEDGER}/paused"
 RUN = f"{LEDGER}/run"
 LOCK = f"{LEDGER}/lock"
+
+MAX_RUN_BYTES = 512_000
 LONGEST_TEXT = 500
 """Limit for a text that a person wrote into the ledger."""
+LONGEST_RUN_ID = 40
+LONGEST_VERSION = 20
+NO_ZNODE = -1
+"""The version of a znode that does not exist."""
 
 
 class RunDocument(msgspec.Struct, frozen=True):
@@ -74,41 +86,76 @@ class RunDocument(msgspec.Struct, frozen=True):
     holder: str = ""
 
 
-class _Head(msgspec.Struct, frozen=True):
-    """The fields that show which zkprov can read the rest."""
+class _RunFormat(msgspec.Struct, frozen=True):
+    """The fields of a `RunDocument` that show which zkprov can read the rest."""
 
     format: int = 0
     zkprov: str = ""
 
 
-class Ledger(LedgerRequests):
-    """Writes the ledger through one kazoo client.
+class FirstEntries(NamedTuple):
+    """What a new ledger records about the ensemble.
+
+    `voting`: the voters that serve now. They do not count as newcomers (R2).
+    `disks`: server id → the mark on its disk
+    `season_s`: the newcomer period
+    `confirmed`: the voters whose disks have the configuration `live`
+    `down`: the voters that do not serve now. They are not newcomers when they return with their data.
+    `founding`: whether `bootstrap` is still adding the first members
+    """
+
+    live: Members
+    voting: Set[int]
+    disks: Mapping[int, str]
+    season_s: float
+    confirmed: Set[int]
+    down: Set[int] = frozenset()
+    founding: bool = False
+
+    def member(self, server_id: int) -> MemberDocument:
+        return MemberDocument(
+            disk=self.disks.get(server_id, ""),
+            confirmed=self.live.version if server_id in self.confirmed else 0,
+            seasoned=True,
+            season_s=self.season_s,
+        )
+
+
+class LedgerSystem(NamedTuple):
+    """What a ledger needs besides its client. A simulation passes in its own."""
+
+    clock: Clock = SYSTEM_CLOCK
+    ids: Ids = SYSTEM_IDS
+    take_lock: TakeLock = lock.take
+
+
+REAL_SYSTEM = LedgerSystem()
+
+
+class Ledger:
+    """Reads and writes the ledger through one kazoo client. Its methods raise what those of `LedgerRequests` do.
 
     Any client may read the ledger. Only identities that may change the ensemble can write it, because every znode below
     `/zkprov` is created here with such an ACL. Without credentials, any client can write it. The lock is only a
     courtesy between runs.
-
-    `fixed`: the configuration of an ensemble with servers before 3.5, where it can neither be read from memory nor
-    changed.
     """
 
     def __init__(
         self,
         client: KazooClient,
-        is_known: bool,
+        *,
+        has_identity: bool,
         stop: threading.Event | None = None,
         fixed: Members | None = None,
-        *,
-        clock: Clock = SYSTEM_CLOCK,
-        ids: Ids = SYSTEM_IDS,
-        take_lock: TakeLock = lock.take,
+        system: LedgerSystem = REAL_SYSTEM,
     ) -> None:
-        super().__init__(client, is_known, stop, clock)
-        self._ids = ids
-        self._take_lock = take_lock
+        """`fixed`: the configuration of an ensemble before 3.5, which can neither be read from memory nor changed."""
+        self._client = client
+        self._requests = LedgerRequests(client, has_identity, stop, system.clock)
         self._fixed = fixed
-        self._run_version = -1
-        self._holder = ids.token(8)
+        self._system = system
+        self._holder = system.ids.token(8)
+        self._run_version = NO_ZNODE
         self._lock: Lock | None = None
 
     @classmethod
@@ -116,224 +163,215 @@ class Ledger(LedgerRequests):
         cls, ensemble: Ensemble, client: KazooClient, stop: threading.Event | None = None, fixed: Members | None = None
     ) -> Ledger:
         """The ledger of `ensemble`, through one of its clients."""
-        take_lock = ensemble.servers.take_lock
-        return cls(
-            client,
-            ensemble.credentials.has_identity,
-            stop,
-            fixed,
-            clock=ensemble.clock,
-            ids=ensemble.ids,
-            take_lock=take_lock,
-        )
+        system = LedgerSystem(ensemble.clock, ensemble.ids, ensemble.servers.take_lock)
+        return cls(client, has_identity=ensemble.credentials.has_identity, stop=stop, fixed=fixed, system=system)
+
+    def patient_for(self, patience_s: float) -> contextlib.AbstractContextManager[None]:
+        """Wait this long for each answer within the block."""
+        return self._requests.patient_for(patience_s)
+
+    # Permissions ------------------------------------------------------------------------------------------------------
+
+    @property
+    def acl(self) -> list[Any]:
+        """The ACL of new znodes below `/zkprov`."""
+        return self._requests.acl
 
     def close_to_others(self, ours: Set[Identity]) -> tuple[str, ...]:
-        """Correct open ACLs, left by an older release or by another client that created the ledger. Returns the znodes
-        that were open.
+        """Correct the open ACLs that an older release or another client has left. Returns the znodes that were open.
 
         `ours`: the identities of this zkprov. Without any, nothing can be closed.
         """
         if not ours:
             return ()
-        with self._translating_errors(LEDGER):
-            return self._retry(lambda: close_ledger(self._client, self.acl, ours))
+        with self._requests.translating_errors(LEDGER):
+            return self._requests.retry(lambda: close_ledger(self._client, self.acl, ours))
 
     def is_protected(self, ours: Set[Identity]) -> bool:
         """Whether only an identity with rights can have written the run in the ledger."""
         if not ours:
             return False
-        with self._translating_errors(LEDGER):
-            since = self._retry(lambda: protected_since(self._client, ours))
-        found = self._get(RUN)
-        return since is not None and found is not None and int(found[1].mzxid) > since
+        with self._requests.translating_errors(LEDGER):
+            since_zxid = self._requests.retry(lambda: protected_since(self._client, ours))
+        run = self._requests.get(RUN)
+        return since_zxid is not None and run is not None and int(run.stat.mzxid) > since_zxid
 
-    def ensure(
-        self,
-        live: Members,
-        voting: Set[int],
-        disks: Mapping[int, str],
-        season_s: float,
-        *,
-        confirmed: Set[int],
-        founding: bool = False,
-        down: Set[int] = frozenset(),
-    ) -> str:
-        """The ensemble's UUID. If there is no ledger, its first entries are written now, in one transaction.
+    # The ensemble -----------------------------------------------------------------------------------------------------
 
-        `voting`: the voters that serve now. They do not count as newcomers (R2). `confirmed`: voters whose disks have
-        the live configuration. `down`: voters that do not serve now. They are no newcomers when they return with their
-        data.
-        """
-        path = f"{LEDGER}/ensemble"
-        if self._get(path) is None:
-            entries = [(LEDGER, b""), (f"{LEDGER}/members", b""), (f"{LEDGER}/retired", b"")]
-            entries = [(p, data) for p, data in entries if self._get(p) is None]
-            document = EnsembleDocument(uuid=self._ids.uuid(), founding=founding, down=tuple(sorted(down)))
-            entries.append((path, _encoded(document)))
-            for server_id in sorted(live.voters & voting):
-                entry = MemberDocument(
-                    disk=disks.get(server_id, ""),
-                    confirmed=live.version if server_id in confirmed else 0,
-                    seasoned=True,
-                    season_s=season_s,
-                )
-                entries.append((f"{LEDGER}/members/{server_id}", _encoded(entry)))
-            self._commit("the ledger's first entry", create=entries)
-        found = self._get(path)
-        if found is None:
-            raise NotHealthyError("the ledger's first entry is not there", place=path, remedy="zkprov status")
-        with self._translating_errors("the ledger"):
-            return decode(found[0], EnsembleDocument, path).uuid
+    def ensure_created(self, first: FirstEntries) -> str:
+        """Write the first entries, unless the ledger exists. Returns the ensemble's UUID."""
+        if not self._requests.exists(ENSEMBLE):
+            self._create(first)
+
+        document = self._read_ensemble()
+        if document is None:
+            raise NotHealthyError("the ledger's first entry is not there", place=ENSEMBLE, remedy=STATUS)
+        return document.uuid
+
+    def _create(self, first: FirstEntries) -> None:
+        entries = {folder: b"" for folder in (LEDGER, MEMBERS, RETIRED) if not self._requests.exists(folder)}
+
+        uuid = self._system.ids.uuid()
+        entries[ENSEMBLE] = _encode(
+            EnsembleDocument(uuid=uuid, founding=first.founding, down=tuple(sorted(first.down)))
+        )
+        for server_id in sorted(first.live.voters & first.voting):
+            entries[_member_path(server_id)] = _encode(first.member(server_id))
+
+        self._requests.commit("the ledger's first entry", create=entries)
+
+    def _read_ensemble(self) -> EnsembleDocument | None:
+        znode = self._requests.get(ENSEMBLE)
+        if znode is None:
+            return None
+        with self._requests.translating_errors("the ledger"):
+            return decode(znode.data, EnsembleDocument, ENSEMBLE)
 
     def end_founding(self) -> None:
         """Record that `bootstrap` has ended. Members that are added from now on are newcomers (R2)."""
-        path = f"{LEDGER}/ensemble"
-        found = self._get(path)
-        if found is None:
-            return
-        with self._translating_errors("the ledger"):
-            document = decode(found[0], EnsembleDocument, path)
-        if document.founding:
-            self._put(path, _encoded(msgspec.structs.replace(document, founding=False)))
+        document = self._read_ensemble()
+        if document is not None and document.founding:
+            self._requests.put(ENSEMBLE, _encode(msgspec.structs.replace(document, founding=False)))
 
     def live(self) -> Members:
         """The configuration as this session's server has it, which is no older than the last write made here."""
-        found = self._get(CONFIG)
-        if found is None and self._fixed is not None:
+        znode = self._requests.get(CONFIG)
+        if znode is None and self._fixed is not None:
             return self._fixed
+
+        text = znode.data.decode(errors="replace") if znode else ""
         try:
-            live = membership_of((found[0] if found else b"").decode(errors="replace").strip() + "\n", CONFIG)
+            live = membership_of(text.strip() + "\n", CONFIG)
         except ValueError as error:
-            raise NotHealthyError(str(error), place=CONFIG, remedy="zkprov status") from None
+            raise NotHealthyError(str(error), place=CONFIG, remedy=STATUS) from None
         if not live.servers:
-            raise NotHealthyError("the configuration is empty", place=CONFIG, remedy="zkprov status")
+            raise NotHealthyError("the configuration is empty", place=CONFIG, remedy=STATUS)
         return live
 
     def now_ms(self) -> int:
         """The ensemble's own clock: the mtime of a new write."""
-        written = self._put(f"{LEDGER}/clock", b"")
-        if written is None:
-            found = self._get(f"{LEDGER}/clock")
-            written = found[1] if found else None
-        return int(written.mtime) if written else 0
+        stat = self._requests.put(CLOCK, b"")
+        if stat is not None:
+            return int(stat.mtime)
+        # The znode was created just now, and the answer to a creation has no stat.
+        znode = self._requests.get(CLOCK)
+        return int(znode.stat.mtime) if znode else 0
+
+    # Members ----------------------------------------------------------------------------------------------------------
 
     def add_member(self, server_id: int, member: LedgerMember) -> None:
         """Record a new voter, or one with a new disk. Its newcomer period begins when the znode is created."""
-        path = f"{LEDGER}/members/{server_id}"
-        data = _encoded(MemberDocument.of(member))
-        self._commit(path, create=[(path, data)], delete=path if self._get(path) is not None else "")
+        path = _member_path(server_id)
+        former_entry = path if self._requests.exists(path) else None
+        self._requests.commit(path, delete=former_entry, create={path: _encode_member(member)})
 
     def update_member(self, server_id: int, member: LedgerMember) -> None:
-        """Update what is known about a voter. Since when it votes does not change."""
-        self._put(f"{LEDGER}/members/{server_id}", _encoded(MemberDocument.of(member)))
+        """Update what is known about a voter. Its newcomer period does not begin again."""
+        self._requests.put(_member_path(server_id), _encode_member(member))
 
     def update_members(self, members: Mapping[int, LedgerMember]) -> None:
         """Like `update_member`, in one transaction. Nothing is changed if a voter has no entry any more."""
-        entries = [(f"{LEDGER}/members/{i}", _encoded(MemberDocument.of(m))) for i, m in sorted(members.items())]
+        entries = {_member_path(server_id): _encode_member(members[server_id]) for server_id in sorted(members)}
         if entries:
-            self._commit("what is known of the voters", change=entries)
+            self._requests.commit("what is known of the voters", change=entries)
 
     def remove_member(self, server_id: int) -> None:
-        self._delete(f"{LEDGER}/members/{server_id}")
+        self._requests.delete(_member_path(server_id))
 
     def retire(self, retired: Retired) -> None:
-        self._put(f"{LEDGER}/retired/{retired.id}", _encoded(RetiredDocument.of(retired)))
+        self._requests.put(f"{RETIRED}/{retired.id}", _encode(RetiredDocument.of(retired)))
 
     def clear_retired(self, server_id: int) -> None:
         """Raises `NotHealthyError` if a client has created znodes below the entry."""
-        path = f"{LEDGER}/retired/{server_id}"
-        found = self._get(path)
-        if found is not None and found[1].numChildren:
-            what = "it has children, which zkprov did not write"
-            raise NotHealthyError(what, place=path, remedy=how_to_delete_manually(path))
-        self._delete(path)
+        path = f"{RETIRED}/{server_id}"
+        znode = self._requests.get(path)
+        if znode is not None and znode.stat.numChildren:
+            problem = "it has children, which zkprov did not write"
+            raise NotHealthyError(problem, place=path, remedy=how_to_delete_manually(path))
+        self._requests.delete(path)
 
     def keep_brokers(self, brokers: Sequence[RegisteredBroker]) -> None:
         """Record the Kafka brokers that must restart after the repair of a split."""
-        self._put(f"{LEDGER}/brokers", _encoded(BrokersDocument(brokers=tuple(brokers))))
+        self._requests.put(BROKERS, _encode(BrokersDocument(brokers=tuple(brokers))))
+
+    # The pause --------------------------------------------------------------------------------------------------------
 
     def pause(self, reason: str) -> None:
-        self._put(f"{LEDGER}/paused", reason.encode())
+        self._requests.put(PAUSED, reason.encode())
 
     def unpause(self) -> bool:
-        """Returns whether it was paused."""
-        was = self.paused() is not None
-        self._delete(f"{LEDGER}/paused")
-        return was
+        """Returns whether changes were paused."""
+        was_paused = self.paused() is not None
+        self._requests.delete(PAUSED)
+        return was_paused
 
     def paused(self) -> str | None:
-        found = self._get(f"{LEDGER}/paused")
-        return None if found is None else printable(found[0][:LONGEST_TEXT].decode(errors="replace"))
+        """The reason for the pause; None if changes are not paused."""
+        znode = self._requests.get(PAUSED)
+        if znode is None:
+            return None
+        return printable(znode.data[:LONGEST_TEXT].decode(errors="replace"))
 
-    def forget_runs(self) -> None:
-        """Delete the run, the lock, the pause and the brokers to restart. In restored data, they are those of the past."""
-        from kazoo.exceptions import NoNodeError
-
-        with self._translating_errors(LOCK), contextlib.suppress(NoNodeError):
-            for holder in self._answer(lambda: self._client.get_children_async(LOCK)):
-                self._delete(f"{LOCK}/{holder}")
-        for path in (RUN, f"{LEDGER}/paused", f"{LEDGER}/brokers"):
-            self._delete(path)
+    # The run and its fence --------------------------------------------------------------------------------------------
 
     def read_run(self) -> RunDocument | None:
         """The run in the ledger, whatever its state. Raises `ZkprovError` if this zkprov cannot read it."""
-        found = self._get(RUN)
-        if found is None or not found[0]:
+        znode = self._requests.get(RUN)
+        if znode is None or not znode.data:
             return None
-        self._run_version = int(found[1].version)
+
+        self._run_version = int(znode.stat.version)
         try:
-            head = msgspec.json.decode(found[0], type=_Head)
-            if head.format > FORMAT:
-                writer = plain_name(head.zkprov[:20])
-                raise ZkprovError(
-                    f"written by zkprov {writer} in format {head.format}; this zkprov reads formats up to {FORMAT}",
-                    place=RUN,
-                    remedy=f"resume it with zkprov {writer}",
-                )
-            run = msgspec.json.decode(found[0], type=RunDocument)
-            if not 0 <= run.attempt <= MOST_ATTEMPTS:
-                raise ValueError("no run has so many attempts")
-            return msgspec.structs.replace(run, run=printable(run.run)[:40], who=printable(run.who)[:LONGEST_TEXT])
+            return _decode_run(znode.data)
         except (msgspec.MsgspecError, ValueError, RecursionError) as error:
             remedy = f"it blocks all changes; {how_to_clear(RUN)}"
             raise ZkprovError(f"cannot be read: {error}", place=RUN, remedy=remedy) from None
 
     def claim(self, document: RunDocument) -> None:
         """Write this run to `/zkprov/run`. Raises `BusyError` if another run has written there in the meantime."""
-        from kazoo.exceptions import BadVersionError, NodeExistsError, NoNodeError
-
         data = msgspec.json.encode(msgspec.structs.replace(document, holder=self._holder, format=document.plan.format))
         if len(data) > MAX_RUN_BYTES:
-            what = f"the plan needs {len(data)} bytes; a znode holds {MAX_RUN_BYTES}"
-            raise ZkprovError(what, remedy="plan fewer hosts at once")
-        began = self._clock.monotonic()
-        # a server closes the connection of a request that is too large
-        remedy = f"zkprov status  if all is well: jute.maxbuffer of the servers must be above {len(data)}"
-        with self._translating_errors("the run's entry", remedy):
-            while True:
-                try:
-                    if self._run_version < 0:
-                        self._answer(lambda: self._client.create_async(RUN, data, self.acl, makepath=True), once=True)
-                        self._run_version = 0
-                    else:
-                        written = self._answer(lambda: self._client.set_async(RUN, data, self._run_version), once=True)
-                        self._run_version = int(written.version)
-                    return
-                except lock.lost_connection_errors():
-                    if self._is_too_late(began):
-                        raise
-                except (BadVersionError, NodeExistsError, NoNodeError):
-                    pass
-                if self._was_written(data):
-                    return
+            problem = f"the plan needs {len(data)} bytes; a znode holds {MAX_RUN_BYTES}"
+            raise ZkprovError(problem, remedy="plan fewer hosts at once")
+
+        # A server closes the connection of a request that is too large, which looks like any lost connection.
+        remedy = Suggestion("zkprov status", f"if all is well: jute.maxbuffer of the servers must be above {len(data)}")
+        with self._requests.translating_errors("the run's entry", remedy.line(NARROW_GAP)):
+            self._write_run_until_known(data)
+
+    def _write_run_until_known(self, data: bytes) -> None:
+        """After an error, read the znode to see whether the write has arrived. If not, write again."""
+        from kazoo.exceptions import BadVersionError, NodeExistsError, NoNodeError
+
+        began = self._system.clock.monotonic()
+        while True:
+            try:
+                self._write_run(data)
+                return
+            except lock.lost_connection_errors():
+                if self._requests.is_too_late(began):
+                    raise
+            except (BadVersionError, NodeExistsError, NoNodeError):
+                pass  # the cause is another run, or an earlier attempt of this one
+            if self._was_written(data):
+                return
+
+    def _write_run(self, data: bytes) -> None:
+        """One attempt, which fails if the znode has changed since this ledger last saw it."""
+        if self._run_version == NO_ZNODE:
+            self._requests.ask(lambda: self._client.create_async(RUN, data, self.acl, makepath=True), once=True)
+            self._run_version = 0
+        else:
+            stat = self._requests.ask(lambda: self._client.set_async(RUN, data, self._run_version), once=True)
+            self._run_version = int(stat.version)
 
     def _was_written(self, data: bytes) -> bool:
-        """Whether `data` was written, after an answer that was lost or was an error."""
-        found = self._get(RUN)
-        version = -1 if found is None else int(found[1].version)
-        if found is not None and _holder_of(found[0]) == self._holder:
+        """Whether the run's znode has `data`. Raises `BusyError` if another run has written it."""
+        znode = self._requests.get(RUN)
+        version = NO_ZNODE if znode is None else int(znode.stat.version)
+        if znode is not None and _holder_of(znode.data) == self._holder:
             self._run_version = version
-            return found[0] == data
+            return znode.data == data
         if version != self._run_version:
             raise BusyError("another run began at the same time", place=RUN, remedy="zkprov history")
         return False
@@ -349,19 +387,31 @@ class Ledger(LedgerRequests):
                 remedy="zkprov history",
             ) from None
 
+    def forget_runs(self) -> None:
+        """Delete the run, the lock, the pause and the brokers to restart. In restored data, they are out of date."""
+        from kazoo.exceptions import NoNodeError
+
+        with self._requests.translating_errors(LOCK), contextlib.suppress(NoNodeError):
+            for holder in self._requests.ask(lambda: self._client.get_children_async(LOCK)):
+                self._requests.delete(f"{LOCK}/{holder}")
+        for path in (RUN, PAUSED, BROKERS):
+            self._requests.delete(path)
+
+    # The lock ---------------------------------------------------------------------------------------------------------
+
     def lock(self, who: str, wait_s: float, stop: threading.Event, meanwhile: Callable[[str, float], None]) -> None:
         """Take the courtesy lock, and wait up to `wait_s` seconds for it. See `lock.take`."""
         self._create_lock()
-        with self._translating_errors("the lock"):
-            self._lock = self._take_lock(self._client, LOCK, who, wait_s, stop, meanwhile)
+        with self._requests.translating_errors("the lock"):
+            self._lock = self._system.take_lock(self._client, LOCK, who, wait_s, stop, meanwhile)
 
     def _create_lock(self) -> None:
         """Create the lock's znode with the right ACL. kazoo's lock would create it open to every client."""
         from kazoo.exceptions import NodeExistsError
 
-        if self._get(LOCK) is None:
-            with self._translating_errors(LOCK), contextlib.suppress(NodeExistsError):
-                self._answer(lambda: self._client.create_async(LOCK, b"", self.acl, makepath=True))
+        if not self._requests.exists(LOCK):
+            with self._requests.translating_errors(LOCK), contextlib.suppress(NodeExistsError):
+                self._requests.ask(lambda: self._client.create_async(LOCK, b"", self.acl, makepath=True))
         self._client.default_acl = self.acl
 
     def unlock(self) -> None:
@@ -369,9 +419,45 @@ class Ledger(LedgerRequests):
             lock.give_back(self._client, self._lock)
             self._lock = None
 
+    # TRANSITION: use ensure_created
+    def ensure(self, live: Members, voting: Set[int], disks: Mapping[int, str], season_s: float, **others: Any) -> str:
+        return self.ensure_created(FirstEntries(live, voting, disks, season_s, **others))
 
-def _encoded(document: Document) -> bytes:
+
+def _member_path(server_id: int) -> str:
+    return f"{MEMBERS}/{server_id}"
+
+
+def _encode(document: Document) -> bytes:
     return msgspec.structs.replace(document, zkprov=__version__).encode()
+
+
+def _encode_member(member: LedgerMember) -> bytes:
+    return _encode(MemberDocument.of(member))
+
+
+def _decode_run(data: bytes) -> RunDocument:
+    """Any client may have written `data`, so the texts that zkprov prints are cut and made printable."""
+    _check_format(msgspec.json.decode(data, type=_RunFormat))
+
+    document = msgspec.json.decode(data, type=RunDocument)
+    if not 0 <= document.attempt <= MOST_ATTEMPTS:
+        raise ValueError("no run has so many attempts")
+    return msgspec.structs.replace(
+        document,
+        run=printable(document.run)[:LONGEST_RUN_ID],
+        who=printable(document.who)[:LONGEST_TEXT],
+    )
+
+
+def _check_format(run: _RunFormat) -> None:
+    if run.format > FORMAT:
+        writer = plain_name(run.zkprov[:LONGEST_VERSION])
+        raise ZkprovError(
+            f"written by zkprov {writer} in format {run.format}; this zkprov reads formats up to {FORMAT}",
+            place=RUN,
+            remedy=f"resume it with zkprov {writer}",
+        )
 
 
 def _holder_of(data: bytes) -> str:

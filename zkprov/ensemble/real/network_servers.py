@@ -95,7 +95,7 @@ class NetworkServers:
 
         close(client)
 
-    def take_lock(
+    def take_lock(  # noqa: PLR0913, PLR0917 - the signature of `Servers.take_lock`
         self,
         client: KazooClient,
         path: str,

@@ -58,6 +58,6 @@ class SurveyTargets:
             address=host.server_address if is_hidden else None,
             tunnel_host=host.access.host if host.access and is_tunneled else "",
             admin_access=AdminAccess.of(host.effective),
-            disk_here=host.connection == "local",
+            disk_here=host.is_local,
             start=partial(self._recent_starts.of, host.name) if self.reads_next_starts else None,
         )

@@ -6,6 +6,7 @@ from collections.abc import Set
 
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.server_settings import forbids_ephemeral_znodes
@@ -14,21 +15,24 @@ from zkprov.model.survey.server_settings import forbids_ephemeral_znodes
 def endpoints_of(survey: Survey, without: Set[int] = frozenset()) -> tuple[HostPort, ...]:
     """Where members serve clients: first those that serve now. Empty if none does. `without`: ids to leave out."""
     topology = topology_of(survey)
-    without = {*without, *_observers_without_lock(topology)}
-    members = [f for f in topology.members if f.client is not None and topology.member_id(f) not in without]
-    serving = [f.client for f in members if f.client is not None and f.serving]
     if topology.live is None:
         return ()
+
+    left_out = {*without, *_observers_without_lock(topology, topology.live)}
+    members = [facts for facts in topology.members if topology.member_id(facts) not in left_out]
+    serving = [facts.client for facts in members if facts.client is not None and facts.serving]
+    if not serving:
+        return ()
+
     # The inventory may have another name for a member than the configuration has, and only that name gets a password.
-    rest = [f.client for f in members if f.client is not None]
+    endpoints = [*serving, *(facts.client for facts in members)]
     # With TLS or tunnels, the configuration names no endpoint that serves zkprov.
-    if all(f.address is None for f in topology.members):
-        servers = (s for s in topology.live.servers if s.id not in without)
-        rest += [at for s in servers if (at := client_of(s)) is not None]
-    return tuple(dict.fromkeys((*serving, *rest))) if serving else ()
+    if all(facts.address is None for facts in topology.members):
+        endpoints += [client_of(server) for server in topology.live.servers if server.id not in left_out]
+    return tuple(dict.fromkeys(at for at in endpoints if at is not None))
 
 
-def _observers_without_lock(topology: Topology) -> frozenset[int]:
+def _observers_without_lock(topology: Topology, live: Members) -> set[int]:
     """The ids of observers at which the lock cannot be taken, because they allow only local sessions."""
-    forbidding = {topology.member_id(f) for f in topology.members if forbids_ephemeral_znodes(f)}
-    return frozenset(i for i in (topology.live.observers if topology.live else ()) if i in forbidding)
+    forbidding = {topology.member_id(facts) for facts in topology.members if forbids_ephemeral_znodes(facts)}
+    return forbidding.intersection(live.observers)

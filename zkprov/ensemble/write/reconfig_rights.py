@@ -2,54 +2,95 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.write.reconfig import DISABLED, NO_RIGHT, NOT_AUTHENTICATED, why_no_reconfig
+from zkprov.ensemble.write.reconfig import ReconfigBlocker, Reconfigurer, Rejection
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.inventory.super_user import ALGORITHM, credential_of
 from zkprov.model.errors import NotAllowed, ZkprovError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD
+from zkprov.model.suggestion import NARROW_GAP, STATUS, Suggestion, manual_step, remedy_text
 from zkprov.plan.plan import Plan
+
+LASTING_REJECTIONS = (Rejection.DISABLED, Rejection.NO_RIGHT, Rejection.NOT_AUTHENTICATED)
+"""These remain until the operator changes a setting."""
+
+ENABLE_RECONFIG = Suggestion("zkprov adopt", "sets reconfigEnabled on every member and restarts them, the leader last")
+GIVE_PASSWORD = (
+    f"give the super user's password: ${SUPER_PASSWORD}, "
+    "or zkprov_super_password (vaulted) or zkprov_auth_file in the inventory"
+)
+CORRECT_PASSWORD = (
+    manual_step(
+        f"correct the super user's password (${SUPER_PASSWORD}, else zkprov_auth_file, else zkprov_super_password): "
+        "it does not match DigestAuthenticationProvider.superDigest of the members, "
+        "in zoo.cfg or by -Dzookeeper. on their command line"
+    ),
+    manual_step(f"if the members set {ALGORITHM}, add it to zkprov_settings"),
+    Suggestion("zkprov adopt", "if another program has changed or removed that digest"),
+)
+CORRECT_SUBJECT = (
+    "zkprov_super_dn must be the subject of zkprov_cert_file (openssl x509 -noout -subject -nameopt RFC2253) "
+    "on every member; or set zkprov_auth_file instead"
+)
+"""The servers compare it, letter by letter, with the certificate's subject as Java prints it."""
+
+
+class MissingRight(NamedTuple):
+    """Why a plan cannot be run from here, and what to do. Both are empty if it can, or if that is unknown."""
+
+    why: str = ""
+    remedy: str = ""
+
+
+def missing_right(ensemble: Ensemble, plan: Plan) -> MissingRight:
+    """Test whether zkprov may send the reconfigs of `plan`. Nothing is changed."""
+    if not plan.servers or not plan.reconfigures:
+        return MissingRight()
+
+    try:
+        with acting_session(ensemble, ensemble.surveys.last) as client:
+            blocker = Reconfigurer(client, clock=ensemble.clock).find_blocker(plan.servers[0])
+    except NotAllowed as error:
+        return MissingRight(error.problem, error.remedy)
+    except ZkprovError:
+        return MissingRight()
+
+    if blocker is None or blocker.rejection not in LASTING_REJECTIONS:
+        return MissingRight()
+    return MissingRight(blocker.why, remedy_for_blocker(blocker, ensemble))
+
+
+def remedy_for_blocker(blocker: ReconfigBlocker, ensemble: Ensemble) -> str:
+    match blocker.rejection:
+        case Rejection.DISABLED:
+            return ENABLE_RECONFIG.line(NARROW_GAP)
+        case Rejection.NO_RIGHT:
+            return _how_to_become_super_user(ensemble)
+        case Rejection.NOT_AUTHENTICATED:
+            return GIVE_PASSWORD
+        case _:
+            return STATUS.line()
+
+
+def _how_to_become_super_user(ensemble: Ensemble) -> str:
+    host = ensemble.inventory.hosts[0]
+    if host.client_sasl and host.sasl_super and not host.super_dn:
+        return (
+            f"set superUser={host.sasl_user} in zoo.cfg of every member; or use the super user's digest: "
+            "zkprov_sasl_super: false, and zkprov_super_password or zkprov_auth_file"
+        )
+    if ensemble.credentials.uses_tls:
+        return CORRECT_SUBJECT
+    if credential_of(ensemble.inventory) is not None:
+        return remedy_text(CORRECT_PASSWORD)
+    return GIVE_PASSWORD
+
+
+# TRANSITION: everything from here to the end of the file. Use `remedy_for_blocker`.
 
 
 def rights_remedy(refused: str, ensemble: Ensemble) -> str:
-    """The remedy for ZooKeeper's answer `refused`."""
-    if DISABLED in refused:
-        return "zkprov adopt  sets reconfigEnabled on every member and restarts them, the leader last"
-    host = ensemble.inventory.hosts[0]
-    right = NO_RIGHT in refused
-    if right and host.client_sasl and host.sasl_super and not host.super_dn:
-        return (
-            f"set superUser={host.sasl_user} in zoo.cfg of every member; or use the super user's digest: zkprov_sasl_super: false, "
-            "and zkprov_super_password or zkprov_auth_file"
-        )
-    if right and ensemble.credentials.uses_tls:
-        # the servers compare it, letter by letter, with the certificate's subject as Java prints it
-        return (
-            "zkprov_super_dn must be the subject of zkprov_cert_file (openssl x509 -noout -subject -nameopt RFC2253) on every member; "
-            "or set zkprov_auth_file instead"
-        )
-    if right and credential_of(ensemble.inventory) is not None:
-        return (
-            f"correct the super user's password (${SUPER_PASSWORD}, else zkprov_auth_file, else zkprov_super_password): it does not match "
-            "DigestAuthenticationProvider.superDigest of the members, in zoo.cfg or by -Dzookeeper. on their command line\n"
-            f"if the members set {ALGORITHM}, add it to zkprov_settings\n"
-            "zkprov adopt    if another program has changed or removed that digest"
-        )
-    if right or NOT_AUTHENTICATED in refused:
-        return f"give the super user's password: ${SUPER_PASSWORD}, or zkprov_super_password (vaulted) or zkprov_auth_file in the inventory"
-    return "zkprov status"
-
-
-def missing_right(ensemble: Ensemble, plan: Plan) -> tuple[str, str]:
-    """Why the plan cannot be run from here, and the remedy; both empty if it can, or if that is unknown. Nothing is changed."""
-    if not plan.servers or not plan.reconfigures:
-        return "", ""
-    try:
-        with acting_session(ensemble, ensemble.surveys.last) as client:
-            refused = why_no_reconfig(client, plan.servers[0], ensemble.clock)
-    except NotAllowed as rejected:
-        return rejected.problem, rejected.remedy
-    except ZkprovError:
-        return "", ""
-    known = any(why in refused for why in (DISABLED, NO_RIGHT, NOT_AUTHENTICATED))
-    return (refused, rights_remedy(refused, ensemble)) if known else ("", "")
+    rejection = next((rejection for rejection in LASTING_REJECTIONS if rejection.value in refused), None)
+    return remedy_for_blocker(ReconfigBlocker(refused, rejection), ensemble)

@@ -39,6 +39,7 @@ def acting_session(
 
 @contextlib.contextmanager
 def writer(ensemble: Ensemble) -> Iterator[Ledger]:
+    """The ledger, over a session of its own. Its ACLs stay as they are."""
     with acting_session(ensemble) as client:
         yield Ledger.of(ensemble, client)
 

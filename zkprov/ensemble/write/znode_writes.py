@@ -5,8 +5,7 @@ A change or a deletion names the version that it expects, so it cannot undo anot
 
 from __future__ import annotations
 
-from collections import namedtuple
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from zkprov.ensemble.acls import ANSWER_S, kazoo_acls
 from zkprov.model.security.acls import Acl
@@ -16,7 +15,6 @@ if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
 CREATE = 1
-CREATE2 = 15
 CREATE_CONTAINER = 19
 CREATE_TTL = 21
 CONTAINER_FLAG = 4
@@ -25,14 +23,14 @@ TTL_FLAG = 5
 
 def create(client: KazooClient, path: str, data: bytes | None, acl: Acl, owner: int = 0) -> None:
     """Create a permanent znode; by `owner`, a container or a znode with a time to live."""
+    request = CreateOfAnyKind(type=CREATE, path=path, data=data, acl=kazoo_acls(acl))
     if owner == CONTAINER:
-        asked = _request(CREATE_CONTAINER, path, data, acl, CONTAINER_FLAG)
+        request = request._replace(type=CREATE_CONTAINER, flags=CONTAINER_FLAG)
     elif is_ttl(owner):
-        asked = _request(CREATE_TTL, path, data, acl, TTL_FLAG, ttl_ms(owner))
-    else:
-        asked = _request(CREATE, path, data, acl, 0)
+        request = request._replace(type=CREATE_TTL, flags=TTL_FLAG, ttl=ttl_ms(owner))
+
     result = client.handler.async_result()
-    client._call(asked, result)
+    client._call(request, result)
     result.get(timeout=ANSWER_S)
 
 
@@ -66,33 +64,34 @@ def catch_up(client: KazooClient) -> None:
     client.sync_async("/").get(timeout=ANSWER_S)
 
 
-_Base = namedtuple("_Base", "type path data acl flags ttl")
-
-
-class CreateOfAnyKind(_Base):
+class CreateOfAnyKind(NamedTuple):
     """`CreateRequest`, or `CreateTTLRequest` if `ttl` is not None.
 
     kazoo cannot create containers or znodes with a time to live.
     """
+
+    type: int
+    path: str
+    data: bytes | None
+    acl: list[Any]
+    flags: int = 0
+    ttl: int | None = None
 
     def serialize(self) -> bytearray:
         from kazoo.protocol import serialization as wire
 
         out = bytearray(wire.write_string(self.path) + wire.write_buffer(self.data))
         out += wire.int_struct.pack(len(self.acl))
-        for one in self.acl:
-            out += wire.int_struct.pack(one.perms) + wire.write_string(one.id.scheme) + wire.write_string(one.id.id)
+        for right in self.acl:
+            out += wire.int_struct.pack(right.perms)
+            out += wire.write_string(right.id.scheme) + wire.write_string(right.id.id)
         out += wire.int_struct.pack(self.flags)
         if self.ttl is not None:
             out += wire.long_struct.pack(self.ttl)
         return out
 
     @classmethod
-    def deserialize(cls, found: bytes, offset: int) -> str:
+    def deserialize(cls, answer: bytes, offset: int) -> str:
         from kazoo.protocol import serialization as wire
 
-        return str(wire.read_string(found, offset)[0])
-
-
-def _request(kind: int, path: str, data: bytes | None, acl: Acl, flags: int, ttl: int | None = None) -> CreateOfAnyKind:
-    return CreateOfAnyKind(kind, path, data, kazoo_acls(acl), flags, ttl)
+        return str(wire.read_string(answer, offset)[0])

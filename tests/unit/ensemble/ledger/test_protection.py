@@ -20,7 +20,7 @@ MALLORY = Identity("digest", "mallory:H3")
 
 
 def ledger(client: Client) -> Ledger:
-    return Ledger(client, bool(client.known_as))  # type: ignore[arg-type]
+    return Ledger(client, has_identity=bool(client.known_as))  # type: ignore[arg-type]
 
 
 def ours(client: Client) -> frozenset[Identity]:

@@ -100,13 +100,13 @@ def document(head: int = 1, **changed: Any) -> RunDocument:
 
 
 def ledger(tree: Tree, stop: threading.Event | None = None) -> Ledger:
-    return Ledger(tree, False, stop)  # type: ignore[arg-type]
+    return Ledger(tree, has_identity=False, stop=stop)  # type: ignore[arg-type]
 
 
 def test_before_3_5_there_is_no_list_to_read_and_it_is_the_one_that_was_seen() -> None:
     tree = Tree()
     live = plan().base
-    fixed = Ledger(tree, False, fixed=live)  # type: ignore[arg-type]
+    fixed = Ledger(tree, has_identity=False, fixed=live)  # type: ignore[arg-type]
     assert fixed.live() == live
     with pytest.raises(NotHealthyError):
         ledger(tree).live()

@@ -8,7 +8,7 @@ from kazoo.handlers.threading import SequentialThreadingHandler
 
 from tests.support.surveys import members, server
 from zkprov.ensemble.write import reconfig
-from zkprov.ensemble.write.reconfig import Answer, Outcome
+from zkprov.ensemble.write.reconfig import Answer, Outcome, ReconfigBlocker, Reconfigurer, Rejection
 from zkprov.model.cluster.members import Members, Seat
 
 VERSION = 0x10000001A
@@ -55,12 +55,14 @@ class Leader:
 
 
 CHANGES = {
-    "join": lambda leader, **more: reconfig.join(leader, server(4), THREE, **more),
-    "join without a client part": lambda leader, **more: reconfig.join(leader, server(4, client=False), THREE, **more),
-    "join a group": lambda leader, **more: reconfig.join(leader, server(4), GROUPS, seat=Seat(2), **more),
-    "leave": lambda leader, **more: reconfig.leave(leader, 2, THREE, **more),
-    "leave a group": lambda leader, **more: reconfig.leave(leader, 2, GROUPS, **more),
-    "replace": lambda leader, **more: reconfig.replace(leader, THREE, THREE.without(2), 2, **more),
+    "join": lambda leader, **more: Reconfigurer(leader, **more).join(server(4), THREE),
+    "join without a client part": lambda leader, **more: Reconfigurer(leader, **more).join(
+        server(4, client=False), THREE
+    ),
+    "join a group": lambda leader, **more: Reconfigurer(leader, **more).join(server(4), GROUPS, seat=Seat(2)),
+    "leave": lambda leader, **more: Reconfigurer(leader, **more).leave(2, THREE),
+    "leave a group": lambda leader, **more: Reconfigurer(leader, **more).leave(2, GROUPS),
+    "replace": lambda leader, **more: Reconfigurer(leader, **more).replace(THREE, THREE.without(2), 2),
 }
 
 
@@ -116,22 +118,26 @@ def test_after_a_lost_connection_the_outcome_is_unknown(error):
 
 
 @pytest.mark.parametrize(
-    ("error", "why"),
+    ("error", "why", "rejection"),
     [
-        (exceptions.BadVersionError(), reconfig.REFUSALS["BadVersionError"] + " (BadVersionError)"),
-        (exceptions.NoNodeError(), "ZooKeeper refused (NoNodeError)"),
-        (RuntimeError("Unknown error code: -123"), reconfig.DISABLED),
-        (RuntimeError("Unknown error code: -99"), "ZooKeeper refused: Unknown error code: -99"),
+        (
+            exceptions.BadVersionError(),
+            "the configuration has changed since it was checked (BadVersionError)",
+            Rejection.STALE_VERSION,
+        ),
+        (exceptions.NoNodeError(), "ZooKeeper refused (NoNodeError)", Rejection.OTHER),
+        (RuntimeError("Unknown error code: -123"), "reconfigEnabled is false", Rejection.DISABLED),
+        (RuntimeError("Unknown error code: -99"), "ZooKeeper refused: Unknown error code: -99", Rejection.OTHER),
     ],
 )
-def test_a_refusal_names_its_reason(error, why):
-    assert CHANGES["join"](Leader(error)) == Outcome(Answer.REFUSED, why)
+def test_a_refusal_names_its_reason(error, why, rejection):
+    assert CHANGES["join"](Leader(error)) == Outcome(Answer.REFUSED, why, rejection)
 
 
 def test_a_static_configuration_is_never_changed():
     leader = Leader()
     with pytest.raises(ValueError, match="known version"):
-        reconfig.leave(leader, 2, THREE.at_version(0))
+        Reconfigurer(leader).leave(2, THREE.at_version(0))
     assert not leader.requests
 
 
@@ -146,7 +152,7 @@ def test_a_static_configuration_is_never_changed():
 def test_a_complete_configuration_changes_exactly_the_named_server(after, why):
     leader = Leader()
     with pytest.raises(ValueError, match=why):
-        reconfig.replace(leader, THREE, after, 2)
+        Reconfigurer(leader).replace(THREE, after, 2)
     assert not leader.requests
 
 
@@ -154,20 +160,28 @@ def test_a_complete_configuration_changes_exactly_the_named_server(after, why):
 def test_the_test_of_rights_can_change_nothing(has_client_part):
     leader = Leader(exceptions.BadVersionError(), takes_s=1)
     member = server(1, client=has_client_part)
-    assert reconfig.why_no_reconfig(leader, member, leader) == ""
-    ways = (member.line, None, None) if has_client_part else (None, None, member.line)
-    assert leader.requests == [(*ways, reconfig.NEVER_A_VERSION)]
+    assert Reconfigurer(leader, clock=leader).find_blocker(member) is None
+    change = (member.line, None, None) if has_client_part else (None, None, member.line)
+    assert leader.requests == [(*change, reconfig.NEVER_A_VERSION)]
     assert leader.writes == [("/zookeeper/config", b"", 2**31 - 1)]
 
 
 @pytest.mark.parametrize(
-    ("error", "write_error", "why"),
+    ("error", "write_error", "blocker"),
     [
-        (RuntimeError("Unknown error code: -123"), exceptions.BadVersionError, reconfig.DISABLED),
-        (exceptions.BadVersionError(), exceptions.NoAuthError, reconfig.NO_RIGHT),
-        (exceptions.ConnectionLoss(), exceptions.BadVersionError, ""),
-        (exceptions.BadVersionError(), None, "cannot check the right to reconfig"),
+        (
+            RuntimeError("Unknown error code: -123"),
+            exceptions.BadVersionError,
+            ReconfigBlocker(Rejection.DISABLED.value, Rejection.DISABLED),
+        ),
+        (
+            exceptions.BadVersionError(),
+            exceptions.NoAuthError,
+            ReconfigBlocker(Rejection.NO_RIGHT.value, Rejection.NO_RIGHT),
+        ),
+        (exceptions.ConnectionLoss(), exceptions.BadVersionError, None),
+        (exceptions.BadVersionError(), None, ReconfigBlocker("cannot check the right to reconfig")),
     ],
 )
-def test_the_test_of_rights_says_why_a_reconfig_would_be_refused(error, write_error, why):
-    assert reconfig.why_no_reconfig(Leader(error, write_error=write_error), server(1)) == why
+def test_the_test_of_rights_says_why_a_reconfig_would_be_refused(error, write_error, blocker):
+    assert Reconfigurer(Leader(error, write_error=write_error)).find_blocker(server(1)) == blocker

@@ -26,4 +26,4 @@ async def list_sessions(held: Sessions, dialer: Dialer, server: ServerFacts) -> 
 
 
 def is_of_all_ports(answer: Fact[tuple[ClientSession, ...]]) -> bool:
-    return answer.source.partition("@")[0] == COMMAND
+    return answer.question == COMMAND

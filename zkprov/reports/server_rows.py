@@ -50,10 +50,7 @@ def server_row(facts: ServerFacts, health: Health) -> ServerRow:
     words = facts.srvr, facts.mntr, facts.conf, facts.cons
     asked = (*words, facts.zabstate, facts.leader, facts.hash, facts.config, facts.identity, facts.disk)
     latest = max(fact.at for fact in asked)
-    unseen = []
-    for fact in asked:
-        if fact.outcome not in KNOWN:
-            unseen.append(f"{fact.question}: {fact.detail or fact.outcome}")
+    unseen = [f"{fact.question}: {fact.detail or fact.outcome}" for fact in asked if fact.outcome not in KNOWN]
     epoch_source = zab or srvr
     return ServerRow(
         id=member_id if member_id >= 0 else facts.id,

@@ -7,12 +7,12 @@ from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
 import click
-from click import ParamType
 
 from zkprov.cli import CHANGES
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import output_option
 from zkprov.cli.common.output import print_json
+from zkprov.cli.common.param_type import ParamType
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.running.journal import journal_path
 from zkprov.model.errors import BadInput

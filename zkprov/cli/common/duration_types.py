@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import click
-from click import ParamType
 
+from zkprov.cli.common.param_type import ParamType
 from zkprov.model.text.durations import EXAMPLES, LONGEST_S, duration_s, with_units_s
 
 

@@ -7,11 +7,11 @@ from pathlib import Path
 from typing import NamedTuple
 
 import click
-from click import ParamType
 
 from zkprov.cli.common.ci_reports import report_options
 from zkprov.cli.common.duration_types import Duration
 from zkprov.cli.common.options import duration_option, output_option, with_options, yes_option
+from zkprov.cli.common.param_type import ParamType
 from zkprov.cli.common.surroundings import surroundings
 
 STDOUT = "-"

@@ -412,3 +412,11 @@ def test_a_module_of_the_operator_replaces_our_package_of_the_same_name(plays: P
     )
     playbook(folder, "earlier", "- earlier: {}")
     assert plays.play("earlier", HOST).facts == {"origin": "operator"}
+
+
+def test_a_replacement_that_no_module_would_import_is_refused(plays: Plays, folder: Path) -> None:
+    (folder / "module_utils/zkprov").mkdir(parents=True)
+    (folder / "module_utils/zkprov/unit_stop.py").write_text("")
+    playbook(folder, "own", "- debug: {}")
+    with pytest.raises(BadInput, match=r"unit_stop\.py: zkprov's Ansible modules do not use this file"):
+        plays.play("own", HOST)

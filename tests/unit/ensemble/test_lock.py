@@ -1,4 +1,4 @@
-"""A run that waits for the lock says for whom; it never waits for itself."""
+"""A run that waits for the lock names its holder, and never waits for itself."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class LockClient:
         ([f"{OTHERS}0000000006"], False),
     ],
 )
-def test_which_lock_stands_first(standing: list[str], first: bool) -> None:
+def test_a_lock_is_first_if_no_other_has_a_lower_sequence_number(standing: list[str], first: bool) -> None:
     client: Any = LockClient(standing)
     assert _is_first(client, client.lock, "/zkprov/lock", threading.Event()) is first
 

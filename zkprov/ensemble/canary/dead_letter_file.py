@@ -7,7 +7,7 @@ with nothing to settle removes its file, so a file that is left belongs to one t
 from __future__ import annotations
 
 import contextlib
-import fcntl
+import errno
 import os
 import re
 import zlib
@@ -20,6 +20,7 @@ import msgspec
 from zkprov.limited_read import open_file, read_lines
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.limits import CANARY_DAMAGE, CANARY_RECORD, TooLarge
+from zkprov.system.file_locks import try_lock
 
 SUFFIX = ".letters"
 DAMAGED = ".damaged"
@@ -82,9 +83,10 @@ class Leftover(msgspec.Struct, frozen=True):
             else:
                 self.path.unlink()
         self.close()
-        return f"{kept}: {self.damaged} damaged record{'s' * (self.damaged != 1)} of an earlier canary" * bool(
-            self.damaged
-        )
+        if not self.damaged:
+            return ""
+        records = "record" if self.damaged == 1 else "records"
+        return f"{kept}: {self.damaged} damaged {records} of an earlier canary"
 
     def close(self) -> None:
         """Let the next canary have the file."""
@@ -102,7 +104,8 @@ class DeadLetterFile:
         with self._writing():
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
             self._file = os.open(self.path, os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC, 0o600)
-            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            if not try_lock(self._file):
+                raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))
         try:
             self.append(origin)
             with self._writing():
@@ -145,11 +148,11 @@ class DeadLetterFile:
 
 def sync_folder(folder: Path) -> None:
     """Make a new file in it durable."""
-    found = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        os.fsync(found)
+        os.fsync(descriptor)
     finally:
-        os.close(found)
+        os.close(descriptor)
 
 
 def file_prefix(ensemble: str) -> str:
@@ -164,8 +167,8 @@ def encoded(record: Record) -> bytes:
 
 def _decoded(line: bytes) -> Record | None:
     """None for a damaged record."""
-    total, _, text = line.removesuffix(b"\n").partition(b" ")
-    if total != b"%08x" % zlib.crc32(text):
+    checksum, _, text = line.removesuffix(b"\n").partition(b" ")
+    if checksum != b"%08x" % zlib.crc32(text):
         return None
     try:
         record: Record = _DECODER.decode(text)
@@ -203,15 +206,21 @@ def _read_leftover(path: Path, lock: int) -> Leftover:
 
 def take_leftovers(folder: Path, ensemble: str) -> list[Leftover]:
     """The files of earlier canaries of this ensemble, except of those that still run. Never raises."""
-    found = []
-    for path in sorted(folder.glob(f"{file_prefix(ensemble)}*{SUFFIX}")) if folder.is_dir() else []:
-        try:
-            lock = os.open(path, os.O_RDWR | os.O_CLOEXEC)
-        except OSError:
-            continue
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            found.append(_read_leftover(path, lock))
-        except OSError:
-            os.close(lock)  # its canary still runs
-    return found
+    if not folder.is_dir():
+        return []
+    paths = sorted(folder.glob(f"{file_prefix(ensemble)}*{SUFFIX}"))
+    return [leftover for leftover in map(_take_leftover, paths) if leftover is not None]
+
+
+def _take_leftover(path: Path) -> Leftover | None:
+    """None if the file cannot be read, or if its canary still runs and holds the lock."""
+    try:
+        lock = os.open(path, os.O_RDWR | os.O_CLOEXEC)
+    except OSError:
+        return None
+
+    with contextlib.suppress(OSError):
+        if try_lock(lock):
+            return _read_leftover(path, lock)
+    os.close(lock)
+    return None

@@ -16,13 +16,15 @@ from zkprov.observe.session import NO_NODE, Session, ZooKeeperError
 
 NODE_EXISTS = -110  # KeeperException.Code
 SEQUENCE = 2
+ERROR_RESULT = -1
+"""The kind of every result in the answer to a transaction that failed."""
 FAILURES = (Unanswered, OSError, TimeoutError, EOFError)
 """What the methods of a session raise."""
 AT_ONCE = 500
 """How many znodes are deleted in one transaction; its request must stay far below 1 MB."""
 POLL_S = 0.05
 READ_ONLY = READ_ACL_UNSAFE
-"""The ACL of numbers and fences. They never change, and the ACL of their folder decides who may delete them.
+"""The ACL of numbers and fences. They never change, and the ACL of their folder decides which clients may delete them.
 
 For each znode that the super user creates with the scheme `auth`, the leader would log an error (`PrepRequestProcessor.fixupACL`).
 """
@@ -82,13 +84,13 @@ class MemberSession(Session):
     async def delete_all(self, folder: str, names: Sequence[str]) -> None:
         """Delete these znodes, many in one transaction, unless another client has deleted one of them."""
         for first in range(0, len(names), AT_ONCE):
-            some = [f"{folder}/{name}" for name in names[first : first + AT_ONCE]]
+            paths = [f"{folder}/{name}" for name in names[first : first + AT_ONCE]]
             try:
-                await self._multi(*(wire.Delete(path, -1) for path in some), path=folder)
+                await self._multi(*(wire.Delete(path, -1) for path in paths), path=folder)
             except ZooKeeperError as error:
                 if error.code != NO_NODE:
                     raise
-                for path in some:
+                for path in paths:
                     await self.delete(path)
 
     async def _multi(self, *operations: Any, path: str) -> None:
@@ -97,7 +99,7 @@ class MemberSession(Session):
         offset = 0
         for _ in operations:
             kind, _, code = wire.multiheader_struct.unpack_from(answer, offset)
-            if kind != -1:
+            if kind != ERROR_RESULT:
                 return
             if code:
                 raise ZooKeeperError(code, path)

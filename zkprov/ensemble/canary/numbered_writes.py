@@ -16,10 +16,10 @@ import secrets
 import zlib
 from collections.abc import Coroutine, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from zkprov.checks.cluster.server_reports import client_of
-from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.canary.dead_letter_file import (
     DeadLetterFile,
     FailedWrite,
@@ -32,8 +32,10 @@ from zkprov.ensemble.canary.member_session import FAILURES, Member, MemberSessio
 from zkprov.ensemble.canary.numbers import Account, Numbers, delay_s, interval_s, number_of
 from zkprov.ensemble.view import EnsembleView
 from zkprov.inventory.source_files import absolute_sources
+from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import NotHealthyError, ZkprovError
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.sources import joined_sources
 from zkprov.model.survey.facts import Outcome, Survey
 from zkprov.model.survey.server_settings import leads_without_clients
@@ -49,8 +51,14 @@ START_S = 30.0
 ANSWER_S = 5.0
 """After this time without an answer, the outcome of a write is unknown."""
 VERIFY_S = 10.0
+POLL_S = 0.05
 BRIEF_S = 1.0
 """How long the canary of a failed run waits for a member at the end."""
+
+
+class _Writer(NamedTuple):
+    member: Member
+    session: MemberSession
 
 
 class NumberedWrites:
@@ -71,19 +79,18 @@ class NumberedWrites:
         """Why the canary stopped by itself, such as a full disk."""
         self._numbers = Numbers()
         self._members: dict[str, Member] = {}
-        self._letters: dict[int, FailedWrite] = {}
+        self._failed_writes: dict[int, FailedWrite] = {}
         self._leftovers: list[Leftover] = []
         self._notes: list[str] = []
         self._unread: list[str] = []
         self._fences = 0
-        self._made_ledger = self._read_at_end = False
+        self._made_ledger = False
+        self._read_at_end = False
         self._ending = asyncio.Event()
         self._survey: Survey | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self._loop: Loop | None = None
-        inventory = ensemble.inventory
-        # several inventories may use the same name for their ensembles
-        known_as = f"{inventory.ensemble}-{zlib.crc32(joined_sources(absolute_sources(inventory.path)).encode()):08x}"
+        known_as = _unique_name(ensemble.inventory)
         try:
             self._leftovers = take_leftovers(folder, known_as)
             self._file: DeadLetterFile | None = DeadLetterFile(folder, Origin(known_as, self.folder), name)
@@ -116,8 +123,8 @@ class NumberedWrites:
         return self._present_account()
 
     def _present_account(self) -> Account:
-        left = [f"{x.path}: writes of an earlier canary are not settled" for x in self._leftovers]
-        problems = [self.problem] if self.problem else [*self._unread, *self._notes, *left]
+        unsettled = [f"{leftover.path}: writes of an earlier canary are not settled" for leftover in self._leftovers]
+        problems = [self.problem] if self.problem else [*self._unread, *self._notes, *unsettled]
         only_read = [member.name for member in list(self._members.values()) if member.only_read]
         return self._numbers.account(problems=problems, only_read=only_read)
 
@@ -138,8 +145,8 @@ class NumberedWrites:
                 self._notes.append("no member could be read at the end")
             if self._file is not None:
                 self._file.close(remove=False)
-        for left in self._leftovers:
-            left.close()
+        for leftover in self._leftovers:
+            leftover.close()
         return self.account()
 
     # On the loop's thread -------------------------------------------------------------------------------------------
@@ -169,22 +176,25 @@ class NumberedWrites:
         topology = topology_of(survey)
         if topology.live is None:
             return
-        found: dict[str, HostPort | None] = {}
-        for server in topology.live.servers:
-            facts = topology.member(server.id)
-            if facts is not None and leads_without_clients(facts):
-                continue
-            found[topology.name_of(server.id)] = facts.client if facts else client_of(server)
+
+        addresses = _client_addresses(topology, topology.live)
         for name, member in list(self._members.items()):
-            if name not in found or found[name] != member.at:
-                if member.task is not None:
-                    member.task.cancel()
-                del self._members[name]
-        for name, at in found.items():
+            if name not in addresses or addresses[name] != member.at:
+                self._remove_member(member)
+        for name, at in addresses.items():
             if name not in self._members:
-                only_read = at is not None and self._keyring.withholds_from(at)
-                self._members[name] = member = Member(name, at, only_read=only_read)
-                member.task = asyncio.create_task(self._guarded(self._write_through(member)))
+                self._add_member(name, at)
+
+    def _add_member(self, name: str, at: HostPort | None) -> None:
+        only_read = at is not None and self._keyring.withholds_from(at)
+        member = Member(name, at, only_read=only_read)
+        self._members[name] = member
+        member.task = asyncio.create_task(self._guarded(self._write_through(member)))
+
+    def _remove_member(self, member: Member) -> None:
+        if member.task is not None:
+            member.task.cancel()
+        del self._members[member.name]
 
     async def _write_through(self, member: Member) -> None:
         """Keep a session to the member, and write numbers through it."""
@@ -192,31 +202,41 @@ class NumberedWrites:
         try:
             while member.at is not None:
                 try:
-                    session = member.live
-                    if session is None:
-                        session = member.session = await self._open(member.at, with_fence=not member.only_read)
-                    if not self._ending.is_set() and not self.problem:
-                        if not member.only_read:
-                            await self._write(member, session)
-                        await self._read_changes(member, session)
-                        member.answered = asyncio.get_running_loop().time()
+                    await self._write_and_read(member, member.at)
                     member.why = ""
                     attempt = 0
-                    usual_s = max(EVERY_S, len(self._members) / MOST_S)
-                    pause_s = interval_s(usual_s, len(self._numbers.unverified)) * random.uniform(0.8, 1.2)  # noqa: S311
-                    await self._pause(pause_s)
+                    await self._pause(self._next_interval_s())
                 except FAILURES as error:
                     member.drop(error)
                     attempt += 1
-                    await self._pause(delay_s(attempt, random.random()))  # noqa: S311
+                    await self._pause(_retry_delay_s(attempt))
         finally:
             if member.session is not None:
                 await member.session.close()
 
+    async def _write_and_read(self, member: Member, at: HostPort) -> None:
+        """At the end, and after a problem, this only keeps the session open."""
+        session = member.live
+        if session is None:
+            session = await self._open(at, with_fence=not member.only_read)
+            member.session = session
+        if self._ending.is_set() or self.problem:
+            return
+
+        if not member.only_read:
+            await self._write(member, session)
+        await self._read_changes(member, session)
+        member.answered = asyncio.get_running_loop().time()
+
+    def _next_interval_s(self) -> float:
+        usual_s = max(EVERY_S, len(self._members) / MOST_S)
+        spread = random.uniform(0.8, 1.2)  # noqa: S311
+        return interval_s(usual_s, len(self._numbers.unverified)) * spread
+
     async def _pause(self, wait_s: float) -> None:
         """Wait. At the end, every member is asked at once, and then often."""
         if self._ending.is_set():
-            await asyncio.sleep(0.05)
+            await asyncio.sleep(POLL_S)
             return
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(wait_s):
@@ -230,22 +250,26 @@ class NumberedWrites:
             self._fences += 1
             session.fence = f"{self.folder}/fence-{self._fences}"
             async with asyncio.timeout(self._answer_s):
-                try:
-                    await session.create(session.fence)
-                except ZooKeeperError as error:
-                    if error.code != NO_NODE:
-                        raise
-                    if await session.create(LEDGER, self._acl):
-                        self._made_ledger = True
-                    for path in (CANARY, self.folder):
-                        await session.create(path, self._acl)
-                    await session.create(session.fence)
-        except BaseException as wrong:
-            if isinstance(wrong, ZooKeeperError) and wrong.outcome is Outcome.DENIED:
+                await self._create_fence(session)
+        except BaseException as error:
+            if isinstance(error, ZooKeeperError) and error.outcome is Outcome.DENIED:
                 self.problem = f"{CANARY}: zkprov may not write there; use -i, or set ZKPROV_SUPER_PASSWORD"
             session.cut()
             raise
         return session
+
+    async def _create_fence(self, session: MemberSession) -> None:
+        """The first session also creates the folders above its fence."""
+        try:
+            await session.create(session.fence)
+        except ZooKeeperError as error:
+            if error.code != NO_NODE:
+                raise
+            if await session.create(LEDGER, self._acl):
+                self._made_ledger = True
+            for path in (CANARY, self.folder):
+                await session.create(path, self._acl)
+            await session.create(session.fence)
 
     async def _write(self, member: Member, session: MemberSession, *, number: int = 0) -> None:
         """Write the next number, or `number`, which failed before. If the outcome is unknown, it is stored."""
@@ -269,7 +293,7 @@ class NumberedWrites:
     # Writes that failed ---------------------------------------------------------------------------------------------
 
     def _store(self, write: FailedWrite) -> None:
-        self._letters[write.number] = write
+        self._failed_writes[write.number] = write
         self._record(write)
 
     def _record(self, record: FailedWrite | Settled) -> None:
@@ -279,67 +303,82 @@ class NumberedWrites:
             except NotHealthyError as error:
                 self.problem = str(error)
 
-    def _any_member(self, first: str = "") -> Member | None:
-        """A member with a session that may write, if possible the one named `first`."""
-        live = [m for m in self._members.values() if m.live and not m.only_read]
-        return next((m for m in live if m.name == first), live[0] if live else None)
+    def _any_writer(self, preferred: str = "") -> _Writer | None:
+        """A member with a session that may write, if possible the one named `preferred`."""
+        writers = {}
+        for member in self._members.values():
+            session = member.live
+            if session is not None and not member.only_read:
+                writers[member.name] = _Writer(member, session)
+        return writers.get(preferred) or next(iter(writers.values()), None)
 
     async def _settle_all(self) -> None:
         attempts: dict[int, int] = {}
         while True:
-            for number, write in list(self._letters.items()):
-                member = self._any_member(write.member)
-                if member is None or (session := member.live) is None:
+            for number, write in list(self._failed_writes.items()):
+                writer = self._any_writer(write.member)
+                if writer is None:
                     break
+                member, session = writer
                 try:
                     await self._settle(write, member, session)
                     attempts.pop(number, None)
                 except FAILURES as error:
                     member.drop(error)
                     attempts[number] = attempts.get(number, 0) + 1
-                    await asyncio.sleep(delay_s(attempts[number], random.random()))  # noqa: S311
-            await asyncio.sleep(0.05)
+                    await asyncio.sleep(_retry_delay_s(attempts[number]))
+            await asyncio.sleep(POLL_S)
 
     async def _settle(self, write: FailedWrite, member: Member, session: MemberSession) -> None:
         if await self._arrived(write, session):
             self._numbers.acknowledge(write.number, delayed=True)
         else:
             await self._write(member, session, number=write.number)
-        del self._letters[write.number]
+        del self._failed_writes[write.number]
         self._record(Settled(write.number))
 
     async def _arrived(self, write: FailedWrite, session: MemberSession) -> bool:
         """Whether a write of unknown outcome was applied. If not, it never will be."""
         async with asyncio.timeout(self._answer_s):
             await session.delete(write.fence)
-            return any(number_of(name) == write.number for name in await session.children(write.folder) or ())
+            names = await session.children(write.folder) or ()
+            return any(number_of(name) == write.number for name in names)
 
     async def _settle_leftovers(self) -> None:
         """Finish what earlier canaries could not: write their numbers as new ones, and delete their znodes."""
         attempt = 0
-        rest = [list(left.writes) for left in self._leftovers]
         while self._leftovers:
-            left = self._leftovers[0]
-            member = self._any_member()
-            if member is None or (session := member.live) is None:
-                await asyncio.sleep(0.05)
-                continue
-            try:
-                while rest[0]:
-                    arrived = await self._arrived(rest[0][0], session)
-                    rest[0].pop(0)
-                    self._numbers.replayed += 1
-                    if not arrived:
-                        await self._write(member, session)  # if it fails, it is a failed write of this canary
-                for folder in left.folders:
-                    await self._delete_folder(folder, session)
-            except FAILURES as error:
-                member.drop(error)
-                attempt += 1
-                await asyncio.sleep(delay_s(attempt, random.random()))  # noqa: S311
-            else:
-                self._notes += filter(None, [left.remove()])
-                del self._leftovers[0], rest[0]
+            leftover = self._leftovers[0]
+            unsettled = list(leftover.writes)
+            while True:
+                writer = await self._wait_for_writer()
+                try:
+                    await self._settle_leftover(leftover, unsettled, writer)
+                    break
+                except FAILURES as error:
+                    writer.member.drop(error)
+                    attempt += 1
+                    await asyncio.sleep(_retry_delay_s(attempt))
+
+            if note := leftover.remove():
+                self._notes.append(note)
+            del self._leftovers[0]
+
+    async def _wait_for_writer(self) -> _Writer:
+        while (writer := self._any_writer()) is None:
+            await asyncio.sleep(POLL_S)
+        return writer
+
+    async def _settle_leftover(self, leftover: Leftover, unsettled: list[FailedWrite], writer: _Writer) -> None:
+        """Each write is removed from `unsettled` once its outcome is known, so another attempt continues after it."""
+        while unsettled:
+            has_arrived = await self._arrived(unsettled[0], writer.session)
+            del unsettled[0]
+            self._numbers.replayed += 1
+            if not has_arrived:
+                await self._write(writer.member, writer.session)  # if it fails, it is a failed write of this canary
+        for folder in leftover.folders:
+            await self._delete_folder(folder, writer.session)
 
     async def _delete_folder(self, folder: str, session: MemberSession) -> None:
         async with asyncio.timeout(self._answer_s):
@@ -352,7 +391,7 @@ class NumberedWrites:
     async def _verify_often(self) -> None:
         while True:
             await asyncio.sleep(VERIFY_S)
-            if self._members and all(m.live for m in self._members.values()):
+            if self._members and all(member.live for member in self._members.values()):
                 await self._verify()
 
     async def _verify(self) -> bool:
@@ -361,20 +400,29 @@ class NumberedWrites:
         members = list(self._members.values())
         listings: dict[str, list[str]] = {}
         marks: list[int] = []
-        await asyncio.gather(*(self._read(m, listings, marks) for m in members if not m.only_read))
+        await asyncio.gather(*(self._read(member, listings, marks) for member in members if not member.only_read))
         if marks:
-            await asyncio.gather(*(self._read(m, listings, marks) for m in members if m.only_read))
-        self._unread = [f"{m.name}: {m.why or 'no session'}" for m in members if m.name not in listings]
+            await asyncio.gather(*(self._read(member, listings, marks) for member in members if member.only_read))
+
+        unread = [member for member in members if member.name not in listings]
+        self._unread = [member.name + ": " + (member.why or "no session") for member in unread]
         complete = bool(members) and not self._unread
         names = self._numbers.judge(due, listings, complete=complete)
-        if names and (member := self._any_member()) and (session := member.live):
-            try:
-                async with asyncio.timeout(self._answer_s):
-                    await session.delete_all(self.folder, names)
-                self._numbers.deleted(names)
-            except FAILURES as error:
-                member.drop(error)
+        if names:
+            await self._delete_verified(names)
         return complete
+
+    async def _delete_verified(self, names: Sequence[str]) -> None:
+        """If this fails, the next verification tries again."""
+        writer = self._any_writer()
+        if writer is None:
+            return
+        try:
+            async with asyncio.timeout(self._answer_s):
+                await writer.session.delete_all(self.folder, names)
+            self._numbers.deleted(names)
+        except FAILURES as error:
+            writer.member.drop(error)
 
     async def _read(self, member: Member, listings: dict[str, list[str]], marks: list[int]) -> None:
         """Add the names of the numbers that the member has now to `listings`, if it can be read.
@@ -403,20 +451,33 @@ class NumberedWrites:
         self._verifying.cancel()
         self._use_last_survey()
         while True:
-            settled = not self._numbers.open and (self.problem or not self._leftovers)
+            leftovers_are_done = bool(self.problem) or not self._leftovers
+            is_settled = not self._numbers.open and leftovers_are_done
             self._read_at_end = await self._verify()
-            if self._read_at_end and settled:
+            if self._read_at_end and is_settled:
                 break
-            now = asyncio.get_running_loop().time()
-            silent = [m.answered for m in self._members.values() if m.live is None]
-            patient = any(now - answered < patience_s for answered in silent) or not silent
-            if now - began > (BRIEF_S if self._ensemble.stop.is_set() else patience_s) or not (
-                patient or now - began < 1
-            ):
+            if not self._is_worth_waiting(began, patience_s):
                 break
-            await asyncio.sleep(0.05)
-        if self._numbers.open or (member := self._any_member()) is None or (session := member.live) is None:
-            return
+            await asyncio.sleep(POLL_S)
+
+        writer = self._any_writer()
+        if not self._numbers.open and writer is not None:
+            await self._clean_up(writer.session)
+
+    def _is_worth_waiting(self, began: float, patience_s: float) -> bool:
+        """Not after `patience_s`, and not for members whose last answer is older than that."""
+        now = asyncio.get_running_loop().time()
+        waited_s = now - began
+        limit_s = BRIEF_S if self._ensemble.stop.is_set() else patience_s
+        if waited_s > limit_s:
+            return False
+        if waited_s < BRIEF_S:
+            return True
+        silent = [member for member in self._members.values() if member.live is None]
+        return not silent or any(now - member.answered < patience_s for member in silent)
+
+    async def _clean_up(self, session: MemberSession) -> None:
+        """Delete the canary's znodes and its file."""
         with contextlib.suppress(*FAILURES):
             await self._delete_folder(self.folder, session)
             if self._file is not None:
@@ -427,4 +488,26 @@ class NumberedWrites:
 
     async def _close(self) -> None:
         members = list(self._members.values())
-        await asyncio.gather(*(m.session.close() for m in members if m.session is not None), return_exceptions=True)
+        await asyncio.gather(
+            *(member.session.close() for member in members if member.session is not None), return_exceptions=True
+        )
+
+
+def _unique_name(inventory: Inventory) -> str:
+    """The ensemble's name with a checksum of its inventory's path, because several inventories may use one name."""
+    sources = joined_sources(absolute_sources(inventory.path))
+    return f"{inventory.ensemble}-{zlib.crc32(sources.encode()):08x}"
+
+
+def _client_addresses(topology: Topology, live: Members) -> dict[str, HostPort | None]:
+    """Member → where it serves clients; None if that is unknown. A leader that accepts no clients is left out."""
+    addresses = {}
+    for server in live.servers:
+        facts = topology.member(server.id)
+        if facts is None or not leads_without_clients(facts):
+            addresses[topology.name_of(server.id)] = facts.client if facts else client_of(server)
+    return addresses
+
+
+def _retry_delay_s(attempt: int) -> float:
+    return delay_s(attempt, chance=random.random())  # noqa: S311

@@ -69,7 +69,9 @@ class Numbers:
         self._backwards: dict[str, str] = {}
         self._lost: dict[int, set[str]] = {}
         self._twice: dict[int, set[str]] = {}
-        self.total = self.delayed = self.replayed = 0
+        self.total = 0
+        self.delayed = 0
+        self.replayed = 0
         self.highest = 0
         """The highest verified number."""
 
@@ -83,7 +85,8 @@ class Numbers:
         self._open.discard(number)
         self._acknowledged.add(number)
         self.total += 1
-        self.delayed += delayed
+        if delayed:
+            self.delayed += 1
 
     @property
     def open(self) -> int:
@@ -110,68 +113,85 @@ class Numbers:
         `complete`: whether every member was read. Then these numbers are verified, and the names of their znodes are returned, to be
         deleted. Lost and duplicated numbers are noted in any case.
         """
-        names = set[str]()
-        seen = set[int]()
-        for member, listed in listings.items():
-            counts = Counter(n for name in listed if (n := number_of(name)) is not None)
+        to_delete: set[str] = set()
+        seen: set[int] = set()
+        for member, names in listings.items():
+            counts = Counter(_numbers_in(names))
             seen |= counts.keys()
-            for number in due - counts.keys():
-                self._lost.setdefault(number, set()).add(member)
-            for number, count in counts.items():
-                late = number not in self._open and number not in self._acknowledged and number not in self._deleting
-                if count > 1 or late:
-                    self._twice.setdefault(number, set()).add(member)
-            names.update(name for name in listed if number_of(name) in due or number_of(name) in self._deleting)
+            self._note_faults(member, counts, due)
+            to_delete.update(name for name in names if number_of(name) in due or number_of(name) in self._deleting)
+
         if not complete:
             return ()
         self._acknowledged -= due
         self._deleting = (self._deleting & seen) | due
         self.highest = max(due, default=self.highest)
-        return tuple(sorted(names))
+        return tuple(sorted(to_delete))
+
+    def _note_faults(self, member: str, counts: Counter[int], due: Set[int]) -> None:
+        """`counts`: how often the member has each number."""
+        for number in due - counts.keys():
+            self._lost.setdefault(number, set()).add(member)
+        for number, count in counts.items():
+            # Any other number was verified and deleted before, so a second write has created it again.
+            is_expected = number in self._open or number in self._acknowledged or number in self._deleting
+            if count > 1 or not is_expected:
+                self._twice.setdefault(number, set()).add(member)
 
     def deleted(self, names: Iterable[str]) -> None:
         """These znodes are gone on every member that is read after another write through it."""
-        self._deleting -= {n for name in names if (n := number_of(name)) is not None}
+        self._deleting -= set(_numbers_in(names))
 
-    def account(self, problems: Sequence[str] = (), only_read: Sequence[str] = ()) -> Account:
-        """`problems`: why something could not be found out."""
-        unverified = len(self._acknowledged)
+    def _verdict(self, problems: Sequence[str]) -> Verdict:
+        if self._lost or self._twice or self._backwards:
+            return Verdict.FAIL
+        if self._acknowledged or self.open or problems or not self.total:
+            return Verdict.UNKNOWN
+        return Verdict.PASS
+
+    def _reasons(self, problems: Sequence[str]) -> tuple[str, ...]:
         reasons = list(self._backwards.values())
-        reasons += [f"{at} lost write {_list(n)}" for at, n in _by_members(self._lost)]
-        reasons += [f"{at} applied write {_list(n)} twice" for at, n in _by_members(self._twice)]
+        for members, numbers in _by_members(self._lost):
+            reasons.append(f"{members} lost write {_first_few(numbers)}")
+        for members, numbers in _by_members(self._twice):
+            reasons.append(f"{members} applied write {_first_few(numbers)} twice")
         if self.open:
-            reasons.append(f"the outcome of {self.open} write{'s' * (self.open != 1)} is unknown")
+            writes = "write" if self.open == 1 else "writes"
+            reasons.append(f"the outcome of {self.open} {writes} is unknown")
         reasons += problems
         if not self.total and not problems:
             reasons.append("no write was acknowledged")
-        verdict = Verdict.PASS
-        if unverified or self.open or problems or not self.total:
-            verdict = Verdict.UNKNOWN
-        if self._lost or self._twice or self._backwards:
-            verdict = Verdict.FAIL
+        return tuple(reasons)
+
+    def account(self, problems: Sequence[str] = (), only_read: Sequence[str] = ()) -> Account:
+        """`problems`: why something could not be determined."""
         return Account(
-            verdict=verdict,
+            verdict=self._verdict(problems),
             acknowledged=self.total,
             delayed=self.delayed,
             lost=len(self._lost),
             duplicated=len(self._twice),
             backwards=len(self._backwards),
-            unverified=unverified,
+            unverified=len(self._acknowledged),
             unsettled=self.open,
             replayed=self.replayed,
-            reasons=tuple(reasons),
+            reasons=self._reasons(problems),
             only_read=tuple(only_read),
         )
 
 
-def _by_members(found: Mapping[int, Set[str]]) -> list[tuple[str, list[int]]]:
+def _numbers_in(names: Iterable[str]) -> list[int]:
+    return [number for number in map(number_of, names) if number is not None]
+
+
+def _by_members(members_by_number: Mapping[int, Set[str]]) -> list[tuple[str, list[int]]]:
     """The numbers by the members that they were found on."""
     groups: dict[str, list[int]] = {}
-    for number, members in sorted(found.items()):
+    for number, members in sorted(members_by_number.items()):
         groups.setdefault(", ".join(sorted(members)), []).append(number)
     return sorted(groups.items())
 
 
-def _list(numbers: Sequence[int]) -> str:
+def _first_few(numbers: Sequence[int]) -> str:
     more = f" and {len(numbers) - SHOWN} more" if len(numbers) > SHOWN else ""
     return ", ".join(map(str, numbers[:SHOWN])) + more

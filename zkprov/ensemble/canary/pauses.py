@@ -94,7 +94,8 @@ class Canary:
                     took = time.monotonic() - since
                     self._since = None
                     self._note(took, since)
-                    self._longest, self.total = max(self._longest, took), max(self.total, took)
+                    self._longest = max(self._longest, took)
+                    self.total = max(self.total, took)
             self._stop.wait(EVERY_S)
 
     def _write(self, client: KazooClient) -> None:
@@ -116,10 +117,11 @@ class Canary:
         with self._guard:
             if self._since is not None:
                 self._note(time.monotonic() - self._since, self._since)
-            found = self._pauses
+            pauses = self._pauses
             self._pauses = []
-        longest = max(found, default=None)
-        return tuple(sorted(Pause(since, took) for took, since in found if took >= PAUSE_S or (took, since) == longest))
+        longest = max(pauses, default=None)
+        reported = [Pause(since, took) for took, since in pauses if took >= PAUSE_S or (took, since) == longest]
+        return tuple(sorted(reported))
 
     def take_longest(self) -> float:
         """The longest pause since the last call, in seconds, including one that has not ended yet."""

@@ -24,8 +24,8 @@ def read_stores(ensemble: Ensemble, name: str) -> Stores:
     from zkprov.observe.host.key_stores import unread_stores
 
     host = ensemble.inventory_host(name)
-    wished = tls_settings(host)
-    if not quorum_tls(wished) and not client_tls(wished):
+    settings = tls_settings(host)
+    if not quorum_tls(settings) and not client_tls(settings):
         return Stores()
     if not is_accessible(host):
         return unread_stores(host, why_inaccessible(host))
@@ -44,8 +44,8 @@ def read_jvms(ensemble: Ensemble, names: Sequence[str]) -> dict[str, Jvm]:
 
 def read_capacities(ensemble: Ensemble, names: Sequence[str]) -> dict[str, HostCapacity]:
     """Host → its heap, memory and free disk space. A host that cannot be read is left out. All are read at once."""
-    found = ensemble.machines.capacities(_accessible_hosts(ensemble, names))
-    return {name: capacity for name, capacity in found.items() if capacity is not None}
+    capacities = ensemble.machines.capacities(_accessible_hosts(ensemble, names))
+    return {name: capacity for name, capacity in capacities.items() if capacity is not None}
 
 
 def read_failure(ensemble: Ensemble, name: str, within_s: float) -> ServerFailure | None:
@@ -58,11 +58,11 @@ def read_failure(ensemble: Ensemble, name: str, within_s: float) -> ServerFailur
         return None
     # a log may quote a value without its name, as in `For input string: "…"`
     disks = [facts.disk.value for facts in ensemble.surveys.last.servers] if ensemble.surveys.last else []
-    known = [Withheld(host.settings), *(disk.withheld for disk in disks if disk is not None)]
-    said = failure.said
-    for withheld in known:
-        said = withheld.hidden_in(said)
-    return msgspec.structs.replace(failure, said=said)
+    secrets = [Withheld(host.settings), *(disk.withheld for disk in disks if disk is not None)]
+    message = failure.said
+    for withheld in secrets:
+        message = withheld.hidden_in(message)
+    return msgspec.structs.replace(failure, said=message)
 
 
 def _accessible_hosts(ensemble: Ensemble, names: Sequence[str]) -> list[InventoryHost]:

@@ -14,13 +14,16 @@ if TYPE_CHECKING:
 
 def hosts_of(plan: Plan) -> tuple[str, ...]:
     """The hosts on which a plan starts or stops a server."""
-    coming = [x.host for x in plan.joiners]
-    leaving = [x.host for x in plan.leavers]
-    return tuple(dict.fromkeys([*coming, *leaving, *(x.host for x in plan.restarted), *(x.host for x in plan.moved)]))
+    hosts = [joiner.host for joiner in plan.joiners]
+    hosts += [leaver.host for leaver in plan.leavers]
+    hosts += [member.host for member in plan.restarted]
+    hosts += [member.host for member in plan.moved]
+    return tuple(dict.fromkeys(hosts))
 
 
 def check_pythons(ensemble: Ensemble, names: Iterable[str]) -> None:
     """Raises `NotHealthyError` for a host without a Python for Ansible. A host that is down is left to the gates."""
-    hosts = [h for name in names if (h := ensemble.inventory.host(name)) is not None and over_ssh(h)]
+    named = [ensemble.inventory.host(name) for name in names]
+    hosts = [host for host in named if host is not None and over_ssh(host)]
     if hosts:
         ensemble.machines.check_pythons(hosts, ensemble.play_settings())

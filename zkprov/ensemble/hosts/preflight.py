@@ -21,27 +21,26 @@ from zkprov.model.config.jaas import NAME
 from zkprov.model.config.secrets import Seal
 
 
-def run_preflight(
+def run_preflight(  # noqa: PLR0913, PLR0917 - a move and a join get these values from different places
     ensemble: Ensemble, topology: Topology, name: str, live: Members, server: Server, excused: Set[int] = frozenset()
 ) -> tuple[GateResult, ...]:
     """Names, connections and clocks are checked only if the hosts are separate machines.
 
     `excused`: members that may have no files at present.
     """
-    certificates = joiner_certificates(
-        topology, ensemble.inventory_host(name), server, read_stores(ensemble, name), excused
-    )
-    sasl = joiner_sasl(topology, ensemble.inventory_host(name), server, excused)
-    gates = [sasl, certificates]
-    if ensemble.inventory_host(name).quorum_sasl:
-        gates.append(_passwords(ensemble, name, live))
-    seen = check_reachability(ensemble, name, live, server)
-    return (*gates, preflight(seen, name)) if seen else tuple(gates)
+    host = ensemble.inventory_host(name)
+    certificates = joiner_certificates(topology, host, server, read_stores(ensemble, name), excused)
+    gates = [joiner_sasl(topology, host, server, excused), certificates]
+    if host.quorum_sasl:
+        gates.append(_compare_passwords(ensemble, name, live))
+    if reachability := check_reachability(ensemble, name, live, server):
+        gates.append(preflight(reachability, name))
+    return tuple(gates)
 
 
-def _passwords(ensemble: Ensemble, name: str, live: Members) -> GateResult:
+def _compare_passwords(ensemble: Ensemble, name: str, live: Members) -> GateResult:
     """Compare SASL passwords. They are sealed when they are read, so no password is compared as plain text."""
     seal = Seal(secrets.token_bytes(32))
     members = [host for host, _ in members_on_hosts(ensemble, name, live)]
-    to_come = jaas_of(ensemble.inventory, ensemble.inventory_host(name))
-    return sasl_passwords(name, seal.text(NAME, to_come), read_installed(ensemble, members, seal))
+    joiner_jaas = jaas_of(ensemble.inventory, ensemble.inventory_host(name))
+    return sasl_passwords(name, seal.text(NAME, joiner_jaas), read_installed(ensemble, members, seal))

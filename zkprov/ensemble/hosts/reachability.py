@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Iterable, Set
 from typing import TYPE_CHECKING
 
 from zkprov.ensemble.machines import over_ssh
@@ -24,15 +24,17 @@ def check_reachability(ensemble: Ensemble, name: str, live: Members, server: Ser
     joiner = ensemble.inventory_host(name)
     if not over_ssh(joiner):
         return ()
-    members = members_on_hosts(ensemble, name, live)
-    there = [(a.host, p) for s in live.servers if s.id != server.id for a in s.addresses for p in _ports(a)]
-    here = [(a.host, p) for a in server.addresses for p in _ports(a)]
-    asked = [(joiner, there), *((h, here) for h, _ in members if over_ssh(h))]
-    names = dict.fromkeys(a.host for s in (*live.servers, server) for a in s.addresses)
-    others = {s.id for s in live.servers} - {s.id for h, s in members if over_ssh(h)} - {server.id}
+
+    over_ssh_members = [(host, member) for host, member in members_on_hosts(ensemble, name, live) if over_ssh(host)]
+    others = [member for member in live.servers if member.id != server.id]
+    ports_to_try = [(joiner, _peer_ports(others))]
+    ports_to_try += [(host, _peer_ports([server])) for host, _ in over_ssh_members]
+    names = dict.fromkeys(address.host for address in _addresses([*live.servers, server]))
+    answers = ensemble.machines.reachability(ports_to_try, list(names))
+
+    unasked_ids = {member.id for member in others} - {member.id for _, member in over_ssh_members}
     why = "not asked: it is not an inventory host with an SSH connection"
-    unasked = tuple(Reach(str(server_id), problem=why) for server_id in sorted(others))
-    return (*ensemble.machines.reachability(asked, list(names)), *unasked)
+    return (*answers, *(Reach(str(server_id), problem=why) for server_id in sorted(unasked_ids)))
 
 
 def members_on_hosts(ensemble: Ensemble, name: str, live: Members) -> list[tuple[InventoryHost, Server]]:
@@ -41,32 +43,52 @@ def members_on_hosts(ensemble: Ensemble, name: str, live: Members) -> list[tuple
     A `server.N` line may have the name of a host, and the inventory its address, or the reverse. Then both are resolved
     here.
     """
-    hosts = [h for h in ensemble.inventory.hosts if h.name != name]
-    found = [(h, s) for h in hosts for s in live.servers if h.is_server(s)]
-    other_hosts = [h for h in hosts if all(h is not known for known, _ in found)]
-    others = [s for s in live.servers if all(s is not known for _, known in found)]
-    if not other_hosts or not others:
-        return found
-    names = list({h.address for h in other_hosts} | {a.host for s in others for a in s.addresses})
-    resolved = ensemble.machines.addresses(names)
-    return found + [
-        (h, s)
-        for h in other_hosts
-        for s in others
-        if any(a.quorum_port == h.quorum_port and resolved[a.host] & resolved[h.address] for a in s.addresses)
+    hosts = [host for host in ensemble.inventory.hosts if host.name != name]
+    pairs = [(host, server) for host in hosts for server in live.servers if host.is_server(server)]
+    other_hosts = [host for host in hosts if all(host is not paired for paired, _ in pairs)]
+    other_servers = [server for server in live.servers if all(server is not paired for _, paired in pairs)]
+    if other_hosts and other_servers:
+        pairs += _pair_by_ip_address(ensemble, other_hosts, other_servers)
+    return pairs
+
+
+def _pair_by_ip_address(
+    ensemble: Ensemble, hosts: list[InventoryHost], servers: list[Server]
+) -> list[tuple[InventoryHost, Server]]:
+    names = {host.address for host in hosts} | {address.host for address in _addresses(servers)}
+    resolved = ensemble.machines.addresses(list(names))
+
+    def is_on(host: InventoryHost, address: ServerAddress) -> bool:
+        return address.quorum_port == host.quorum_port and bool(resolved[address.host] & resolved[host.address])
+
+    return [
+        (host, server)
+        for host in hosts
+        for server in servers
+        if any(is_on(host, address) for address in server.addresses)
     ]
 
 
 def listening_places(ensemble: Ensemble, name: str, places: Set[HostPort]) -> set[HostPort]:
     """Those endpoints of a host's server where something listens, as that host sees it."""
     host = ensemble.inventory_host(name)
-    if over_ssh(host):
-        (seen,) = ensemble.machines.reachability([(host, sorted((p.host, p.port) for p in places))], [])
-        if seen.problem:
-            raise NotHealthyError(seen.problem, place=name, remedy="zkprov status")
-        return {p for p in places if seen.ports.get((p.host, p.port)) == "open"}
-    return ensemble.machines.listening_here(places)
+    if not over_ssh(host):
+        return ensemble.machines.listening_here(places)
+
+    ports = sorted((place.host, place.port) for place in places)
+    (reach,) = ensemble.machines.reachability([(host, ports)], [])
+    if reach.problem:
+        raise NotHealthyError(reach.problem, place=name, remedy="zkprov status")
+    return {place for place in places if reach.ports.get((place.host, place.port)) == "open"}
 
 
-def _ports(address: ServerAddress) -> tuple[int, int]:
-    return address.quorum_port, address.election_port
+def _addresses(servers: Iterable[Server]) -> list[ServerAddress]:
+    return [address for server in servers for address in server.addresses]
+
+
+def _peer_ports(servers: Iterable[Server]) -> list[tuple[str, int]]:
+    """The quorum port and the election port of each address, with its host."""
+    ports = []
+    for address in _addresses(servers):
+        ports += [(address.host, address.quorum_port), (address.host, address.election_port)]
+    return ports

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
@@ -24,14 +24,24 @@ if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
 
 
+class _Wanted(NamedTuple):
+    """What the files of a server must describe."""
+
+    server: Server
+    configuration: Members
+    release: str
+    is_joiner: bool = False
+
+
 def render_joiner(ensemble: Ensemble, name: str, server: Server, live: Members, release: str) -> dict[str, str]:
     """The joiner's files (R1, R5, R10). Raises `BadInput` if a template breaks a rule."""
-    return _render(ensemble, name, server, joiner_list(live, server), release, joiner=True)
+    return _render(ensemble, name, _Wanted(server, joiner_list(live, server), release, is_joiner=True))
 
 
 def render_first_server(ensemble: Ensemble, name: str, server: Server, release: str) -> dict[str, str]:
-    """The files of a configuration of itself alone. `initialize` lets the server vote without data."""
-    return {**_render(ensemble, name, server, Members.of(server), release), "initialize": ""}
+    """The files of a server that is the only member. `initialize` lets the server vote without data."""
+    files = _render(ensemble, name, _Wanted(server, Members.of(server), release))
+    return {**files, "initialize": ""}
 
 
 def render_member(ensemble: Ensemble, name: str, server: Server, live: Members, release: str) -> dict[str, str]:
@@ -41,25 +51,27 @@ def render_member(ensemble: Ensemble, name: str, server: Server, live: Members, 
     configuration is written into zoo.cfg, as on the other members. With `reconfigEnabled`, the server would give it a
     version once it leads, and members without that setting could not rejoin after a restart.
     """
-    files = _render(ensemble, name, server, live.at_version(0), release)
+    files = _render(ensemble, name, _Wanted(server, live.at_version(0), release))
     return files if live.version else as_static(files, live, ensemble.inventory_host(name))
 
 
-def _render(
-    ensemble: Ensemble, name: str, server: Server, wish: Members, release: str, *, joiner: bool = False
-) -> dict[str, str]:
-    known = Release.parse(release, place=f"{ensemble.inventory.path}: zkprov_release")
-    files, violations = render_checked(ensemble, ensemble.inventory_host(name), server.id, wish, known, joiner=joiner)
+def _render(ensemble: Ensemble, name: str, wanted: _Wanted) -> dict[str, str]:
+    release = Release.parse(wanted.release, place=f"{ensemble.inventory.path}: zkprov_release")
+    host = ensemble.inventory_host(name)
+    files, violations = render_checked(
+        ensemble, host, wanted.server.id, wanted.configuration, release, joiner=wanted.is_joiner
+    )
     if violations:
         raise BadInput(
-            f"the templates made invalid files for {name}: " + "; ".join(str(v) for v in violations[:3]),
+            f"the templates made invalid files for {name}: "
+            + "; ".join(str(violation) for violation in violations[:3]),
             place=str(ensemble.templates or "templates"),
             remedy=f"zkprov render {name}",
         )
     return files
 
 
-def render_checked(
+def render_checked(  # noqa: PLR0913 - the arguments of `check_rendered_files`
     ensemble: Ensemble,
     host: InventoryHost,
     server_id: int,
@@ -94,12 +106,15 @@ def with_super_user(inventory: Inventory, host: InventoryHost) -> InventoryHost:
 def as_static(files: Mapping[str, str], members: Members, host: InventoryHost) -> dict[str, str]:
     """The same files, with the configuration in zoo.cfg and nowhere else."""
     left_out = ("dynamicConfigFile", "reconfigEnabled")
-    kept = [x for x in files["zoo.cfg"].splitlines() if x.partition("=")[0].strip() not in left_out]
-    port = [f"clientPort={host.client_port}"] + [f"clientPortAddress={host.client_host}"] * bool(host.client_host)
-    bare = msgspec.structs.replace(
-        members, servers=tuple(msgspec.structs.replace(s, client=None) for s in members.servers)
-    )
-    own = [] if host.client_part is None else port
-    text = "".join(f"{line}\n" for line in (*kept, *own, *bare.lines))
-    rest = {name: content for name, content in files.items() if not name.startswith("zoo.cfg")}
-    return {**rest, "zoo.cfg": text}
+    lines = [line for line in files["zoo.cfg"].splitlines() if line.partition("=")[0].strip() not in left_out]
+
+    if host.client_part is not None:
+        lines.append(f"clientPort={host.client_port}")
+        if host.client_host:
+            lines.append(f"clientPortAddress={host.client_host}")
+
+    without_client_parts = tuple(msgspec.structs.replace(server, client=None) for server in members.servers)
+    lines += msgspec.structs.replace(members, servers=without_client_parts).lines
+
+    other_files = {name: content for name, content in files.items() if not name.startswith("zoo.cfg")}
+    return {**other_files, "zoo.cfg": "".join(f"{line}\n" for line in lines)}

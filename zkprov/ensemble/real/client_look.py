@@ -1,9 +1,9 @@
-"""Takes a look at the clients: the znodes of the dependents on one member, and the sessions on every server."""
+"""Reads the state of the clients: the znodes of the dependents on one member, and the sessions on every server."""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from functools import partial
 
 from zkprov.checks.cluster.time_limits import number_of, tick_s
@@ -33,63 +33,74 @@ TIMES = 5
 def reading_order(topology: Topology) -> list[HostPort]:
     """The members that opened a session in the survey. The leader comes last, because it has the most work."""
     # 3.4 has no znode with the configuration
-    readable = [f for f in topology.members if f.config.outcome in (Outcome.OK, Outcome.ABSENT)]
-    readable.sort(key=lambda f: f.srvr.value is not None and f.srvr.value.mode is Mode.LEADER)
-    return [f.client for f in readable if f.client is not None]
+    readable = [facts for facts in topology.members if facts.config.outcome in (Outcome.OK, Outcome.ABSENT)]
+    readable.sort(key=_reports_leader)
+    return [facts.client for facts in readable if facts.client is not None]
+
+
+def _reports_leader(server: ServerFacts) -> bool:
+    return server.srvr.value is not None and server.srvr.value.mode is Mode.LEADER
 
 
 def look_over_network(ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
     """See `Servers.look_at_clients`."""
     rounds = SERVERS_TRIED * len(dependents) + 2
     limit_s = rounds * (TIMES * ensemble.timeout_s + MORE_S) + MARGIN_S
-    return ensemble.sessions.run(_look(ensemble, topology, dependents), limit_s)
+    return ensemble.sessions.run(_read_clients(ensemble, topology, dependents), limit_s)
 
 
-async def _look(ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
     # znodes first: a member that registers in between then has a listed session
     places = reading_order(topology)
-    systems = tuple([(dependent, await _state(ensemble, places, dependent)) for dependent in dependents])
+    systems = tuple([(dependent, await _read_system(ensemble, places, dependent)) for dependent in dependents])
     await _close_own_sessions(ensemble, places)
 
-    held = ensemble.sessions
+    sessions = ensemble.sessions
     servers = _may_have_clients(topology)
-    dialer = held.dialer(ensemble.timeout_s)
-    leader = next((f for f in topology.members if f.srvr.value and f.srvr.value.mode is Mode.LEADER), None)
-    lists = asyncio.gather(*(list_sessions(held, dialer, server) for server in servers))
-    metrics = {f.name: f.mntr.value or {} for f in topology.members}
-    if leader is not None and leader.client is not None and leader.mntr.value is not None:
-        fresh = await held.long_answers.ask(dialer, leader.client, "mntr", parse_mntr)
-        metrics[leader.name] = fresh.value or {}
-    answers = dict(zip((server.name for server in servers), await lists, strict=True))
+    dialer = sessions.dialer(ensemble.timeout_s)
+    listing = asyncio.gather(*(list_sessions(sessions, dialer, server) for server in servers))
 
-    own = ensemble.clients.own_session_ids()
-    serving = [f for f in topology.members if f.serving]
-    # zkprov's own sessions for reading are local ones then
+    leader = next(filter(_reports_leader, topology.members), None)
+    metrics = {facts.name: facts.mntr.value or {} for facts in topology.members}
+    if leader is not None and leader.client is not None and leader.mntr.value is not None:
+        fresh = await sessions.long_answers.ask(dialer, leader.client, "mntr", parse_mntr)
+        metrics[leader.name] = fresh.value or {}
+    answers = dict(zip((server.name for server in servers), await listing, strict=True))
+
+    serving = [facts for facts in topology.members if facts.serving]
+    # If there are local sessions, zkprov's own sessions for reading are among them.
     has_local_sessions = any(_number(values, LOCAL) for values in metrics.values())
     return ClientLook(
-        sessions={
-            int(client.session, 16): Connected(name, client.address.host, client.timeout_ms / 1000)
-            for name, answer in answers.items()
-            for client in answer.value or ()
-            if client.session and client.session not in own
-        },
+        sessions=_connected_clients(answers, own_ids=ensemble.clients.own_session_ids()),
         unlisted={name: why for name, answer in answers.items() if (why := _why_unlisted(answer))},
-        one_port=frozenset(f.name for f in servers if _lacks_a_port(f, answers[f.name])),
+        one_port=frozenset(server.name for server in servers if _lacks_a_port(server, answers[server.name])),
         systems=systems,
         expired={name: count for name, values in metrics.items() if (count := _number(values, EXPIRED)) is not None},
         leader=leader.name if leader is not None else "",
-        own_expired=0 if has_local_sessions else held.own_expired,
+        own_expired=0 if has_local_sessions else sessions.own_expired,
         has_local_sessions=has_local_sessions,
         longest_session_s=max(map(_longest_session_s, serving), default=40.0),
         tick_s=max(map(tick_s, serving), default=2.0),
     )
 
 
+def _connected_clients(
+    answers: Mapping[str, Fact[tuple[ClientSession, ...]]], own_ids: Set[str]
+) -> dict[int, Connected]:
+    """Session id → where it is connected, without zkprov's own sessions."""
+    connected = {}
+    for name, answer in answers.items():
+        for client in answer.value or ():
+            if client.session and client.session not in own_ids:
+                connected[int(client.session, 16)] = Connected(name, client.address.host, client.timeout_ms / 1000)
+    return connected
+
+
 def _may_have_clients(topology: Topology) -> list[ServerFacts]:
-    """A member that refused connections in the survey may have started since. A silent one would delay each look."""
-    members = [f for f in topology.members if f.serving or f.srvr.outcome is not Outcome.TIMEOUT]
-    others = [f for f in topology.with_standing(ServerStanding.JOINER, ServerStanding.ROGUE) if f.serving]
-    return [*members, *others]
+    """A member that refused connections in the survey may have started since. A silent one would delay each read."""
+    members = [facts for facts in topology.members if facts.serving or facts.srvr.outcome is not Outcome.TIMEOUT]
+    others = topology.with_standing(ServerStanding.JOINER, ServerStanding.ROGUE)
+    return [*members, *(facts for facts in others if facts.serving)]
 
 
 def _why_unlisted(answer: Fact[tuple[ClientSession, ...]]) -> str:
@@ -120,7 +131,7 @@ def _longest_session_s(server: ServerFacts) -> float:
     return number_of(server, "maxSessionTimeout", 20_000 * tick_s(server)) / 1000
 
 
-async def _state(ensemble: EnsembleView, places: Sequence[HostPort], dependent: Dependent) -> DependentState:
+async def _read_system(ensemble: EnsembleView, places: Sequence[HostPort], dependent: Dependent) -> DependentState:
     async def read(at: HostPort, dialer: Dialer) -> DependentState:
         session = await ensemble.sessions.session(at, dialer)
         await session.sync()
@@ -137,12 +148,13 @@ async def _state(ensemble: EnsembleView, places: Sequence[HostPort], dependent: 
 
 
 async def _close_own_sessions(ensemble: EnsembleView, places: Sequence[HostPort]) -> None:
-    """If this fails, the next look tries again."""
+    """If this fails, the next read tries again."""
     dialer = ensemble.sessions.dialer(ensemble.timeout_s)
 
     async def close(at: HostPort) -> bool:
         await ensemble.sessions.close_cut(at, dialer)
         return True
 
-    for at in places[:1]:
+    if places:
+        at = places[0]
         await dialer.fact(f"session@{at}", partial(close, at))

@@ -5,13 +5,11 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
-from zkprov.checks.dependents.kafka import (
-    connect_parts,
-)
+from zkprov.checks.dependents.kafka import connect_parts
 from zkprov.connect.dial import MORE_S, Dialer, is_ip_address
 from zkprov.connect.keyring import NO_KEYS, Credentials, Keyring
 from zkprov.connect.names import addresses_of
@@ -24,6 +22,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import VARIABLE, Dependent
 from zkprov.model.inventory.kafka import Broker, BrokerAccess, Controller, ControllerAccess, KafkaCluster, Login
 from zkprov.model.security.tls_mode import ClientFiles
+from zkprov.model.survey.facts import Fact
 from zkprov.observe.kafka import ask_broker, ask_controller
 
 TIMES = 5
@@ -35,9 +34,11 @@ def ask_over_network(
 ) -> KafkaCluster:
     """One real Kafka cluster. See `Servers.ask_kafka`."""
     controllers = access.controllers or ControllerAccess({})
-    to_brokers = _secrets(access.tls, access.login, access.brokers)
-    to_controllers = _secrets(controllers.tls, controllers.login, controllers.voters.values(), "controller_")
-    asking = _ask_cluster(ensemble, dependent, access, to_brokers, to_controllers, hosts)
+    secrets = _ClusterSecrets(
+        brokers=_read_secrets(access.tls, access.login, access.brokers),
+        controllers=_read_secrets(controllers.tls, controllers.login, controllers.voters.values(), "controller_"),
+    )
+    asking = _ask_cluster(ensemble, dependent, access, secrets, hosts)
     return ensemble.sessions.run(asking, 2 * TIMES * ensemble.timeout_s + MORE_S + MARGIN_S)
 
 
@@ -54,7 +55,12 @@ class _Secrets(NamedTuple):
         return (self.login, sasl[1]) if self.login and sasl else None
 
 
-def _secrets(files: ClientFiles | None, login: Login | None, names: Iterable[str], prefix: str = "") -> _Secrets:
+class _ClusterSecrets(NamedTuple):
+    brokers: _Secrets
+    controllers: _Secrets
+
+
+def _read_secrets(files: ClientFiles | None, login: Login | None, names: Iterable[str], prefix: str = "") -> _Secrets:
     """Reads the files for these addresses. `prefix`: what their keys in the inventory begin with. Raises `BadInput`."""
     endpoints = frozenset(at for name in names if (at := _endpoint(name)) is not None)
     tls = Tls(context_of(files, f"{VARIABLE}: {prefix}tls: {{}}"), endpoints) if files else None
@@ -76,30 +82,29 @@ async def _ask_cluster(
     ensemble: EnsembleView,
     dependent: Dependent,
     access: BrokerAccess,
-    to_brokers: _Secrets,
-    to_controllers: _Secrets,
+    secrets: _ClusterSecrets,
     hosts: Iterable[str],
 ) -> KafkaCluster:
     timeout_s = TIMES * ensemble.timeout_s
     limits = ensemble.sessions.loop.limits
-    dialer = Dialer(timeout_s, to_brokers.tls, limits=limits)
-    controller_dialer = Dialer(timeout_s, to_controllers.tls, limits=limits)
+    dialer = Dialer(timeout_s, secrets.brokers.tls, limits=limits)
+    controller_dialer = Dialer(timeout_s, secrets.controllers.tls, limits=limits)
 
     async def broker(name: str) -> Broker:
         at = _endpoint(name)
         if at is None:
             return Broker(name, why=f"write it as host:port in {VARIABLE}")
-        question = partial(ask_broker, dialer, at, to_brokers.login_at(at), access.ids.get(name))
+        question = partial(ask_broker, dialer, at, secrets.brokers.login_at(at), access.ids.get(name))
         fact = await dialer.fact(f"kafka@{at}", question)
-        return Broker(name, fact.value, "" if fact.value else fact.detail or str(fact.outcome))
+        return Broker(name, fact.value, _why_unanswered(fact))
 
     async def controller(number: int, name: str) -> Controller:
         at = _endpoint(name)
         if at is None:
             return Controller(number, name, why=f"write it as ID@HOST:PORT in {VARIABLE}")
-        question = partial(ask_controller, controller_dialer, at, number, to_controllers.login_at(at))
+        question = partial(ask_controller, controller_dialer, at, number, secrets.controllers.login_at(at))
         fact = await controller_dialer.fact(f"kafka@{at}", question)
-        return Controller(number, name, fact.value, "" if fact.value else fact.detail or str(fact.outcome))
+        return Controller(number, name, fact.value, _why_unanswered(fact))
 
     voters = access.controllers.voters if access.controllers else {}
     brokers, controllers = await asyncio.gather(
@@ -108,14 +113,21 @@ async def _ask_cluster(
     )
     cluster = KafkaCluster(str(dependent), dependent.chroot, tuple(brokers), controllers=tuple(controllers))
     named = {host for connect in cluster.connect_strings.values() for host, _ in connect_parts(connect)[0]}
-    addresses = await _resolve(sorted({h.lower() for h in (*named, *hosts)}), dialer, timeout_s)
+    addresses = await _resolve(sorted({host.lower() for host in (*named, *hosts)}), dialer, timeout_s)
     return msgspec.structs.replace(cluster, addresses=addresses)
+
+
+def _why_unanswered(fact: Fact[Any]) -> str:
+    """Empty if there is an answer."""
+    if fact.value:
+        return ""
+    return fact.detail or str(fact.outcome)
 
 
 async def _resolve(names: Sequence[str], dialer: Dialer, timeout_s: float) -> dict[str, frozenset[str]]:
     """The addresses of all names that resolve here."""
 
-    async def one(name: str) -> frozenset[str]:
+    async def resolve(name: str) -> frozenset[str]:
         try:
             async with asyncio.timeout(timeout_s):
                 return await in_thread(partial(addresses_of, name), dialer.limits.threads)
@@ -123,4 +135,4 @@ async def _resolve(names: Sequence[str], dialer: Dialer, timeout_s: float) -> di
             return frozenset()
 
     wanted = [name for name in names if not is_ip_address(name)]
-    return dict(zip(wanted, await asyncio.gather(*map(one, wanted)), strict=True))
+    return dict(zip(wanted, await asyncio.gather(*map(resolve, wanted)), strict=True))

@@ -57,53 +57,57 @@ class LocalDisks:
             self._ports.update(own)
             self._established = established(sorted(self._ports))
             self._read_at = time.monotonic()
-        return tuple(Peer(*one) for one in connected(own, self._established))
+        return tuple(Peer(*peer) for peer in connected(own, self._established))
 
 
 class LocalLook:
+    """Reads disks for one survey. All its reads share one list of processes."""
+
     def __init__(self, disks: LocalDisks) -> None:
         self._disks = disks
 
     def read(self, host: InventoryHost) -> Fact[Disk]:
         from zkprov.hosts.local.host import LocalHost
-        from zkprov.hosts.local.processes import MAIN_CLASS, command_line, since
+        from zkprov.hosts.local.processes import MAIN_CLASS, command_line
         from zkprov.observe.host.disk import read_host
         from zkprov.observe.host.files import LocalFiles
-        from zkprov.remote.files.disk_space import unwritten
 
-        here = LocalHost(host)
-        written = None
-        runs = here.processes(lambda: self._running)
-        words = command_line(runs[0]) if runs else ()
+        local_host = LocalHost(host)
+        processes = local_host.processes(lambda: self._running)
+        process = processes[0] if processes else None
+        words = command_line(process) if process else ()
         flags = flags_of(words[: words.index(MAIN_CLASS)]) if MAIN_CLASS in words else None
-        fact = read_host(host, LocalFiles(walk=not runs), flags)
+        fact = read_host(host, LocalFiles(walk=process is None), flags)
         if fact.value is None:
             return fact
-        active = here.is_active() if host.is_active_command else bool(runs)
-        with contextlib.suppress(OSError):
-            written = Path(host.zoo_cfg).stat().st_mtime > since(runs[0]) + READS_WITHIN_S if runs else None
-        itself = written and _is_written_by_server(host, fact.value)
-        peers = self._disks.peers(host) if active else ()
-        rooms = _rooms(host, fact.value)
-        said = unwritten(host.log_dir, time.time())
-        found = msgspec.structs.replace(
+
+        is_active = local_host.service.is_active() if host.is_active_command else process is not None
+        is_newer = _is_zoo_cfg_newer(host, process)
+        disk = msgspec.structs.replace(
             fact.value,
-            active=active,
-            written_since=written,
-            process=_facts_of(runs[0]) if runs else None,
-            written_by_server=bool(itself),
-            peers=peers,
-            rooms=rooms,
-            unwritten=FailedWrite(*said) if said else None,
-            fence=_fence_holder(here),
+            active=is_active,
+            written_since=is_newer,
+            written_by_server=bool(is_newer) and _is_written_by_server(host, fact.value),
+            peers=self._disks.peers(host) if is_active else (),
+            rooms=_read_disk_space(host, fact.value),
+            unwritten=_last_failed_write(host),
+            process=_facts_of(process) if process else None,
+            fence=_fence_holder(local_host),
         )
+        if process is None:
+            disk = self._with_server_on_other_file(host, disk)
+        return msgspec.structs.replace(fact, value=disk)
+
+    def _with_server_on_other_file(self, host: InventoryHost, disk: Disk) -> Disk:
+        """If zoo.cfg is missing, add that a server runs on another file in its folder, such as zookeeper.properties."""
         missing = f"{host.zoo_cfg}: missing"
-        others = [s.zoo_cfg for s in self._running if str(Path(s.zoo_cfg).parent) == host.zoo_cfg_dir]
-        if not runs and others and missing in found.problems:
-            elsewhere = f"{missing}, and a server runs there on {others[0]}"
-            problems = tuple(elsewhere if p == missing else p for p in found.problems)
-            found = msgspec.structs.replace(found, problems=problems, server_elsewhere=elsewhere, server_file=others[0])
-        return msgspec.structs.replace(fact, value=found)
+        files = [server.zoo_cfg for server in self._running if str(Path(server.zoo_cfg).parent) == host.zoo_cfg_dir]
+        if not files or missing not in disk.problems:
+            return disk
+
+        elsewhere = f"{missing}, and a server runs there on {files[0]}"
+        problems = tuple(elsewhere if problem == missing else problem for problem in disk.problems)
+        return msgspec.structs.replace(disk, problems=problems, server_elsewhere=elsewhere, server_file=files[0])
 
     @cached_property
     def _running(self) -> tuple[ServerProcess, ...]:
@@ -112,9 +116,28 @@ class LocalLook:
         return tuple(running_servers())
 
 
+def _is_zoo_cfg_newer(host: InventoryHost, process: ServerProcess | None) -> bool | None:
+    """Whether zoo.cfg was written after the server read it; None if that is unknown, or no server runs."""
+    from zkprov.hosts.local.processes import since
+
+    if process is None:
+        return None
+    try:
+        return Path(host.zoo_cfg).stat().st_mtime > since(process) + READS_WITHIN_S
+    except OSError:
+        return None
+
+
+def _last_failed_write(host: InventoryHost) -> FailedWrite | None:
+    from zkprov.remote.files.disk_space import unwritten
+
+    failure = unwritten(host.log_dir, time.time())
+    return FailedWrite(*failure) if failure else None
+
+
 def _fence_holder(host: Host) -> str:
     try:
-        return run_in_fence(host.fenced_by() or "")
+        return run_in_fence(host.fence.held_by() or "")
     except ZkprovError:
         return ""
 
@@ -125,14 +148,16 @@ def _facts_of(server: ServerProcess) -> ProcessFacts:
     return ProcessFacts(f"{server.pid}@{server.started}", bytes_read(server.pid))
 
 
-def _rooms(host: InventoryHost, disk: Disk) -> tuple[DiskSpace, ...]:
+def _read_disk_space(host: InventoryHost, disk: Disk) -> tuple[DiskSpace, ...]:
     """The disk space for dataDir and dataLogDir, as its zoo.cfg names them."""
     from zkprov.remote.files.disk_space import room_at
 
     data = disk.settings.get("dataDir") or host.data_dir
-    logs = disk.settings.get("dataLogDir") or (data if disk.settings.get("dataDir") else host.data_log_dir) or data
+    # The inventory counts only if zoo.cfg names no dataDir.
+    default_logs = data if disk.settings.get("dataDir") else host.data_log_dir
+    logs = disk.settings.get("dataLogDir") or default_logs or data
     folders = dict.fromkeys(str(Path(host.zoo_cfg_dir) / folder) for folder in (data, logs))
-    return tuple(DiskSpace(path, *found) for path in folders if (found := room_at(path)) is not None)
+    return tuple(DiskSpace(path, *space) for path in folders if (space := room_at(path)) is not None)
 
 
 def _is_written_by_server(host: InventoryHost, disk: Disk) -> bool:

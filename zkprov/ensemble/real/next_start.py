@@ -21,15 +21,15 @@ def read_start(
     host: InventoryHost, connections: Callable[[], Connections], playbooks: Path | None, change: StartChange
 ) -> Fact[StartFacts]:
     """`playbooks`: the operator's folder, if there is one."""
-    if host.connection != "local":
+    if not host.is_local:
         own_playbook = playbooks is not None and (playbooks / "start.yml").is_file()
         return read_next_start(host, connections, change, own_playbook=own_playbook)
     if host.start_command:
         return read_next_start(host, connections, change)
     try:
         software = _local_software(host, change.release)
-    except NotHealthyError as problem:
-        return Fact(SOURCE, Outcome.OK, StartFacts((Obstacle(StartPart.JARS, problem.problem),)))
+    except NotHealthyError as error:
+        return Fact(SOURCE, Outcome.OK, StartFacts((Obstacle(StartPart.JARS, error.problem),)))
     except OSError as error:
         return Fact(SOURCE, Outcome.DENIED, detail=f"{error.filename}: {error.strerror}")
     return read_next_start(host, connections, change, software=software)

@@ -50,7 +50,7 @@ class RealMachines:
 
     def __init__(self, inventory: Inventory) -> None:
         self._inventory = inventory
-        self._local_disks = LocalDisks([host for host in inventory.hosts if host.connection == "local"])
+        self._local_disks = LocalDisks([host for host in inventory.hosts if host.is_local])
         self._connections: Connections | None = None
         self._opening = threading.Lock()
 
@@ -75,7 +75,7 @@ class RealMachines:
     # -- changes
 
     def host(self, host: InventoryHost, settings: PlaySettings) -> Host:
-        if host.connection == "local":
+        if host.is_local:
             from zkprov.hosts.local.host import LocalHost
 
             return LocalHost(host)
@@ -126,7 +126,7 @@ class RealMachines:
         return partial(self._read_disk, self._local_disks.of_look())
 
     def _read_disk(self, local: LocalLook, host: InventoryHost) -> Fact[Disk]:
-        if host.connection == "local":
+        if host.is_local:
             return local.read(host)
         if not over_ssh(host):
             return Fact("disk", Outcome.NOT_ASKED, detail=why_inaccessible(host))
@@ -142,7 +142,7 @@ class RealMachines:
     def stores(self, host: InventoryHost) -> Stores:
         from zkprov.observe.host.key_stores import wished_stores
 
-        if host.connection == "local":
+        if host.is_local:
             return wished_stores(host)
         from zkprov.observe.host.remote import look_remote
 
@@ -154,7 +154,7 @@ class RealMachines:
     def _read_installed(self, host: InventoryHost, *, seal: Seal) -> Fact[Installed]:
         from zkprov.observe.host.installed import read_local_installed, read_remote_installed
 
-        if host.connection != "local":
+        if not host.is_local:
             return read_remote_installed(self.connections, host, seal)
         from zkprov.hosts.local.host import LocalHost
         from zkprov.hosts.local.processes import command_line

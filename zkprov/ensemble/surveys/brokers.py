@@ -8,17 +8,18 @@ import msgspec
 
 from zkprov.checks.changes.stop_or_remove import Leave, Reason, in_removal_order
 from zkprov.checks.dependents.kafka import (
-    GATE,
     brokers_know_members,
     client_endpoints,
     controllers_know_members,
 )
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, in_short
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveys.dependents import find_in_tree
+from zkprov.ensemble.surveys.dependents import find_in_tree, is_kafka
 from zkprov.model.cluster.members import Members
-from zkprov.model.inventory.dependents import PRESETS, VARIABLE, Dependent
+from zkprov.model.inventory.dependents import VARIABLE, Dependent
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.kafka import KafkaCluster
 from zkprov.plan.brokers import RULE, takes_members, unknown_connect_strings, with_brokers
 from zkprov.plan.plan import Plan, Refusal
@@ -35,7 +36,7 @@ def check_brokers(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     """
     if plan.split is not None:
         return plan
-    clusters = ask_clusters(ensemble, _members(plan))
+    clusters = ask_clusters(ensemble, _configurations(plan))
     judged = with_brokers(plan, clusters, ensemble.inventory)
     if isinstance(judged, Refusal) or not takes_members(judged):
         return judged
@@ -46,7 +47,7 @@ def unchecked_brokers(ensemble: Ensemble, plan: Plan) -> list[str]:
     """The brokers and controllers that the run of `plan` may cut off unseen. Raises `BadInput` like `check_brokers`."""
     if not takes_members(plan):
         return []
-    clusters = ask_clusters(ensemble, _members(plan))
+    clusters = ask_clusters(ensemble, _configurations(plan))
     return [*unknown_connect_strings(clusters), *_unasked(ensemble, clusters)]
 
 
@@ -58,45 +59,74 @@ def why_stranded(ensemble: Ensemble, plan: Plan, step: Step) -> Refusal | None:
     alone = msgspec.structs.replace(plan, steps=(step,), base=step.before)
     if not takes_members(alone) or RULE in plan.options.overrides:
         return None
-    found = with_brokers(alone, ask_clusters(ensemble, _members(alone)), ensemble.inventory)
-    return found if isinstance(found, Refusal) else None
+    judged = with_brokers(alone, ask_clusters(ensemble, _configurations(alone)), ensemble.inventory)
+    return judged if isinstance(judged, Refusal) else None
 
 
-def _members(plan: Plan) -> tuple[Members, ...]:
+def _configurations(plan: Plan) -> tuple[Members, ...]:
     return (plan.base, *(step.after for step in plan.steps))
 
 
-def check_removal(ensemble: Ensemble, health: Health, found: Leave) -> Leave:
+def check_removal(ensemble: Ensemble, health: Health, answer: Leave) -> Leave:
     """The answer of `ok-to-remove`, with what the Kafka brokers say (R13).
 
     Raises `BadInput` like `check_brokers`.
     """
-    left = health.topology.live
-    configurations = list[Members]()
-    for leaver in in_removal_order(found.leavers):
-        if left is not None and leaver.id in left.ids:
-            left = left.without(leaver.id)
-            configurations.append(left)
+    configurations = _configurations_after(health.topology.live, answer)
     if not configurations:
-        return found
+        return answer
+
     clusters = ask_clusters(ensemble, configurations)
     hosts = ensemble.inventory.hosts
+    reasons = (
+        *answer.reasons,
+        *_reasons_from_brokers(clusters, configurations, hosts),
+        *_reasons_from_controllers(clusters, configurations, hosts),
+    )
+    return msgspec.structs.replace(answer, reasons=reasons, notes=(*answer.notes, *_unasked(ensemble, clusters)))
+
+
+def _configurations_after(live: Members | None, removal: Leave) -> list[Members]:
+    """The configuration after each of the removals."""
+    if live is None:
+        return []
+    configurations = []
+    for leaver in in_removal_order(removal.leavers):
+        if leaver.id in live.ids:
+            live = live.without(leaver.id)
+            configurations.append(live)
+    return configurations
+
+
+def _reasons_from_brokers(
+    clusters: Sequence[KafkaCluster], configurations: Sequence[Members], hosts: Sequence[InventoryHost]
+) -> list[Reason]:
     gate = brokers_know_members(clusters, configurations, hosts)
-    reasons = found.reasons
-    evidence = tuple(map(str, gate.evidence))
     if gate.verdict is Verdict.UNKNOWN:
-        reasons += (Reason(RULE, "cannot determine which members each Kafka broker knows", evidence),)
-    elif brokers_know_members(clusters, (), hosts).verdict is Verdict.FAIL:
-        reasons += (Reason(RULE, "the Kafka cluster is not healthy", evidence),)
-    elif gate.verdict is Verdict.FAIL:
-        reasons += (Reason(RULE, "Kafka brokers would know fewer than two members", evidence),)
-    if controllers := controllers_know_members(clusters, configurations, hosts):
-        evidence = tuple(map(str, controllers.evidence))
-        if controllers.verdict is Verdict.UNKNOWN:
-            reasons += (Reason(RULE, "cannot determine which members each KRaft controller knows", evidence),)
-        elif controllers.verdict is Verdict.FAIL:
-            reasons += (Reason(RULE, "KRaft controllers would know fewer than two members", evidence),)
-    return msgspec.structs.replace(found, reasons=reasons, notes=(*found.notes, *_unasked(ensemble, clusters)))
+        return [_reason("cannot determine which members each Kafka broker knows", gate)]
+    without_any_removal = brokers_know_members(clusters, (), hosts)
+    if without_any_removal.verdict is Verdict.FAIL:
+        return [_reason("the Kafka cluster is not healthy", gate)]
+    if gate.verdict is Verdict.FAIL:
+        return [_reason("Kafka brokers would know fewer than two members", gate)]
+    return []
+
+
+def _reasons_from_controllers(
+    clusters: Sequence[KafkaCluster], configurations: Sequence[Members], hosts: Sequence[InventoryHost]
+) -> list[Reason]:
+    gate = controllers_know_members(clusters, configurations, hosts)
+    if gate is None:
+        return []
+    if gate.verdict is Verdict.UNKNOWN:
+        return [_reason("cannot determine which members each KRaft controller knows", gate)]
+    if gate.verdict is Verdict.FAIL:
+        return [_reason("KRaft controllers would know fewer than two members", gate)]
+    return []
+
+
+def _reason(summary: str, gate: GateResult) -> Reason:
+    return Reason(RULE, summary, tuple(map(str, gate.evidence)))
 
 
 def with_broker_gate(ensemble: Ensemble, health: Health) -> Health:
@@ -105,35 +135,38 @@ def with_broker_gate(ensemble: Ensemble, health: Health) -> Health:
     Raises `BadInput` like `check_brokers`.
     """
     live = health.topology.live
-    declared = [d for d in ensemble.inventory.dependents if _is_kafka(d) or d.access]
+    declared = [system for system in ensemble.inventory.dependents if is_kafka(system) or system.access]
     if live is None or not declared:
         return health
     clusters = ask_clusters(ensemble, [live])
     hosts = ensemble.inventory.hosts
-    unasked = tuple(Evidence("", _without_brokers(d)) for d in declared if d.access is None)
+    unasked = tuple(Evidence("", _without_brokers(kafka)) for kafka in declared if kafka.access is None)
     if clusters:
         gates = [msgspec.structs.replace(brokers_know_members(clusters, [live], hosts), warnings=unasked)]
     else:
-        gates = [GateResult(GATE, Verdict.UNKNOWN, in_short(unasked), unasked, required=False)]
+        gates = [GateResult(Gate.BROKERS, Verdict.UNKNOWN, in_short(unasked), unasked, required=False)]
     if controllers := controllers_know_members(clusters, [live], hosts):
         gates.append(controllers)
-    weak = any(gate.stops for gate in gates) and health.condition is Condition.SAFE
-    condition = Condition.DEGRADED if weak else health.condition
+
+    is_degraded = any(gate.stops for gate in gates) and health.condition is Condition.SAFE
+    condition = Condition.DEGRADED if is_degraded else health.condition
     return msgspec.structs.replace(health, gates=(*health.gates, *gates), condition=condition)
 
 
 def _unasked(ensemble: Ensemble, clusters: Sequence[KafkaCluster]) -> list[str]:
     """A note for each Kafka cluster whose brokers were not asked, or that may have controllers which no broker names."""
     asked = {cluster.chroot for cluster in clusters}
-    kafkas = [d for d in (*ensemble.inventory.dependents, *find_in_tree(ensemble)) if _is_kafka(d)]
-    silent = {d.chroot: d for d in kafkas if d.chroot not in asked}
-    notes = [_without_brokers(d) for d in silent.values()]
-    notes += [
-        f"{cluster.name}: a KRaft controller has created {cluster.chroot}{MIGRATION}, and was not asked which members "
-        f"it knows; if it still runs, name it in `controllers` of {VARIABLE}"
-        for cluster in clusters
-        if not cluster.controllers and not cluster.uses_kraft and _has_znode(ensemble, cluster.chroot + MIGRATION)
-    ]
+    systems = (*ensemble.inventory.dependents, *find_in_tree(ensemble))
+    unasked = {system.chroot: system for system in systems if is_kafka(system) and system.chroot not in asked}
+    notes = [_without_brokers(kafka) for kafka in unasked.values()]
+
+    for cluster in clusters:
+        has_known_controllers = cluster.controllers or cluster.uses_kraft
+        if not has_known_controllers and _has_znode(ensemble, cluster.chroot + MIGRATION):
+            notes.append(
+                f"{cluster.name}: a KRaft controller has created {cluster.chroot}{MIGRATION}, and was not asked "
+                f"which members it knows; if it still runs, name it in `controllers` of {VARIABLE}"
+            )
     return notes
 
 
@@ -142,15 +175,16 @@ def _without_brokers(kafka: Dependent) -> str:
 
 
 def _has_znode(ensemble: Ensemble, path: str) -> bool:
-    """Whether the znode exists, as the first server says that answers."""
+    """Whether the znode exists on the first server that answers."""
     survey = ensemble.surveys.last
-    serving = [f.client for f in survey.servers if f.client and f.config.value] if survey is not None else []
-    answers = (ensemble.servers.has_znode(at, path, ensemble.timeout_s) for at in serving)
-    return next((answer for answer in answers if answer is not None), False)
-
-
-def _is_kafka(dependent: Dependent) -> bool:
-    return dependent.paths.found == PRESETS["kafka"].found
+    if survey is None:
+        return False
+    for facts in survey.servers:
+        if facts.client and facts.config.value:
+            exists = ensemble.servers.has_znode(facts.client, path, ensemble.timeout_s)
+            if exists is not None:
+                return exists
+    return False
 
 
 def ask_clusters(ensemble: Ensemble, configurations: Iterable[Members]) -> tuple[KafkaCluster, ...]:
@@ -158,10 +192,10 @@ def ask_clusters(ensemble: Ensemble, configurations: Iterable[Members]) -> tuple
 
     `configurations`: with the members whose names may be in the connect strings of the brokers
     """
-    named = [(d, d.access) for d in ensemble.inventory.dependents if d.access is not None]
+    named = [(system, system.access) for system in ensemble.inventory.dependents if system.access is not None]
     if not named:
         return ()
-    members = {s.id: s for m in configurations for s in m.servers}
+    members = {server.id: server for configuration in configurations for server in configuration.servers}
     hosts = {name for server in members.values() for name in client_endpoints(server, None)[0]}
     hosts |= {host.address for host in ensemble.inventory.hosts}
     return tuple(ensemble.servers.ask_kafka(ensemble, dependent, access, hosts) for dependent, access in named)

@@ -4,14 +4,14 @@ The same znodes are read on all servers, a batch at a time, and forgotten if the
 memory does not grow with the tree, and a comparison that ends early has seen the same part of each.
 
 Children are listed on one server. That is enough: if another server has other children, it lacks
-one of these, or the parent has another number of children there. Only then its list is read too.
+one of these, or the parent has another number of children there. Only then is its list read too.
 """
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from itertools import islice
+from itertools import chain, islice
 from typing import TYPE_CHECKING, NamedTuple
 
 from zkprov.checks.cluster.topology import Topology
@@ -38,6 +38,8 @@ MOST_NAMED = 3
 OWN = "/zookeeper"
 """Left out, because it may differ: with a static configuration, each server shows what its snapshot held."""
 
+Listings = list[Iterator[str] | Unread]
+"""The answer of one server: for each path, the names of its children, or why they were not read."""
 Report = Callable[[int], None]
 """Takes the number of znodes that were read so far."""
 
@@ -52,11 +54,11 @@ class Parent(NamedTuple):
 
 def compare(ensemble: Ensemble, topology: Topology, scope: Scope, report: Report) -> Compared:
     """Never raises for what a server does."""
-    readable = [f for f in topology.members if f.serving and not f.accepts_no_clients]
-    at = {f.name: f.client for f in readable if f.client is not None}
-    absent = [f"{f.name}: it serves no clients" for f in topology.members if f.name not in at]
-    with ensemble.servers.tree_reader(at) as reader:
-        return Comparison(reader, tuple(at), scope, report, ensemble.clock).run(absent)
+    readable = [facts for facts in topology.members if facts.serving and not facts.accepts_no_clients]
+    addresses = {facts.name: facts.client for facts in readable if facts.client is not None}
+    absent = [f"{facts.name}: it serves no clients" for facts in topology.members if facts.name not in addresses]
+    with ensemble.servers.tree_reader(addresses) as reader:
+        return Comparison(reader, tuple(addresses), scope, report, ensemble.clock).run(absent)
 
 
 class Comparison:
@@ -134,8 +136,8 @@ class Comparison:
         return parents
 
     def _parent(self, path: str, readings: Sequence[Reading], *, equal: bool) -> Parent | None:
-        on = zip(self._servers, readings, strict=True)
-        counts = {name: znode.children for name, znode in on if isinstance(znode, Znode) and znode.children}
+        by_server = zip(self._servers, readings, strict=True)
+        counts = {name: znode.children for name, znode in by_server if isinstance(znode, Znode) and znode.children}
         if not counts:
             return None
         fullest = max(counts, key=counts.__getitem__)
@@ -147,14 +149,16 @@ class Comparison:
 
     def _stats(self, paths: Sequence[str]) -> list[tuple[Reading, ...]]:
         """For each path, its znode on each server. Empty if the comparison cannot continue."""
-        found = self._reader.stats(paths)
-        answering = tuple(name for name in self._servers if name in found)
+        by_server = self._reader.stats(paths)
+        answering = tuple(name for name in self._servers if name in by_server)
         if answering != self._servers and self._differences:
             # the differences are about all servers so far, so none of these may be left out
             self._stopped = "zkprov stopped, because a server does not answer"
             return []
         self._servers = answering
-        return list(zip(*(found[name] for name in answering), strict=True)) if len(answering) > 1 else []
+        if len(answering) < 2:
+            return []
+        return list(zip(*(by_server[name] for name in answering), strict=True))
 
     def _batches_below(self, parents: Sequence[Parent]) -> Iterator[list[str]]:
         paths = (path for group in _groups(parents) for path in self._paths_below(group) if path != OWN)
@@ -164,18 +168,29 @@ class Comparison:
     def _paths_below(self, group: Sequence[Parent]) -> Iterator[str]:
         """The children of parents that are listed on the same servers."""
         paths = [parent.path for parent in group]
-        lists = [found for name in group[0].servers if (found := self._list(name, paths)) is not None]
-        if not lists:
-            others = (self._list(name, paths) for name in self._servers)
-            lists = list(islice(filter(None, others), 1))
-        for path, *each in zip(paths, *lists, strict=True):
-            listed = [names for names in each if not isinstance(names, Unread)]
-            if why := next((names for names in each if isinstance(names, Unread)), None):
-                self._skip(path, why)
-            names = listed[0] if len(listed) == 1 else sorted({name for some in listed for name in some})
-            yield from (f"{path.rstrip('/')}/{name}" for name in names)
+        answers = self._list_on(group[0].servers, paths)
+        for path, *listings in zip(paths, *answers, strict=True):
+            unread = [listing for listing in listings if isinstance(listing, Unread)]
+            if unread:
+                self._skip(path, unread[0])
 
-    def _list(self, server: str, paths: Sequence[str]) -> list[Iterator[str] | Unread] | None:
+            listed = [listing for listing in listings if not isinstance(listing, Unread)]
+            names = listed[0] if len(listed) == 1 else sorted(set(chain.from_iterable(listed)))
+            parent = path.rstrip("/")
+            yield from (f"{parent}/{name}" for name in names)
+
+    def _list_on(self, servers: Sequence[str], paths: Sequence[str]) -> list[Listings]:
+        """The answers of `servers`. If none of them answers, the answer of the first other server that does."""
+        answers = [self._list(server, paths) for server in servers]
+        if any(answer is not None for answer in answers):
+            return [answer for answer in answers if answer is not None]
+
+        for server in self._servers:
+            if answer := self._list(server, paths):
+                return [answer]
+        return []
+
+    def _list(self, server: str, paths: Sequence[str]) -> Listings | None:
         return None if server in self._reader.failed else self._reader.children(server, paths)
 
     def _settle(self) -> None:
@@ -207,7 +222,8 @@ class Comparison:
     def _unread_text(self, why: Unread) -> str:
         named = self._examples[why]
         more = self._unread[why] - len(named)
-        return f"{why}: {', '.join(named)}" + (f" and {more:,} more" if more else "")
+        text = f"{why}: " + ", ".join(named)
+        return f"{text} and {more:,} more" if more else text
 
 
 def _groups(parents: Sequence[Parent]) -> Iterator[list[Parent]]:

@@ -21,23 +21,26 @@ KAFKA = PRESETS["kafka"]
 def systems_to_watch(ensemble: Ensemble) -> Found:
     """The systems of the inventory, then the others in the tree. Those that are switched off are among the gaps."""
     inventory = ensemble.inventory
-    found = _search_tree(ensemble)
+    in_tree = _search_tree(ensemble)
     declared = (*inventory.dependents, *inventory.unwatched)
-    detected = [system for system in found.systems if not any(entry.covers(system) for entry in declared)]
-    off = [f"{system}: switched off in {VARIABLE}" for system in inventory.unwatched]
-    return Found((*inventory.dependents, *detected), (*off, *found.gaps))
+    detected = [system for system in in_tree.systems if not any(entry.covers(system) for entry in declared)]
+    switched_off = [f"{system}: switched off in {VARIABLE}" for system in inventory.unwatched]
+    return Found((*inventory.dependents, *detected), (*switched_off, *in_tree.gaps))
 
 
 def find_in_tree(ensemble: Ensemble) -> tuple[Dependent, ...]:
     """The known systems in the tree, except those that are switched off."""
     unwatched = ensemble.inventory.unwatched
-    return tuple(s for s in _search_tree(ensemble).systems if not any(entry.covers(s) for entry in unwatched))
+    systems = _search_tree(ensemble).systems
+    return tuple(system for system in systems if not any(entry.covers(system) for entry in unwatched))
 
 
 def _search_tree(ensemble: Ensemble) -> Found:
-    """As the first member says that answers."""
+    """The known systems, from the first member that answers."""
+    survey = ensemble.surveys.last
+    members = reading_order(topology_of(survey)) if survey is not None else []
     why = "no member serves"
-    for at in reading_order(topology_of(ensemble.surveys.last)) if ensemble.surveys.last is not None else ():
+    for at in members:
         answer = _find_at(ensemble, at)
         if answer.value is not None:
             return answer.value
@@ -52,7 +55,7 @@ def look_at_clients(ensemble: Ensemble, dependents: Sequence[Dependent]) -> Clie
 
 
 def watch_brokers(ensemble: Ensemble, survey: Survey) -> bool:
-    """Has every later survey read the Kafka clusters on each side of a split, and those with brokers that must restart after one.
+    """Make every later survey read the Kafka clusters on each side of a split, and those with brokers that must restart after one.
 
     Returns whether any of them is new, because the inventory lacks it. Without a split, nothing is asked.
     """
@@ -60,17 +63,37 @@ def watch_brokers(ensemble: Ensemble, survey: Survey) -> bool:
     leaders = leaders_of(topology)
     ledger = ledger_in(topology)
     chroots = {broker.chroot for broker in ledger.moved.brokers} if ledger else set()
-    for leader in leaders if len(leaders) > 1 else ():
-        # a leader may accept no clients
-        serving = [f.client for n in (leader.name, *leader.names) if (f := survey.by_name(n)) and f.client]
-        found = next((d for at in serving if (d := _find_at(ensemble, at).value) is not None), Found())
-        chroots |= {d.chroot for d in found.systems if d.paths.found == KAFKA.found}
+    if len(leaders) > 1:
+        for leader in leaders:
+            # a leader may accept no clients, so its followers are asked too
+            systems = _systems_on_side(ensemble, survey, (leader.name, *leader.names))
+            chroots |= _kafka_chroots(systems)
     return bool(chroots) and watch_kafka(ensemble, chroots)
 
 
+def _systems_on_side(ensemble: Ensemble, survey: Survey, names: Sequence[str]) -> tuple[Dependent, ...]:
+    """The known systems, from the first of these servers that answers."""
+    for name in names:
+        facts = survey.by_name(name)
+        if facts is None or facts.client is None:
+            continue
+        answer = _find_at(ensemble, facts.client).value
+        if answer is not None:
+            return answer.systems
+    return ()
+
+
+def is_kafka(system: Dependent) -> bool:
+    return system.paths.found == KAFKA.found
+
+
+def _kafka_chroots(systems: Sequence[Dependent]) -> set[str]:
+    return {system.chroot for system in systems if is_kafka(system)}
+
+
 def watch_kafka(ensemble: Ensemble, chroots: Set[str]) -> bool:
-    """Has every later survey read the Kafka clusters at these chroots. Returns whether any of them is new."""
-    known = {d.chroot for d in ensemble.surveys.dependents if d.paths.found == KAFKA.found}
+    """Make every later survey read the Kafka clusters at these chroots. Returns whether any of them is new."""
+    known = _kafka_chroots(ensemble.surveys.dependents)
     new = [Dependent("kafka", KAFKA, chroot, watch=Watch.DETECTED) for chroot in sorted(chroots - known)]
     ensemble.surveys.dependents = (*ensemble.surveys.dependents, *new)
     return bool(new)

@@ -14,20 +14,28 @@ if TYPE_CHECKING:
 
 
 def look_where_it_is(ensemble: Ensemble, plan: Plan, live: Members) -> None:
-    """The member's host is looked at where the list has its server: the inventory has the new place already."""
+    """Survey each moved member at its address in `live`. The inventory already has the new address."""
     for moved in plan.moved:
         present = live.get(moved.server.id)
-        former = present is not None and present.canonical == moved.server.canonical
-        ensemble.hosts.places[moved.host] = moved.server if former else moved.to
+        is_at_former_address = present is not None and present.canonical == moved.server.canonical
+        ensemble.hosts.places[moved.host] = moved.server if is_at_former_address else moved.to
 
 
 def look_where_they_are(ensemble: Ensemble, survey: Survey) -> Survey:
-    """Where the inventory has another port for the clients of a whole group, each member is looked at where it is shown to serve still,
-    until it is moved in its turn. `survey` itself where that is so of nobody.
+    """Survey each member at the client port on which it still serves, if the inventory already has another one.
+
+    This happens while a group of members is moved, one at a time. Returns `survey` itself if there is no such member.
     """
-    seen = {h.name: survey.by_name(h.name) for h in ensemble.inventory.hosts if h.name not in ensemble.hosts.places}
-    found = {name: line for name, facts in seen.items() if facts is not None and (line := serves_at(facts)) is not None}
-    if not found:
+    places = {}
+    for host in ensemble.inventory.hosts:
+        facts = survey.by_name(host.name)
+        if host.name in ensemble.hosts.places or facts is None:
+            continue
+        server = serves_at(facts)
+        if server is not None:
+            places[host.name] = server
+
+    if not places:
         return survey
-    ensemble.hosts.places |= found
+    ensemble.hosts.places |= places
     return ensemble.survey()

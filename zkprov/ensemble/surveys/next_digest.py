@@ -7,6 +7,8 @@ from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.model.cluster.server import HostPort
+from zkprov.system.waiting import Deadline
 
 SESSIONS = DIGEST_EVERY
 """Each session causes at least one transaction."""
@@ -29,16 +31,19 @@ def cause_digest(ensemble: Ensemble, health: Health) -> bool:
     if server is None or server.client is None or head is None:
         return False
 
-    next_digest = (head.zxid // DIGEST_EVERY + 1) * DIGEST_EVERY
-    deadline = ensemble.clock.monotonic() + WITHIN_S
+    next_digest_zxid = (head.zxid // DIGEST_EVERY + 1) * DIGEST_EVERY
+    return _open_sessions_until(ensemble, server.client, next_digest_zxid)
+
+
+def _open_sessions_until(ensemble: Ensemble, at: HostPort, wanted_zxid: int) -> bool:
+    """Returns whether the server has reached that transaction."""
+    deadline = Deadline(WITHIN_S, ensemble.clock)
     for _ in range(SESSIONS + 1):
-        zxid = ensemble.probes.zxid_at(server.client)
-        if zxid is None or zxid >= next_digest:
-            return zxid is not None
-        if (
-            ensemble.stop.is_set()
-            or ensemble.clock.monotonic() > deadline
-            or not ensemble.probes.opens_session(server.client)
-        ):
-            break
+        zxid = ensemble.probes.zxid_at(at)
+        if zxid is None:
+            return False
+        if zxid >= wanted_zxid:
+            return True
+        if ensemble.stop.is_set() or deadline.is_over or not ensemble.probes.opens_session(at):
+            return False
     return False

@@ -1,4 +1,4 @@
-"""The health that a plan is made on: of an ensemble that has had a moment to become steady."""
+"""Judges an ensemble for a plan, after giving it a moment to become steady."""
 
 from __future__ import annotations
 
@@ -14,41 +14,52 @@ from zkprov.ensemble.surveys.logged_gates import log_gates
 from zkprov.ensemble.surveys.next_digest import cause_digest
 from zkprov.ensemble.write.write_session import writer
 from zkprov.model.errors import NotAllowed
+from zkprov.model.survey.facts import Survey
 from zkprov.system.clock import sleep
+from zkprov.system.waiting import Deadline
 
 REST_S = 2.0
-"""How long a plan waits for an ensemble that is a moment behind: less than a person's patience, more than a lagging sample."""
+"""How long a plan waits for an ensemble that is a moment behind. A lagging member catches up within this time."""
+AGAIN_S = 0.2
 
 
 def steady_health(
     ensemble: Ensemble, silent: Set[int] = frozenset(), releases: Mapping[int, Set[str]] | None = None
 ) -> Health:
-    """Judged for a change: `silent` ones need not answer, and members may run `releases`.
+    """The health for a change. The servers in `silent` need not answer, and members may run `releases`.
 
     If there are newcomers, a write gives the ensemble's present time. Without the permission to write, the time of
     the last write counts, so that no newcomer seems older than it is.
     """
     began = ensemble.clock.monotonic()
-    survey = ensemble.surveys.recent()
-    known = ledger_of(survey)
-    if known is not None and any(not m.seasoned for m in known.members.values()):
-        with contextlib.suppress(NotAllowed), writer(ensemble) as ledger:
-            ledger.now_ms()
-        survey = ensemble.survey()
+    survey = _survey_with_present_time(ensemble)
     health = check_health(survey, Purpose.CHANGE, excused=silent, releases=releases)
-    deadline = began + patience_s(survey, REST_S)
+
+    deadline = Deadline.at(began + patience_s(survey, REST_S), ensemble.clock)
     if cause_digest(ensemble, health):
-        deadline = ensemble.clock.monotonic() + patience_s(survey, REST_S)
-    while (
-        (gate := first_stop(health.gates))
-        and not gate.unsafe
-        and gate.verdict is not Verdict.PASS
-        and ensemble.clock.monotonic() < deadline
-    ):
+        deadline = Deadline(patience_s(survey, REST_S), ensemble.clock)
+
+    while _may_pass_later(health) and deadline.left_s > 0:
         log_gates(health)
-        sleep(ensemble.clock, 0.2)
+        sleep(ensemble.clock, AGAIN_S)
         health = check_health(
             ensemble.survey(), Purpose.CHANGE, earlier=health.topology.survey, excused=silent, releases=releases
         )
     log_gates(health)
     return health
+
+
+def _survey_with_present_time(ensemble: Ensemble) -> Survey:
+    survey = ensemble.surveys.recent()
+    recorded = ledger_of(survey)
+    if recorded is None or all(member.seasoned for member in recorded.members.values()):
+        return survey
+
+    with contextlib.suppress(NotAllowed), writer(ensemble) as ledger:
+        ledger.now_ms()
+    return ensemble.survey()
+
+
+def _may_pass_later(health: Health) -> bool:
+    gate = first_stop(health.gates)
+    return gate is not None and not gate.unsafe and gate.verdict is not Verdict.PASS

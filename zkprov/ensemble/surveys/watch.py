@@ -1,12 +1,13 @@
-"""Surveys an ensemble, again if two leaders cannot be told from one that was deposed."""
+"""Surveys an ensemble repeatedly, and judges each survey with what the earlier ones showed."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NamedTuple
 
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import awaits_digest
-from zkprov.checks.gates.leaders import deposed_limit_s
+from zkprov.checks.gates.leaders import Leader, deposed_limit_s
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.incidents.lost_history import LastHealthy
 from zkprov.checks.incidents.recognize import Shape
@@ -19,12 +20,21 @@ from zkprov.ensemble.surveys.next_digest import cause_digest
 from zkprov.model.survey.facts import Mode, Survey
 from zkprov.model.survey.znode_stats import Compared, Scope
 from zkprov.system.clock import Clock, sleep
+from zkprov.system.waiting import Deadline
 
 AGAIN_S = 0.5
-LOOKS = 3
+MOST_SURVEYS = 3
 """After this many surveys, a suspicion is reported as it is."""
 STILL_S = 10.0
 """After this long without a write, the leader is asked for a session, which it cannot open without its quorum."""
+
+
+class _Unchanged(NamedTuple):
+    """A leader has shown this zxid since that time."""
+
+    leader: str
+    zxid: int
+    since: float
 
 
 class Watcher:
@@ -40,7 +50,7 @@ class Watcher:
         self._doubted_since: float | None = None
         self._confirmed: LastHealthy | None = None
         self._shut_since: float | None = None
-        self._still: tuple[str, int, float] = "", 0, 0.0
+        self._unchanged: _Unchanged | None = None
 
     def __enter__(self) -> Watcher:
         return self
@@ -92,36 +102,54 @@ class Watcher:
             credentials=self._ensemble.credentials.are_configured,
         )
         log_gates(health)
-        several = sum(not x.stranger for x in health.leaders) > 1
-        self._doubted_since = (self._doubted_since or now) if several else None
         self._before = earlier
         self._last = survey
-        stuck = health.suspected or any(i.shape is Shape.CANNOT_COMMIT for i in health.incidents)
-        self._shut_since = (self._shut_since or now - survey.took) if stuck else None
-        self._keep(health)
+        self._note_doubts(health, survey, now)
+        self._remember_if_healthy(health)
         return health
 
-    def _keep(self, health: Health) -> None:
-        """Remember a healthy survey, to compare later ones with it."""
-        ours = [x for x in health.leaders if not x.stranger]
-        well = health.condition in (Condition.SAFE, Condition.DEGRADED) and not health.suspected
-        if not (well and len(ours) == 1 and ours[0].established):
+    def _note_doubts(self, health: Health, survey: Survey, now: float) -> None:
+        """Remember since when there are several leaders, and since when the leader seems unable to commit."""
+        if len(_own_leaders(health)) > 1:
+            self._doubted_since = self._doubted_since or now
+        else:
+            self._doubted_since = None
+
+        if health.suspected or any(incident.shape is Shape.CANNOT_COMMIT for incident in health.incidents):
+            self._shut_since = self._shut_since or now - survey.took
+        else:
+            self._shut_since = None
+
+    def _remember_if_healthy(self, health: Health) -> None:
+        """Later surveys are compared with the last healthy one."""
+        leaders = _own_leaders(health)
+        is_healthy = health.condition in (Condition.SAFE, Condition.DEGRADED) and not health.suspected
+        if not (is_healthy and len(leaders) == 1 and leaders[0].established):
             return
-        facts = health.topology.survey.by_name(ours[0].name)
+
+        survey = health.topology.survey
+        facts = survey.by_name(leaders[0].name)
         zxid = facts.srvr.value.zxid if facts and facts.srvr.value else 0
-        self._confirmed = LastHealthy(health.topology.survey, max(zxid, self._confirmed.zxid if self._confirmed else 0))
+        earlier_zxid = self._confirmed.zxid if self._confirmed else 0
+        self._confirmed = LastHealthy(survey, max(zxid, earlier_zxid))
 
     def _commits(self, survey: Survey, now: float) -> bool | None:
         """Whether the leader can write; None if it was not asked."""
-        leading = [f for f in survey.servers if f.srvr.value and f.srvr.value.mode is Mode.LEADER]
-        if len(leading) != 1 or leading[0].srvr.value is None or leading[0].client is None:
+        leaders = [facts for facts in survey.servers if facts.srvr.value and facts.srvr.value.mode is Mode.LEADER]
+        if len(leaders) != 1:
             return None
-        name = leading[0].name
-        zxid = leading[0].srvr.value.zxid
-        if self._still[:2] != (name, zxid):
-            self._still = name, zxid, now
+        leader = leaders[0]
+        if leader.srvr.value is None or leader.client is None:
             return None
-        return self._ensemble.probes.opens_session(leading[0].client) if now - self._still[2] >= STILL_S else None
+
+        zxid = leader.srvr.value.zxid
+        unchanged = self._unchanged
+        if unchanged is None or unchanged.leader != leader.name or unchanged.zxid != zxid:
+            self._unchanged = _Unchanged(leader.name, zxid, since=now)
+            return None
+        if now - unchanged.since < STILL_S:
+            return None
+        return self._ensemble.probes.opens_session(leader.client)
 
     def watch_until_clear(self) -> Health:
         """Survey until it is clear whether there are two leaders, for at most (syncLimit + 1) × tickTime.
@@ -129,15 +157,16 @@ class Watcher:
         The survey is also repeated if it cannot tell an incident from an election.
         """
         health = self._first_clear_survey()
-        deadline = self.clock.monotonic() + deposed_limit_s(health.topology.survey) + 2 * AGAIN_S
-        looks = 1
-        until = self.clock.monotonic() + 2 * SHUT_S
-        while (
-            self.doubts(health) or (health.suspected and (looks < LOOKS or self.clock.monotonic() < until))
-        ) and self.clock.monotonic() < deadline:
+        deadline = Deadline(deposed_limit_s(health.topology.survey) + 2 * AGAIN_S, self.clock)
+        suspicion_deadline = Deadline(2 * SHUT_S, self.clock)
+        surveys = 1
+        while deadline.left_s > 0:
+            suspicion_is_young = surveys < MOST_SURVEYS or suspicion_deadline.left_s > 0
+            if not (self.doubts(health) or (health.suspected and suspicion_is_young)):
+                break
             sleep(self.clock, AGAIN_S)
             health = self.once()
-            looks = looks + 1
+            surveys += 1
         return health
 
     def _first_clear_survey(self) -> Health:
@@ -147,7 +176,7 @@ class Watcher:
         digest that may date from a sync is decided by the next one.
         """
         health = self.once()
-        for _ in range(LOOKS):
+        for _ in range(MOST_SURVEYS):
             may_be_in_sync = health.gate(Gate.SYNCED).verdict is Verdict.FAIL and self._before is None
             if not may_be_in_sync and not awaits_digest(health.gates):
                 break
@@ -159,3 +188,8 @@ class Watcher:
     def doubts(self, health: Health) -> bool:
         """Whether one of several leaders may not have noticed yet that it was deposed, so that another survey helps."""
         return self._doubted_since is not None and health.gate(Gate.ONE_LEADER).verdict is Verdict.UNKNOWN
+
+
+def _own_leaders(health: Health) -> list[Leader]:
+    """The leaders, except unrelated servers."""
+    return [leader for leader in health.leaders if not leader.stranger]

@@ -80,7 +80,7 @@ def test_a_write_without_an_outcome_makes_it_unknown() -> None:
     assert (numbers.account().verdict, numbers.account().delayed) == (Verdict.PASS, 1)
 
 
-def test_nothing_written_is_no_pass() -> None:
+def test_a_canary_that_wrote_nothing_does_not_pass() -> None:
     assert Numbers().account().verdict is Verdict.UNKNOWN
 
 
@@ -105,5 +105,5 @@ def test_it_writes_less_while_many_numbers_cannot_be_verified() -> None:
 
 
 @pytest.mark.parametrize(("name", "number"), [("42-0000000007", 42), ("fence-7", None), ("42", None), ("4x-07", None)])
-def test_names_of_znodes(name: str, number: int | None) -> None:
+def test_the_number_is_read_from_the_name_of_a_znode(name: str, number: int | None) -> None:
     assert number_of(name) == number

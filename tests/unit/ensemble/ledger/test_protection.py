@@ -1,4 +1,4 @@
-"""Who can write the ledger: created closed, closed where it was open, and a record of that which no other client can forge."""
+"""The ledger is closed to clients without rights, and no such client can forge the record of that."""
 
 from __future__ import annotations
 
@@ -124,7 +124,7 @@ def test_a_ledger_that_shuts_zkprov_out_is_taken_back_by_the_super_user(ensemble
     assert not ensemble.writable(stranger) and ledger(operator).is_protected(ours(operator))
 
 
-def test_who_has_a_right_to_the_list_keeps_the_ledger(ensemble: Ensemble, operator: Client) -> None:
+def test_identities_that_may_reconfigure_keep_their_rights_to_the_ledger(ensemble: Ensemble, operator: Client) -> None:
     """And one identity, that cannot see the hashes of the others, takes nothing from them."""
     config = ensemble.nodes["/zookeeper/config"]
     config.acl += [ACL(READ | WRITE, Id(*_pair(who))) for who in (OPS, KAFKA)]

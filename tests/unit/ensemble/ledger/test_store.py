@@ -1,6 +1,6 @@
-"""The run's entry in the ledger, and the fence that it is, against a ZooKeeper that loses answers.
+"""The run's entry in the ledger works as a fence, even if ZooKeeper loses answers.
 
-Lost answers cannot be had from a real server at will, so the client here is the smallest stand-in: one tree with versions, and a
+A real server cannot be made to lose an answer, so the client here is the smallest stand-in: one tree with versions, and a
 script of what becomes of each write. Real servers that die in the middle of a request are in tests/faults.
 """
 
@@ -103,7 +103,7 @@ def ledger(tree: Tree, stop: threading.Event | None = None) -> Ledger:
     return Ledger(tree, has_identity=False, stop=stop)  # type: ignore[arg-type]
 
 
-def test_before_3_5_there_is_no_list_to_read_and_it_is_the_one_that_was_seen() -> None:
+def test_before_3_5_the_live_configuration_is_the_fixed_one() -> None:
     tree = Tree()
     live = plan().base
     fixed = Ledger(tree, has_identity=False, fixed=live)  # type: ignore[arg-type]
@@ -131,7 +131,7 @@ def test_a_run_that_is_written_is_read() -> None:
     assert found is not None and msgspec.structs.replace(found, holder="") == document(2)
 
 
-def test_an_older_zkprov_takes_up_no_run_that_it_would_carry_out_half(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_older_zkprov_refuses_a_run_in_a_newer_format(monkeypatch: pytest.MonkeyPatch) -> None:
     tree = Tree()
     ledger(tree).claim(document(plan=plan(format=FORMAT)))
     assert ledger(tree).read_run()
@@ -141,7 +141,7 @@ def test_an_older_zkprov_takes_up_no_run_that_it_would_carry_out_half(monkeypatc
 
 
 @pytest.mark.parametrize("fates", [("lost before",), ("lost after",), ("lost after", "lost before", "lost after")])
-def test_a_lost_answer_is_asked_about_and_nothing_is_taken_for_another_run(fates: tuple[str, ...]) -> None:
+def test_after_a_lost_answer_the_own_write_is_not_mistaken_for_another_run(fates: tuple[str, ...]) -> None:
     tree = Tree("ok", *fates)
     mine = ledger(tree)
     for head in (1, 2, 3, 4):
@@ -151,7 +151,7 @@ def test_a_lost_answer_is_asked_about_and_nothing_is_taken_for_another_run(fates
 
 @pytest.mark.parametrize("fate", ["ok", "lost before", "lost after"])
 @pytest.mark.parametrize("begun", [False, True])
-def test_a_run_that_was_taken_over_is_told_and_changes_nothing(fate: str, begun: bool) -> None:
+def test_a_run_that_was_taken_over_is_interrupted_and_changes_nothing(fate: str, begun: bool) -> None:
     tree = Tree()
     mine = ledger(tree)
     if begun:
@@ -168,7 +168,7 @@ def test_a_run_that_was_taken_over_is_told_and_changes_nothing(fate: str, begun:
     assert tree.nodes[RUN] == stands
 
 
-def test_two_that_saw_the_same_run_do_not_both_get_it() -> None:
+def test_only_one_of_two_processes_can_claim_the_same_run() -> None:
     tree = Tree()
     ledger(tree).claim(document(state=State.STOPPED))
     one = ledger(tree)
@@ -179,13 +179,13 @@ def test_two_that_saw_the_same_run_do_not_both_get_it() -> None:
         other.claim(document(attempt=1))
 
 
-def test_no_answer_is_waited_for_as_long_as_it_is_worth(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_request_without_an_answer_ends_at_the_time_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ledger_requests, "PATIENCE_S", 0.1)
     with pytest.raises(NotHealthyError, match="did not answer in time"):
         ledger(Tree("hangs")).claim(document())
 
 
-def test_a_signal_shortens_the_patience_of_all_that_follows(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_signal_shortens_the_time_limit_of_all_later_requests(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ledger_requests, "STOPPING_S", 0.1)
     stop = threading.Event()
     stop.set()
@@ -228,7 +228,7 @@ def test_no_text_of_another_client_reaches_a_terminal_as_it_is() -> None:
     [b"[" * 100_000, b'{"format": []}', msgspec.json.encode(document(attempt=2**62))],
     ids=["nested", "no number", "attempts"],
 )
-def test_an_entry_that_is_made_to_break_zkprov_is_a_problem_with_a_remedy(data: bytes) -> None:
+def test_a_malicious_entry_is_an_error_with_a_remedy(data: bytes) -> None:
     tree = Tree()
     tree.nodes[RUN] = (data, 0)
     with pytest.raises(ZkprovError, match="cannot be read") as caught:
@@ -236,7 +236,7 @@ def test_an_entry_that_is_made_to_break_zkprov_is_a_problem_with_a_remedy(data: 
     assert f"deleteall {RUN}" in caught.value.remedy
 
 
-def test_no_run() -> None:
+def test_a_missing_or_empty_entry_is_no_run() -> None:
     tree = Tree()
     assert ledger(tree).read_run() is None
     tree.nodes[RUN] = (b"", 3)
@@ -250,7 +250,7 @@ def test_a_plan_that_the_ledger_cannot_hold_is_refused_before_anything_is_writte
     assert not tree.nodes
 
 
-def test_an_older_reader_takes_what_a_newer_one_added() -> None:
+def test_an_older_zkprov_ignores_fields_that_a_newer_one_added() -> None:
     tree = Tree()
     tree.nodes[RUN] = (msgspec.json.encode({**msgspec.to_builtins(document()), "added_later": [1]}), 0)
     assert ledger(tree).read_run() == document()

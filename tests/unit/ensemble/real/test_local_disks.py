@@ -1,4 +1,4 @@
-"""The disks of this machine's hosts, as the looks of a run read them: what costs the machine most is gone through once."""
+"""Surveys read the disks of local hosts, and share the expensive lists of processes and connections."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
     return here
 
 
-def test_a_look_goes_through_processes_once_and_a_second_through_connections(
+def test_processes_are_listed_once_per_survey_and_connections_once_per_second(
     tmp_path: Path, machine: dict[str, Any]
 ) -> None:
     hosts = [host(tmp_path, n, 3000 + 10 * n) for n in (1, 2, 3)]
@@ -71,7 +71,7 @@ def test_a_look_goes_through_processes_once_and_a_second_through_connections(
     assert look()[0].peers == () and machine["reads"] == 2
 
 
-def test_a_server_at_other_ports_is_heard_of_too(tmp_path: Path, machine: dict[str, Any]) -> None:
+def test_the_peers_of_a_server_with_changed_ports_are_found(tmp_path: Path, machine: dict[str, Any]) -> None:
     one = host(tmp_path, 1, 3010)
     machine["servers"] = [ServerProcess(1, 1, f"{one.config_dir}/zoo.cfg")]
     machine["sockets"] = {("10.0.0.1", 7001, "10.0.0.9", 50000)}
@@ -85,7 +85,7 @@ def test_a_server_at_other_ports_is_heard_of_too(tmp_path: Path, machine: dict[s
     assert found is not None and found.peers == (Peer("10.0.0.9", 0),)
 
 
-def test_a_server_whose_configuration_has_another_name_is_no_server_without_one(
+def test_a_server_on_a_file_with_another_name_is_reported_with_that_file(
     tmp_path: Path, machine: dict[str, Any]
 ) -> None:
     """Kafka's is zookeeper.properties."""

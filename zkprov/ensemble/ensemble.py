@@ -57,7 +57,7 @@ class Ensemble:
     The parts reach servers and hosts only through `servers` and `machines`, which the simulation replaces.
     """
 
-    def __init__(
+    def __init__(  # noqa: PLR0913 - optional keywords, five of which are the seam for the simulation
         self,
         inventory: Inventory,
         *,

@@ -73,7 +73,9 @@ class Machines(Protocol):
     def has_hook(self, playbooks: Path | None, name: str) -> bool:
         """Whether the operator has the hook `name`."""
 
-    def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:
+    def run_hooks(  # noqa: PLR0913, PLR0917 - the arguments of `Plays.hooks`, and how to run them
+        self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float
+    ) -> bool:
         """Run the operator's hooks `<when>-<phase>`. Returns whether there is one.
 
         Raises `NotHealthyError` if a hook fails, or takes longer than a playbook may and longer than `limit_s`.

@@ -93,7 +93,9 @@ class RealMachines:
 
         return has_hook(playbooks, name)
 
-    def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:
+    def run_hooks(  # noqa: PLR0913, PLR0917 - the arguments of `Plays.hooks`, and how to run them
+        self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float
+    ) -> bool:
         if settings.playbooks is None:
             return False
         plays = self._plays(settings)

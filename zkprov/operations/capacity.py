@@ -28,7 +28,7 @@ def check_capacity(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     """The plan with the size of the data, or why it is refused. A repair of a split is never refused for the size."""
     if plan.split is not None:
         return plan
-    health = check_health(ensemble.last or ensemble.survey())
+    health = check_health(ensemble.surveys.last or ensemble.survey())
     size = data_size(health.topology.survey)
     hosts = started_hosts(plan) if size is not None and not is_small(size) else {}
     resources = _read_resources(ensemble, health, hosts, configure=plan.options.configure)
@@ -44,11 +44,14 @@ def why_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
     live = health.topology.live
     if size is None or size.heap_bytes < GROWN * plan.data.heap_bytes:
         return None
+
     # the run says why a plan for another configuration or inventory is not applied
     same_members = live is not None and live.same_config(plan.base)
     if not same_members or not ensemble.inventory.has_digest(plan.inventory_digest):
         return None
-    for name in (name for name, empty in started_hosts(plan).items() if empty):
+
+    empty_hosts = [name for name, empty in started_hosts(plan).items() if empty]
+    for name in empty_hosts:
         take_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))
     judged = check_capacity(ensemble, plan)
     if not isinstance(judged, Refusal):
@@ -58,7 +61,7 @@ def why_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
 
 def size_for_drift(ensemble: Ensemble, drift: Drift) -> tuple[DataSize | None, list[str]]:
     """The size of the data, and warnings about the heaps and disks that `restart --config` would start servers with."""
-    health = check_health(ensemble.last or ensemble.survey())
+    health = check_health(ensemble.surveys.last or ensemble.survey())
     size = data_size(health.topology.survey)
     if size is None or is_small(size):
         return size, []
@@ -76,14 +79,16 @@ def _read_resources(ensemble: Ensemble, health: Health, hosts: Mapping[str, bool
     if not hosts:
         return Resources(starts=[], proven_heaps=[])
     serving = [facts.name for facts in health.topology.members if facts.serving]
-    seen = read_capacities(ensemble, list(dict.fromkeys([*hosts, *serving])))
+    capacities = read_capacities(ensemble, list(dict.fromkeys([*hosts, *serving])))
+
     starts = []
     for name, empty in hosts.items():
         host = ensemble.inventory_host(name)
         written = _files_of(ensemble, health, name) if empty or configure else {}
-        starts.append(next_start(host, seen.get(name), health.topology.survey.disk(name), written, empty=empty))
-    proven = [heap for name in serving if name in seen and (heap := seen[name].present_heap)]
-    return Resources(starts, proven)
+        starts.append(next_start(host, capacities.get(name), health.topology.survey.disk(name), written, empty=empty))
+
+    heaps = [capacities[name].present_heap for name in serving if name in capacities]
+    return Resources(starts, proven_heaps=[heap for heap in heaps if heap])
 
 
 def _files_of(ensemble: Ensemble, health: Health, name: str) -> dict[str, str]:

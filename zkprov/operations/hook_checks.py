@@ -7,8 +7,6 @@ import shlex
 from collections.abc import Iterable
 from pathlib import Path
 
-import msgspec
-
 from zkprov.hosts.ansible.playbooks import HOOKS, find_hooks
 from zkprov.model.errors import BadInput
 from zkprov.plan.plan import Plan
@@ -20,27 +18,31 @@ PLAYBOOK_PHASES = ("install", "configure", "start", "stop", "release", "retire",
 
 def check_hooks(folder: Path, plan: Plan) -> Plan:
     """The plan with a note that names the hooks. Raises `BadInput` if the run may need one that cannot be run."""
-    phases = [*(str(step.kind) for step in plan.steps), *PLAYBOOK_PHASES, *["reboot"] * plan.options.reboot]
-    for name in _names(phases):
+    phases = [*(str(step.kind) for step in plan.steps), *PLAYBOOK_PHASES]
+    if plan.options.reboot:
+        phases.append("reboot")
+    for name in _hook_names(phases):
         _, command = find_hooks(folder, name)
         if command is not None and not os.access(command, os.X_OK):
             remedy = shlex.join(["chmod", "+x", str(command)])
             raise BadInput("this hook is not executable", place=str(command), remedy=remedy)
-    # a plan with reboots has a note of its own for this hook
-    told = {"before-reboot"} if plan.options.reboot else set()
-    if {path.stem for path in _hooks_in(folder)} <= told:
-        return plan
-    return msgspec.structs.replace(plan, notes=(*plan.notes, hooks_text(folder)))
+
+    unmentioned = {path.stem for path in _hooks_in(folder)}
+    if plan.options.reboot:
+        unmentioned.discard("before-reboot")  # a plan with reboots has a note of its own for this hook
+    return plan.with_notes(hooks_text(folder)) if unmentioned else plan
 
 
 def hooks_text(folder: Path) -> str:
-    return f"hooks in {folder}: {', '.join(path.name for path in _hooks_in(folder)) or 'none'}"
+    """A line that names all hooks in the folder."""
+    names = ", ".join(path.name for path in _hooks_in(folder)) or "none"
+    return f"hooks in {folder}: {names}"
 
 
 def _hooks_in(folder: Path) -> list[Path]:
-    names = _names([*map(str, StepKind), *PLAYBOOK_PHASES, "reboot"])
+    names = _hook_names([*map(str, StepKind), *PLAYBOOK_PHASES, "reboot"])
     return [path for name in names for path in find_hooks(folder, name) if path is not None]
 
 
-def _names(phases: Iterable[str]) -> list[str]:
+def _hook_names(phases: Iterable[str]) -> list[str]:
     return [f"{when}{phase}" for phase in dict.fromkeys(phases) for when in HOOKS]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Iterable, Iterator
 from functools import cache
+from typing import NamedTuple
 
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_installed
@@ -12,12 +13,19 @@ from zkprov.model.config.secrets import Seal
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import manual_step
 from zkprov.plan.host_changes import STARTING
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.step import StepKind
 
-_Installation = tuple[str, str, StepKind]
-"""A host, a release (empty for the host's own one), and the kind of step that installs it."""
+
+class _Installation(NamedTuple):
+    """A step of this kind installs a release on a host."""
+
+    host: str
+    step_kind: StepKind
+    release: str = ""
+    """Empty for the release that the inventory gives the host."""
 
 
 def check_archives(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
@@ -27,30 +35,29 @@ def check_archives(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
 
 def check_new_hosts(ensemble: Ensemble, names: Iterable[str]) -> Refusal | None:
     """Refuse new servers on these hosts, if one would get an archive that does not match its checksum."""
-    return _refuse_wrong_archive(ensemble, ((name, "", StepKind.START) for name in names))
+    return _refuse_wrong_archive(ensemble, (_Installation(name, StepKind.START) for name in names))
 
 
 def _refuse_wrong_archive(ensemble: Ensemble, installations: Iterable[_Installation]) -> Refusal | None:
     """A URL or a missing file is left to the run, which may be on another machine."""
     sha512_of = cache(ensemble.machines.archive_sha512)
-    for name, named_release, kind in installations:
-        host = ensemble.inventory.host(name)
-        if host is None or host.connection == "local" or host.why_no_switch:
+    for installation in installations:
+        host = ensemble.inventory.host(installation.host)
+        if host is None or not host.installs_releases:
             continue
-        release = named_release or host.release or ""
+        release = installation.release or host.release or ""
         source = host.source_of(release)
         if source is None or not source.archive or not source.sha512 or "://" in source.archive:
             continue
-        found = sha512_of(source.archive)
-        if found in (None, source.sha512) or not _needs_archive(ensemble, host, release, kind):
+        actual = sha512_of(source.archive)
+        if actual in (None, source.sha512) or not _needs_archive(ensemble, host, release, installation.step_kind):
             continue
-        evidence = (source.archive, f"the file has       {found:.16}…", f"the inventory has  {source.sha512:.16}…")
-        correct = ("", f"download the archive again, or correct its sha512 in {ensemble.inventory.path}")
+
         return Refusal(
-            Rule.NONE,
-            f"the archive of {release} does not match its sha512.",
-            evidence,
-            (correct,),
+            rule=Rule.NONE,
+            headline=f"the archive of {release} does not match its sha512.",
+            evidence=(source.archive, f"the file has       {actual:.16}…", f"the inventory has  {source.sha512:.16}…"),
+            next=(manual_step(f"download the archive again, or correct its sha512 in {ensemble.inventory.path}"),),
             exit_code=ExitCode.WRONG_USAGE,
         )
     return None
@@ -59,15 +66,18 @@ def _refuse_wrong_archive(ensemble: Ensemble, installations: Iterable[_Installat
 def _installations(plan: Plan) -> Iterator[_Installation]:
     for step in plan.steps:
         if step.kind is StepKind.LAY_OUT:
-            yield from ((name, step.release, step.kind) for name in step.hosts)
+            for name in step.hosts:
+                yield _Installation(name, step.kind, step.release)
         elif step.kind in STARTING:
-            yield step.host, step.release, step.kind
+            yield _Installation(step.host, step.kind, step.release)
 
 
 def _needs_archive(ensemble: Ensemble, host: InventoryHost, release: str, kind: StepKind) -> bool:
     """Whether the host lacks the release. A new server that has a unit may start its own files."""
-    there = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[host.name].value
-    if there is None:
+    installed = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[host.name].value
+    if installed is None:
         return False  # the run compares the checksum too
-    has_unit = there.unit is not None and bool(there.unit.path)
-    return release not in there.releases and (kind is StepKind.LAY_OUT or not has_unit)
+    if release in installed.releases:
+        return False
+    has_unit = installed.unit is not None and bool(installed.unit.path)
+    return kind is StepKind.LAY_OUT or not has_unit

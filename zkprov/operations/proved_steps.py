@@ -8,14 +8,16 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
 from zkprov.plan.plan import Refusal
 from zkprov.plan.quorum_groups import advice_for_weights
+from zkprov.plan.refusals import (
+    SHOW_QUORUMS,
+)
 from zkprov.plan.step import Proof, Step, StepKind
 from zkprov.proof import prove
 
 
-def make_step(
+def make_step(  # noqa: PLR0913, PLR0917 - one parameter for each field of the step that a planner decides
     health: Health,
     kind: StepKind,
     server: int,
@@ -27,37 +29,65 @@ def make_step(
     undo: str = "",
     number: int = 1,
 ) -> Step:
-    """A step that asks all gates. `here`: the voters in sync after it."""
-    asks = tuple(g.gate for g in health.gates)
-    left = tolerated_failures(after.quorums, here)
-    before = before.at_version(0)
-    after = after.at_version(0)
-    return Step(number, kind, server, host, before, after, left, as_proofs(proofs), asks, undo)
+    """A step that asks all gates of `health`. `Step` explains the parameters that have the names of its fields.
+
+    `here`: the voters that are in sync after the step
+    `proofs`: the name of each state of the step, with its proof
+    """
+    return Step(
+        number=number,
+        kind=kind,
+        server=server,
+        host=host,
+        before=before.at_version(0),
+        after=after.at_version(0),
+        spare_after=tolerated_failures(after.quorums, here),
+        proofs=as_proofs(proofs),
+        asks=tuple(gate.gate for gate in health.gates),
+        undo=undo,
+    )
 
 
 def as_proofs(states: Iterable[tuple[str, prove.Proof]]) -> tuple[Proof, ...]:
+    """What a plan keeps of the proofs: the name of each state, and its verdict."""
     return tuple(Proof(state, str(proof.verdict)) for state, proof in states)
 
 
 def unproved(proofs: Iterable[Proof]) -> tuple[str, ...]:
     """The states in which one quorum is not proved, each with its verdict."""
-    return tuple(f"{p.state}: {p.verdict}" for p in proofs if p.verdict != "safe")
+    return tuple(f"{proof.state}: {proof.verdict}" for proof in proofs if not proof.is_safe)
 
 
 def refuse_two_quorums(step: Step) -> Refusal | None:
-    """Refuse a step if one quorum is not proved in all its states (R1)."""
-    if not (states := unproved(step.proofs)):
+    """Refuse a step unless one quorum is proved in all its states (R1)."""
+    states = unproved(step.proofs)
+    if not states:
         return None
-    ways = (*advice_for_weights(step), Suggestion("zkprov prove", "shows which servers could elect a leader"))
-    return Refusal(Rule.ONE_QUORUM, f"two quorums could exist in step {step.number} ({step.title}).", states, ways)
+    return Refusal(
+        rule=Rule.ONE_QUORUM,
+        headline=f"two quorums could exist in step {step.number} ({step.title}).",
+        evidence=states,
+        next=(*advice_for_weights(step), SHOW_QUORUMS),
+    )
 
 
 def with_wait(step: Step, settle_s: float) -> tuple[Step, ...]:
-    """The step, and a wait until the ensemble has been healthy for `settle_s` seconds."""
-    number = step.number + 1
-    server = step.server
-    host = step.host
-    after = step.after
-    left = step.spare_after
-    wait = Step(number, StepKind.SETTLE, server, host, after, after, left, (), step.asks, wait_s=settle_s)
-    return (step, wait) if settle_s > 0 else (step,)
+    """The step, and a wait until the ensemble has been healthy for `settle_s` seconds. With 0, there is no wait."""
+    if settle_s <= 0:
+        return (step,)
+    return (step, wait_after(step, StepKind.SETTLE, settle_s))
+
+
+def wait_after(step: Step, kind: StepKind, wait_s: float) -> Step:
+    """A wait that follows `step`, and is about the same server. A wait for a newcomer asks no gates."""
+    return Step(
+        number=step.number + 1,
+        kind=kind,
+        server=step.server,
+        host=step.host,
+        before=step.after,
+        after=step.after,
+        spare_after=step.spare_after,
+        asks=() if kind is StepKind.SEASON else step.asks,
+        wait_s=wait_s,
+    )

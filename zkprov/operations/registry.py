@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from zkprov.engine.handler import Handler, StepHandler, nothing_to_undo, traits_in
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.steps.waits import season, settle
 from zkprov.operations.add_node import steps as add_node
 from zkprov.operations.add_node.traits import ADD
@@ -41,6 +42,7 @@ EVERY = {
 """Steps that any plan may have."""
 NEWCOMERS = {StepKind.SEASON: StepHandler(season, nothing_to_undo)}
 """The wait for newcomers (R2), in plans that make some."""
+ON_ITS_MACHINE = "continues it, on the machine where it began"
 
 HANDLERS: Mapping[str, Handler] = {
     PlanKind.ADD: add_node.AddHandler(EVERY | NEWCOMERS | add_node.STEPS, ADD),
@@ -58,9 +60,9 @@ HANDLERS: Mapping[str, Handler] = {
     PlanKind.REPAIR: Handler({}, REPAIR, own_run=RepairRun),
     PlanKind.CONVERT: ConversionHandler(EVERY | adopt.STEPS, CONVERT, own_run=ConversionRun),
     PlanKind.HEAL: heal.HealHandler(EVERY | NEWCOMERS | heal.STEPS, HEAL, own_run=heal.HealRun),
-    PlanKind.BOOTSTRAP: Handler({}, unfinished="zkprov bootstrap  continues it"),
-    PlanKind.RECOVER: Handler({}, unfinished="zkprov recover  continues it, on the machine where it began"),
-    PlanKind.RESTORE: Handler({}, unfinished="zkprov backup restore  continues it, on the machine where it began"),
+    PlanKind.BOOTSTRAP: Handler({}, unfinished=NarrowSuggestion("zkprov bootstrap", "continues it")),
+    PlanKind.RECOVER: Handler({}, unfinished=NarrowSuggestion("zkprov recover", ON_ITS_MACHINE)),
+    PlanKind.RESTORE: Handler({}, unfinished=NarrowSuggestion("zkprov backup restore", ON_ITS_MACHINE)),
 }
 """Kind of a plan → its handler. A bootstrap, a recovery and a restore have no plan, and their hosts are fenced."""
 

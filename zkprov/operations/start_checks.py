@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.topology import Topology, topology_of
-from zkprov.checks.gates.next_start import GATE
-from zkprov.checks.verdict import Evidence, GateResult, Verdict
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.verdict import Evidence, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import GateBlocking
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.gates import GateFailed
@@ -21,9 +21,9 @@ def check_starts(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     starts = planned_starts(plan)
     if not starts:
         return plan
-    topology = topology_of(ensemble.last or ensemble.survey())
-    found = at_once(ensemble.tasks, lambda start: ensemble.next_start_of(start.host, start.change), starts)
-    verdicts = {start: judge_planned(topology, start, facts) for start, facts in zip(starts, found, strict=True)}
+    topology = topology_of(ensemble.surveys.last or ensemble.survey())
+    readings = at_once(ensemble.tasks, lambda start: ensemble.hosts.read_next_start(start.host, start.change), starts)
+    verdicts = {start: judge_planned(topology, start, facts) for start, facts in zip(starts, readings, strict=True)}
     return with_start_checks(plan, verdicts)
 
 
@@ -33,7 +33,7 @@ def check_start(run: PlanRun, topology: Topology, start: PlannedStart, facts: Fa
     if verdict.obstacles:
         evidence = tuple(Evidence(start.host, line) for line in verdict.lines)
         summary = f"{start.host} {verdict.lines[0]}"
-        raise GateFailed(GateResult(GATE, Verdict.FAIL, summary, evidence, remedy=verdict.remedies[0]))
+        raise GateFailed(failed_gate(Gate.NEXT_START, summary, evidence=evidence, remedy=verdict.remedies[0]))
     if verdict.unknown:
         summary = f"cannot determine whether {start.host} would start again: {verdict.unknown[0]}"
-        run.events.emit(GateBlocking(gate=GATE, verdict=str(Verdict.UNKNOWN), summary=summary))
+        run.events.emit(GateBlocking(gate=Gate.NEXT_START, verdict=str(Verdict.UNKNOWN), summary=summary))

@@ -10,7 +10,7 @@ restart, only this record exists.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator
 
 import msgspec
 
@@ -19,13 +19,16 @@ from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import GateResult
 from zkprov.model.cluster.members import Members
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import SET_ASIDE, LedgerEntries, Retired
-from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import names_in
-from zkprov.plan.plan import Plan
+from zkprov.plan.plan import Leaver, Plan
+from zkprov.plan.provenance import histories_of, reported_releases
+from zkprov.plan.refusals import (
+    failed_safety_gate,
+)
 
 
 class FinalList(msgspec.Struct, frozen=True):
@@ -56,19 +59,18 @@ def find_final_list(plan: Plan, health: Health, ran: str = "") -> FinalList | No
     live = health.topology.live
     if live is None or not live.same_list(plan.final):
         return None
-    if plan.final.same_list(plan.base):
-        if ran != plan.id:
-            return None
-    elif live.version <= plan.base.version:
+    keeps_configuration = plan.final.same_list(plan.base)
+    has_run = ran == plan.id if keeps_configuration else live.version > plan.base.version
+    if not has_run:
         return None
-    danger = next((g for g in health.gates if g.unsafe and g.verdict is Verdict.FAIL), None)
+
     ledger = ledger_of(health.topology.survey)
-    weak = tuple(_weaknesses(plan, health, live))
-    lacks = tuple(_lacks(plan, health, ledger, ran))
-    said = [f"{x.host or f'server {x.id}'} was removed ({x.fate})" for x in _retired(plan, ledger)]
-    if health.condition is Condition.DEGRADED:
-        said.append(f"the ensemble is degraded: {health.headline}")
-    return FinalList(danger, weak, lacks, tuple(said))
+    return FinalList(
+        danger=failed_safety_gate(health),
+        weak=tuple(_weaknesses(plan, health, live)),
+        lacks=tuple(_missing_records(plan, health.topology.survey, ledger, ran)),
+        said=tuple(_describe_result(plan, health, ledger)),
+    )
 
 
 def why_other_history(plan: Plan, survey: Survey) -> str:
@@ -76,11 +78,16 @@ def why_other_history(plan: Plan, survey: Survey) -> str:
 
     Empty if it is, or if nothing can be compared.
     """
-    found = _histories(survey)
-    same_path = {h for h in found if h.split("@")[0] == plan.history.split("@")[0]}
-    if not plan.history or not same_path or plan.history in same_path:
+    znode = _znode_of(plan.history)
+    comparable = {history for history in histories_of(survey.servers) if _znode_of(history) == znode}
+    if not plan.history or not comparable or plan.history in comparable:
         return ""
-    return f"its history is {', '.join(sorted(same_path))}, but the plan was made for {plan.history}"
+    histories = ", ".join(sorted(comparable))
+    return f"its history is {histories}, but the plan was made for {plan.history}"
+
+
+def _znode_of(history: str) -> str:
+    return history.partition("@")[0]
 
 
 def other_releases(plan: Plan, topology: Topology) -> tuple[str, ...]:
@@ -88,7 +95,7 @@ def other_releases(plan: Plan, topology: Topology) -> tuple[str, ...]:
 
     One that does not report its release is skipped.
     """
-    running = {topology.member_id(f): f.srvr.value.release for f in topology.members if f.srvr.value}
+    running = reported_releases(topology)
     names = names_in(topology)
     return tuple(
         f"{names[server_id]} runs {running[server_id]}, but the plan was made for {release}"
@@ -97,69 +104,89 @@ def other_releases(plan: Plan, topology: Topology) -> tuple[str, ...]:
     )
 
 
-def _histories(survey: Survey) -> set[str]:
-    return {f"{i.path}@{i.czxid:x}/{i.ctime_ms}" for f in survey.servers if (i := f.identity.value)}
+def _describe_result(plan: Plan, health: Health, ledger: LedgerEntries | None) -> Iterator[str]:
+    for retired in _retired_by(plan, ledger):
+        name = retired.host or f"server {retired.id}"
+        yield f"{name} was removed ({retired.fate})"
+    if health.condition is Condition.DEGRADED:
+        yield f"the ensemble is degraded: {health.headline}"
 
 
-def _weaknesses(plan: Plan, health: Health, live: Members) -> list[str]:
+def _weaknesses(plan: Plan, health: Health, live: Members) -> Iterator[str]:
     """What would have stopped a run from ending well."""
     if health.condition is Condition.UNKNOWN:
-        return [health.headline or "the state of the ensemble is unknown"]
-    found = []
-    here = serving_voters(health.topology)
+        yield health.headline or "the state of the ensemble is unknown"
+        return
+
+    voting = serving_voters(health.topology)
     for joiner in plan.joiners:
         server = joiner.server
-        facts = health.topology.member(joiner.server.id)
-        if facts is None or not facts.serving or (server.votes and server.id not in here):
-            found.append(f"{joiner.host or server.id} is a member, but does not serve")
+        name = joiner.host or server.id
+        facts = health.topology.member(server.id)
+        if facts is None or not facts.serving or (server.votes and server.id not in voting):
+            yield f"{name} is a member, but does not serve"
         elif facts.config.value is not None and not facts.config.value.same_config(live):
-            found.append(f"{joiner.host or server.id} still uses the configuration {facts.config.value}, not {live}")
-    return found
+            yield f"{name} still uses the configuration {facts.config.value}, not {live}"
 
 
-def _lacks(plan: Plan, health: Health, ledger: LedgerEntries | None, ran: str) -> list[str]:
+def _missing_records(plan: Plan, survey: Survey, ledger: LedgerEntries | None, ran: str) -> Iterator[str]:
+    """What a run of the plan would have recorded or done, and is missing."""
     if ledger is None:
-        return ["the ledger does not exist or cannot be read"]
-    found = []
-    if ran != plan.id and plan.history not in _histories(health.topology.survey):
-        found.append("cannot determine whether the plan was made for this ensemble")
-    voters = [j for j in plan.joiners if j.server.votes and j.server.id not in ledger.members]
-    found += [f"the ledger does not say since when {j.host or j.server.id} votes (R2)" for j in voters]
-    if plan.kind == PlanKind.SET_ROLE:
-        return found
-    kept = {r.id: r for r in _retired(plan, ledger)}
+        yield "the ledger does not exist or cannot be read"
+        return
+
+    if ran != plan.id and plan.history not in histories_of(survey.servers):
+        yield "cannot determine whether the plan was made for this ensemble"
+    for joiner in plan.joiners:
+        if joiner.server.votes and joiner.server.id not in ledger.members:
+            name = joiner.host or joiner.server.id
+            yield f"the ledger does not say since when {name} votes (R2)"
+    if plan.changes_only_a_role:
+        return
+
+    entries = {retired.id: retired for retired in _retired_by(plan, ledger)}
     for leaver in plan.leavers:
-        server_id = leaver.server.id
-        entry = kept.get(leaver.server.id)
-        name = leaver.host or f"server {server_id}"
-        if entry is None:
-            found.append(f"the ledger has no record of the removal of {name} (R7)")
-        elif (
-            facts := _facts_where_it_served(plan, health.topology.survey.servers, server_id)
-        ) is not None and facts.up:
-            found.append(f"{name} was removed, but a server still runs on {facts.name} (R7)")
-        elif facts is not None and entry.fate == SET_ASIDE and facts.disk.value and facts.disk.value.my_id == server_id:
-            found.append(f"{name} was removed, but its files are still in place on {facts.name} (R7)")
-    return found
+        if why := _why_removal_incomplete(leaver, entries.get(leaver.server.id), survey):
+            yield why
 
 
-def _retired(plan: Plan, ledger: LedgerEntries | None) -> list[Retired]:
+def _why_removal_incomplete(leaver: Leaver, entry: Retired | None, survey: Survey) -> str:
+    """What R7 still demands; empty if the removal is complete."""
+    name = leaver.host or f"server {leaver.server.id}"
+    if entry is None:
+        return f"the ledger has no record of the removal of {name} (R7)"
+
+    facts = _facts_where_it_served(leaver, survey)
+    if facts is None:
+        return ""
+    if facts.up:
+        return f"{name} was removed, but a server still runs on {facts.name} (R7)"
+    disk = facts.disk.value
+    if entry.fate == SET_ASIDE and disk and disk.my_id == leaver.server.id:
+        return f"{name} was removed, but its files are still in place on {facts.name} (R7)"
+    return ""
+
+
+def _retired_by(plan: Plan, ledger: LedgerEntries | None) -> Iterator[Retired]:
     """The ledger's entries for the servers that this plan removes.
 
     If the ledger has the id as a voter, an entry of another run belongs to an earlier server with
     that id.
     """
-    if ledger is None or plan.kind == PlanKind.SET_ROLE:
-        return []
-    ours = f"run {plan.id} "
-    return [
-        r for r in ledger.retired if r.id in plan.leaving and (r.reason.startswith(ours) or r.id not in ledger.members)
-    ]
+    if ledger is None or plan.changes_only_a_role:
+        return
+    for retired in ledger.retired:
+        is_of_this_run = retired.reason.startswith(f"run {plan.id} ")
+        if retired.id in plan.leaving and (is_of_this_run or retired.id not in ledger.members):
+            yield retired
 
 
-def _facts_where_it_served(plan: Plan, servers: Sequence[ServerFacts], server_id: int) -> ServerFacts | None:
-    leaver = plan.leaver(server_id)
-    at = client_of(leaver.server)
-    return next(
-        (f for f in servers if (leaver.host and f.name == leaver.host) or (at is not None and f.client == at)), None
-    )
+def _facts_where_it_served(leaver: Leaver, survey: Survey) -> ServerFacts | None:
+    """The facts about the leaver's host, or about its client address."""
+    client = client_of(leaver.server)
+    for facts in survey.servers:
+        is_its_host = bool(leaver.host) and facts.name == leaver.host
+        is_its_address = client is not None and facts.client == client
+        if is_its_host or is_its_address:
+            return facts
+    return None

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Collection, Iterator, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 import msgspec
@@ -59,20 +60,22 @@ def unsafe_name_in(plan: Plan) -> str:
     """Which name of a plan must not become part of a path or a command, in words; empty if all may."""
     if not RUN_ID.fullmatch(plan.id):
         return "its id does not have zkprov's format"
-    servers: list[Joiner | Leaver | Restarted | Moved | SideServer] = [*plan.joiners, *plan.leavers]
-    servers += [*plan.restarted, *plan.moved]
     sides = plan.split.sides if plan.split is not None else ()
-    servers += [server for side in sides for server in side.servers]
+    side_servers = [server for side in sides for server in side.servers]
+    servers: list[Joiner | Leaver | Restarted | Moved | SideServer]
+    servers = [*plan.joiners, *plan.leavers, *plan.restarted, *plan.moved, *side_servers]
 
     hosts = [server.host for server in servers]
     hosts += [host for step in plan.steps for host in (step.host, *step.hosts)]
     if not all(is_plain_name(host) for host in hosts if host):
         return "it has an invalid host name"
+
     words = [plan.kind, *plan.options.overrides, *plan.options.accepted, *(side.name for side in sides)]
     words += [step.release for step in plan.steps if step.release]
     if not all(map(is_plain_name, words)):
         return "it has an invalid kind, option, side or release"
-    shown = [plan.ensemble, *plan.names.values(), *(server.name for side in sides for server in side.servers)]
+
+    shown = [plan.ensemble, *plan.names.values(), *(server.name for server in side_servers)]
     return "" if all(name.isprintable() for name in shown) else "it has a name with control characters"
 
 
@@ -161,23 +164,33 @@ def _is_in_range(options: Options) -> bool:
 
 def misplaced_server(plan: Plan, topology: Topology, inventory: Inventory) -> str:
     """The first server of the plan that has another address in the inventory or the ensemble, in words; empty if none has."""
-    starts = {s.server for s in plan.steps if s.kind is StepKind.START}
+    return next(chain(_misplaced_joiners(plan, inventory), _misplaced_members(plan, topology)), "")
+
+
+def _misplaced_joiners(plan: Plan, inventory: Inventory) -> Iterator[str]:
+    started = {step.server for step in plan.steps if step.kind is StepKind.START}
     for joiner in plan.joiners:
-        host = inventory.host(joiner.host)
-        meant = (
-            None
-            if host is None
-            else Server(joiner.server.id, host.server_addresses, joiner.server.role, host.client_part)
-        )
-        if joiner.server.id in starts and joiner.server != meant:
-            return f"the inventory has {joiner.host} at another address, or with other ports"
+        if joiner.server.id in started and not _matches_inventory(joiner, inventory):
+            yield f"the inventory has {joiner.host} at another address, or with other ports"
+
+
+def _matches_inventory(joiner: Joiner, inventory: Inventory) -> bool:
+    host = inventory.host(joiner.host)
+    if host is None:
+        return False
+    server = joiner.server
+    return server == Server(id=server.id, addresses=host.server_addresses, role=server.role, client=host.client_part)
+
+
+def _misplaced_members(plan: Plan, topology: Topology) -> Iterator[str]:
     for member in plan.restarted:
+        server = member.server
         facts = topology.survey.by_name(member.host)
-        live = topology.live
-        listed = live.get(member.server.id) if live is not None else None
-        is_member = facts is not None and topology.standing[facts.name] is ServerStanding.MEMBER
-        if facts is not None and is_member and topology.member_id(facts) not in (-1, member.server.id):
-            return f"{member.host} is not server {member.server.id}"
-        if listed is not None and listed.canonical.addresses != member.server.canonical.addresses:
-            return f"the members have server {member.server.id} at another address"
-    return ""
+        if facts is not None and topology.standing[facts.name] is ServerStanding.MEMBER:
+            real_id = topology.member_id(facts)  # -1 if it is unknown
+            if real_id not in (-1, server.id):
+                yield f"{member.host} is not server {server.id}"
+
+        configured = topology.live.get(server.id) if topology.live is not None else None
+        if configured is not None and configured.canonical.addresses != server.canonical.addresses:
+            yield f"the members have server {server.id} at another address"

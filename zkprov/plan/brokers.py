@@ -5,7 +5,7 @@ A broker reads `zookeeper.connect` only when it starts. If it knows no present m
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec
 
@@ -20,48 +20,66 @@ from zkprov.checks.dependents.kafka import (
     unknown_controllers,
 )
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, brokers_on
+from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.inventory.kafka import KafkaCluster
 from zkprov.model.repair.split_brain import Split
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
+from zkprov.plan.commands import joiner_names, leaver_names
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Joiner, Leaver, Moved, Plan, Refusal
+from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.refusals import (
+    AFTER_THAT,
+    AGAIN,
+)
 
 RULE = Rule.BROKERS
 CLIENT_NOTE = "restart the client"
 """Begins the notes about clients that must restart. Saved plans have it too, and the run repeats these notes."""
-REFUSED = {"remove": "remove-node", "replace": "replace-node", PlanKind.SET_ADDRESS: "set-address"}
-"""Kind of a plan that may take members from the brokers → its command."""
+COMMANDS: dict[str, str] = {
+    PlanKind.REMOVE: "remove-node",
+    PlanKind.REPLACE: "replace-node",
+    PlanKind.SET_ADDRESS: "set-address",
+}
+"""Kind of a plan that R13 applies to → its command."""
+
+MemberCounts = Mapping[str, tuple[int, ...]]
+"""Broker or controller → how many members it knows before the plan, and after each step."""
 
 
 def takes_members(plan: Plan) -> bool:
     """Whether clients cannot reach a present member any more after the plan, or not at the same address."""
-    return plan.kind in REFUSED and any(
-        client_endpoints(server, None) != (client_endpoints(left, None) if left else None)
-        for step in plan.steps
-        for server in step.before.servers
-        for left in (step.after.get(server.id),)
-    )
+    return plan.kind in COMMANDS and any(_takes_endpoints(step.before, step.after) for step in plan.steps)
+
+
+def _takes_endpoints(before: Members, after: Members) -> bool:
+    for server in before.servers:
+        remaining = after.get(server.id)
+        if remaining is None or client_endpoints(remaining, None) != client_endpoints(server, None):
+            return True
+    return False
 
 
 def with_brokers(plan: Plan, clusters: Sequence[KafkaCluster], inventory: Inventory) -> Plan | Refusal:
     """The plan with the number of members that each broker knows after each step, or why it is refused."""
-    known = {
-        name: tuple(
-            len(known_members(connect, members, inventory.hosts, cluster.addresses))
-            for members in (plan.base, *(step.after for step in plan.steps))
-        )
-        for cluster in clusters
-        for name, connect in cluster.connect_strings.items()
-    }
+    configurations = (plan.base, *(step.after for step in plan.steps))
+    counts = {}
+    for cluster in clusters:
+        for name, connect in cluster.connect_strings.items():
+            known = (known_members(connect, members, inventory.hosts, cluster.addresses) for members in configurations)
+            counts[name] = tuple(map(len, known))
+
     if takes_members(plan) and RULE not in plan.options.overrides:
         for cluster in clusters:
-            if refusal := _refuse(plan, cluster, known, inventory.hosts):
+            refusal = _refuse_unclear(plan, cluster) or _refuse_stranding(plan, cluster, counts, inventory.hosts)
+            if refusal:
                 return refusal
-    return msgspec.structs.replace(plan, brokers=known, unchecked=(*plan.unchecked, *unknown_connect_strings(clusters)))
+    unchecked = (*plan.unchecked, *unknown_connect_strings(clusters))
+    return msgspec.structs.replace(plan, brokers=counts, unchecked=unchecked)
 
 
 def unknown_connect_strings(clusters: Sequence[KafkaCluster]) -> Iterator[str]:
@@ -73,63 +91,98 @@ def unknown_connect_strings(clusters: Sequence[KafkaCluster]) -> Iterator[str]:
             yield f"which members the KRaft controllers know: {cluster.name}: {why}"
 
 
-def _refuse(
-    plan: Plan, cluster: KafkaCluster, known: dict[str, tuple[int, ...]], hosts: Sequence[InventoryHost]
+def _refuse_unclear(plan: Plan, cluster: KafkaCluster) -> Refusal | None:
+    """Refuse the plan if a broker or controller does not say which members it knows, or if Kafka is not healthy."""
+    again = Suggestion(_command(plan), AGAIN)
+    override = _suggest_override(plan)
+    if evidence := unknown_brokers(cluster):
+        correct = manual_step("correct the brokers; remove one that is gone for good from zkprov_dependents")
+        return Refusal(
+            rule=RULE,
+            headline="cannot determine which members each Kafka broker knows.",
+            evidence=evidence,
+            next=(correct, again, override),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
+    if evidence := unknown_controllers(cluster):
+        compare = manual_step("before Kafka 3.7, compare their zookeeper.connect manually, and override the rule")
+        return Refusal(
+            rule=RULE,
+            headline="cannot determine which members each KRaft controller knows.",
+            evidence=evidence,
+            next=(manual_step(NAME_CONTROLLERS), again, compare, override),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
+    if evidence := disagreements(cluster):
+        return Refusal(
+            rule=RULE,
+            headline="the Kafka cluster is not healthy.",
+            evidence=evidence,
+            next=(manual_step("wait until Kafka is complete, or repair it"), again, override),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
+    return None
+
+
+def _refuse_stranding(
+    plan: Plan, cluster: KafkaCluster, counts: MemberCounts, hosts: Sequence[InventoryHost]
 ) -> Refusal | None:
-    command = _command(plan)
-    forced = (
-        f"{command} --override {RULE} --reason …",
-        "in an emergency; these brokers may be lost until they are restarted",
-    )
-    again = (command, "again, when this is fixed")
-    if unknown := unknown_brokers(cluster):
-        ways = (("", "correct the brokers; remove one that is gone for good from zkprov_dependents"), again, forced)
-        return Refusal(
-            RULE, "cannot determine which members each Kafka broker knows.", unknown, ways, ExitCode.NOT_HEALTHY
-        )
-    if unknown := unknown_controllers(cluster):
-        manually = ("", "before Kafka 3.7, compare their zookeeper.connect manually, and override the rule")
-        advice = (("", NAME_CONTROLLERS), again, manually, forced)
-        return Refusal(
-            RULE, "cannot determine which members each KRaft controller knows.", unknown, advice, ExitCode.NOT_HEALTHY
-        )
-    if wrong := disagreements(cluster):
-        ways = (("", "wait until Kafka is complete, or repair it"), again, forced)
-        return Refusal(RULE, "the Kafka cluster is not healthy.", wrong, ways, ExitCode.NOT_HEALTHY)
-    sizes = [min(ENOUGH, len(step.after.servers)) for step in plan.steps]
-    connects = cluster.connect_strings
-    lost = [name for name in connects if any(kept < size for kept, size in zip(known[name][1:], sizes, strict=True))]
-    if not lost:
+    """Refuse the plan if a broker or controller would know too few members after one of its steps."""
+    stranded = [name for name in cluster.connect_strings if _knows_too_few(plan, counts[name])]
+    if not stranded:
         return None
     if not cluster.uses_kraft:
-        # the controller last, so that it moves only once
-        controller = {at for at, facts in cluster.answers.items() if facts.id == facts.controller}
-        lost.sort(key=lambda name: name in controller)
-    knows = {
-        name: _knows(
-            plan, [known_members(connects[name], m, hosts, cluster.addresses) for m in (plan.base, plan.final)]
-        )
-        for name in lost
-    }
-    brokers = [name for name in lost if name in cluster.answers]
-    which = "brokers" if brokers == lost else "brokers and controllers" if brokers else "controllers"
-    evidence = [f"{', '.join(names)} {text}" for text, names in grouped(knows, knows)]
-    connect = connect_string(plan, hosts) + cluster.chroot
-    first = f"restart first, one at a time: {', '.join(knows)}"
-    restarts = (
-        ("", f"set zookeeper.connect={connect} on these {which}"),
-        ("", first),
-        (command, "again, after that"),
-        forced,
-    )
+        # the controller is restarted last, so that it moves only once
+        controllers = {name for name, facts in cluster.answers.items() if facts.id == facts.controller}
+        stranded.sort(key=lambda name: name in controllers)
+
+    brokers = [name for name in stranded if name in cluster.answers]
     if not brokers:
-        return Refusal(RULE, "KRaft controllers would know fewer than two members.", tuple(evidence), restarts)
-    return Refusal(RULE, "Kafka brokers would know fewer than two members.", tuple(evidence), restarts)
+        noun = "controllers"
+    elif brokers == stranded:
+        noun = "brokers"
+    else:
+        noun = "brokers and controllers"
+
+    knowledge = {name: _describe_known(plan, cluster, name, hosts) for name in stranded}
+    evidence = [", ".join(names) + f" {text}" for text, names in grouped(knowledge, knowledge)]
+    connect = connect_string(plan, hosts) + cluster.chroot
+    return Refusal(
+        rule=RULE,
+        headline=(
+            "Kafka brokers would know fewer than two members."
+            if brokers
+            else "KRaft controllers would know fewer than two members."
+        ),
+        evidence=tuple(evidence),
+        next=(
+            manual_step(f"set zookeeper.connect={connect} on these {noun}"),
+            manual_step("restart first, one at a time: " + ", ".join(stranded)),
+            Suggestion(_command(plan), AFTER_THAT),
+            _suggest_override(plan),
+        ),
+    )
 
 
-def _knows(plan: Plan, known: Sequence[frozenset[int]]) -> str:
-    now, then = (", ".join(plan.name_of(i) for i in sorted(ids)) or "no member" for ids in known)
-    return f"(knows {now}; afterwards {then})"
+def _knows_too_few(plan: Plan, counts: Sequence[int]) -> bool:
+    """`counts`: how many members a broker knows before the plan, and after each step."""
+    after_steps = zip(counts[1:], plan.steps, strict=True)
+    return any(count < min(ENOUGH, len(step.after.servers)) for count, step in after_steps)
+
+
+def _describe_known(plan: Plan, cluster: KafkaCluster, name: str, hosts: Sequence[InventoryHost]) -> str:
+    """Which members the broker or controller `name` knows before and after the plan."""
+
+    def known_in(members: Members) -> str:
+        ids = known_members(cluster.connect_strings[name], members, hosts, cluster.addresses)
+        return ", ".join(map(plan.name_of, sorted(ids))) or "no member"
+
+    return f"(knows {known_in(plan.base)}; afterwards {known_in(plan.final)})"
+
+
+def _suggest_override(plan: Plan) -> Suggestion:
+    purpose = "in an emergency; these brokers may be lost until they are restarted"
+    return Suggestion(f"{_command(plan)} --override {RULE} --reason …", purpose)
 
 
 def connect_string(plan: Plan, hosts: Sequence[InventoryHost]) -> str:
@@ -137,18 +190,19 @@ def connect_string(plan: Plan, hosts: Sequence[InventoryHost]) -> str:
 
     ZooKeeper's client skips servers that do not run yet. With them, the brokers need no second restart.
     """
-    found = []
+    endpoints = []
     for server in plan.final.servers:
-        names, ports = client_endpoints(server, next((h for h in hosts if h.is_server(server)), None))
-        found += [str(HostPort(names[0], ports[0]))] if ports else []
-    return ",".join(found)
+        host = next((host for host in hosts if host.is_server(server)), None)
+        names, ports = client_endpoints(server, host)
+        if ports:
+            endpoints.append(str(HostPort(names[0], ports[0])))
+    return ",".join(endpoints)
 
 
 def _command(plan: Plan) -> str:
     """The command that made the plan, without its options."""
-    about: tuple[Leaver | Joiner | Moved, ...] = (*plan.leavers, *plan.joiners, *plan.moved)
-    servers = [x.host or str(x.server.id) for x in about]
-    return " ".join(["zkprov", REFUSED[plan.kind], *servers])
+    moved = [member.host or str(member.server.id) for member in plan.moved]
+    return " ".join(["zkprov", COMMANDS[plan.kind], *leaver_names(plan), *joiner_names(plan), *moved])
 
 
 def brokers_elsewhere(split: Split, survey: Survey) -> tuple[str, ...]:
@@ -158,4 +212,6 @@ def brokers_elsewhere(split: Split, survey: Survey) -> tuple[str, ...]:
         for side in split.lost
         for broker in brokers_on(survey, [server.name for server in side.servers])
     ]
-    return (*notes, f"{CLIENT_NOTE}s; {KEEP_PROPERTIES}") if notes else ()
+    if notes:
+        notes.append(f"{CLIENT_NOTE}s; {KEEP_PROPERTIES}")
+    return tuple(notes)

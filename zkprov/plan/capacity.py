@@ -9,7 +9,7 @@ import msgspec
 
 from zkprov.checks.changes.data_size import EMPTY_HEAP_BYTES, DataSize
 from zkprov.checks.cluster.topology import Topology
-from zkprov.plan import space_for_data, time_for_data
+from zkprov.model.rules import Rule
 from zkprov.plan.next_start import NextStart
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.space_for_data import Space
@@ -57,14 +57,19 @@ def with_capacity(
         return plan
     if size is None:
         return _with_warnings(plan, [NO_SIZE])
+
     starts = resources.starts
     space = Space(size, resources.proven_heaps)
     timing = Timing(size, plan, topology, starts)
     overridden = plan.options.overrides
-    if space_for_data.RULE not in overridden and (refusal := space.refusal(starts, plan, command)):
+    refusal = None
+    if Rule.DATA_FITS not in overridden:
+        refusal = space.refusal(starts, plan, command)
+    if refusal is None and Rule.LEADER_READY_IN_TIME not in overridden:
+        refusal = timing.refusal(command)
+    if refusal:
         return refusal
-    if time_for_data.RULE not in overridden and (refusal := timing.refusal(command)):
-        return refusal
+
     warnings = [text for start in starts for text in space.warnings(start)]
     warnings += timing.warnings()
     if size.bytes is None and not is_small(size):
@@ -73,4 +78,6 @@ def with_capacity(
 
 
 def _with_warnings(plan: Plan, warnings: Iterable[str]) -> Plan:
-    return msgspec.structs.replace(plan, notes=(*(f"warning: {text}" for text in warnings), *plan.notes))
+    """The plan with the warnings before its other notes."""
+    notes = [f"warning: {text}" for text in warnings]
+    return msgspec.structs.replace(plan, notes=(*notes, *plan.notes))

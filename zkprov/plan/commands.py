@@ -6,9 +6,7 @@ from zkprov.model.cluster.server import Role
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import (
-    Plan,
-)
+from zkprov.plan.plan import Plan
 
 
 def joiner_names(plan: Plan) -> list[str]:
@@ -27,7 +25,7 @@ def with_override(command: str, plan: Plan, rule: str) -> str:
     return f"{command} --override {rule}{reason}"
 
 
-# TRANSITION: use Traits.command. Delete this and all below it once `with_server_settings` always gets the command.
+# TRANSITION: use Traits.command. Delete this and all below it; only a test calls it.
 def command_of(plan: Plan) -> str:
     """The command with the servers that it names, and the options that decide what it changes."""
     new = [x.host or str(x.server.id) for x in plan.joiners]

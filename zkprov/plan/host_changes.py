@@ -35,15 +35,15 @@ def with_host_changes(
     hosts_of = defaultdict[_Change, list[str]](list)
     for name in dict.fromkeys((*members, *plan.hosts)):
         host = inventory.host(name)
-        if host is None or host.connection == "local":
+        if host is None or host.is_local:
             continue
-        for change in dict.fromkeys(_changes_on(host, plan, survey, name in without_unit)):
+        for change in dict.fromkeys(_changes_on(host, plan, survey, without_unit=name in without_unit)):
             hosts_of[change].append(name)
     changes = tuple(HostChange(place, what, tuple(names)) for (place, what), names in hosts_of.items())
     return msgspec.structs.replace(plan, on_hosts=changes)
 
 
-def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None, without_unit: bool) -> Iterator[_Change]:
+def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None, *, without_unit: bool) -> Iterator[_Change]:
     for step in plan.steps:
         if step.kind in _OF_ALL_MEMBERS:
             yield host.backups, "gets a backup"
@@ -54,21 +54,25 @@ def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None, without_
             # the overwritten file no longer tells where its dynamic configurations were
             yield f"{host.own_config_dir}/zoo.cfg*", "is written, if zoo.cfg is a link to it"
         elif step.host == host.name or (step.kind is StepKind.REUNITE and host.name in step.hosts):
-            yield from _changes_by_own_step(host, step, without_unit)
+            yield from _changes_by_own_step(host, step, without_unit=without_unit)
     if any(moved.host == host.name and not moved.up for moved in plan.moved):
         yield _starter(host), "is started"
-    if (
-        plan.reconfigures
-        or plan.kind in (PlanKind.ADOPT, PlanKind.CONVERT)
-        or (plan.kind == PlanKind.REPAIR and not plan.base.version)
-    ):
+    if _zookeeper_writes_configuration(plan):
         for path in _configuration_files(host, survey):
             yield path + "*", "is updated by ZooKeeper itself"
     yield "/var/lib/zkprov", "has the records of zkprov"
     yield f"{host.data_dir}/.zkprov-*", "marks the disk"
 
 
-def _changes_by_own_step(host: InventoryHost, step: Step, without_unit: bool) -> Iterator[_Change]:
+def _zookeeper_writes_configuration(plan: Plan) -> bool:
+    """ZooKeeper writes its configuration after a `reconfig`, and when a static one becomes dynamic."""
+    is_static = not plan.base.version
+    is_adoption = plan.kind in (PlanKind.ADOPT, PlanKind.CONVERT)
+    repairs_static = plan.kind == PlanKind.REPAIR and is_static
+    return plan.reconfigures or is_adoption or repairs_static
+
+
+def _changes_by_own_step(host: InventoryHost, step: Step, *, without_unit: bool) -> Iterator[_Change]:
     if step.kind in (StepKind.RESTART, StepKind.REUNITE):
         yield from _changes_by_restart(host, step)
     elif step.kind is StepKind.REVIVE:
@@ -77,7 +81,7 @@ def _changes_by_own_step(host: InventoryHost, step: Step, without_unit: bool) ->
         if step.kind is not StepKind.START:
             yield from _moved_aside(host)
             yield from _files_of_drop_in(host, "is removed if the host was adopted")
-        yield from _changes_for_new_server(host, without_unit)
+        yield from _changes_for_new_server(host, without_unit=without_unit)
     elif step.kind in RETIRING:
         yield _starter(host), "is stopped and disabled"
         yield from _moved_aside(host)
@@ -96,6 +100,11 @@ def _changes_by_restart(host: InventoryHost, step: Step) -> Iterator[_Change]:
         yield f"{host.zoo_cfg_dir}/zoo.cfg.dynamic.*", "is written"
     if step.settings or step.layout or "zoo.cfg" in step.files:
         yield host.zoo_cfg + "*", "is written"
+    yield from _written_files(host, step)
+
+
+def _written_files(host: InventoryHost, step: Step) -> Iterator[_Change]:
+    """The files of a restart besides zoo.cfg."""
     for name in step.files:
         if name == "unit":
             yield f"{UNITS}/{host.unit}.service", "is written"
@@ -113,11 +122,12 @@ def _moved_aside(host: InventoryHost) -> Iterator[_Change]:
 def _files_of_drop_in(host: InventoryHost, what: str) -> Iterator[_Change]:
     if not host.start_command:
         yield f"{UNITS}/{host.unit}.service.d/zkprov-release.conf", what
-        yield f"{UNITS}/zkprov-jars-{host.unit.replace('@', '-')}.service", what
+        plain_unit = host.unit.replace("@", "-")
+        yield f"{UNITS}/zkprov-jars-{plain_unit}.service", what
         yield f"/var/lib/zkprov-start/{host.unit}", what
 
 
-def _changes_for_new_server(host: InventoryHost, without_unit: bool) -> Iterator[_Change]:
+def _changes_for_new_server(host: InventoryHost, *, without_unit: bool) -> Iterator[_Change]:
     if not host.start_command:
         yield "Java", "is installed if it is missing"
         yield f"the user {host.user}", "is added if it is missing"
@@ -130,6 +140,7 @@ def _changes_for_new_server(host: InventoryHost, without_unit: bool) -> Iterator
 
 
 def _starter(host: InventoryHost) -> str:
+    """What is started and stopped on the host."""
     return "the server" if host.start_command else f"{host.unit}.service"
 
 
@@ -137,6 +148,7 @@ def _configuration_files(host: InventoryHost, survey: Survey | None) -> tuple[st
     """zoo.cfg, also by the path next to which the server writes its dynamic configurations."""
     disk = survey.disk(host.name) if survey is not None else None
     pointer = disk.settings.get(POINTER, "") if disk is not None else ""
-    beside, is_dynamic, _ = pointer.rpartition(".dynamic")
-    known = is_dynamic and beside.startswith("/")
-    return (host.zoo_cfg, beside) if known else (host.zoo_cfg,)
+    config_path, suffix, _ = pointer.rpartition(".dynamic")
+    if suffix and config_path.startswith("/"):
+        return (host.zoo_cfg, config_path)
+    return (host.zoo_cfg,)

@@ -11,12 +11,12 @@ from zkprov.model.cluster.quorum import Majority
 
 def names_in(topology: Topology) -> dict[int, str]:
     """Id → name of each member that the survey has."""
-    return {topology.member_id(f): f.name for f in topology.members}
+    return {topology.member_id(member): member.name for member in topology.members}
 
 
 def listed(ids: Iterable[int], names: Mapping[int, str]) -> str:
     """Such as `zk1, zk3`; a server without a name as `server 4`, no server as `none`."""
-    return ", ".join(names.get(i, f"server {i}") for i in sorted(ids)) or "none"
+    return ", ".join(names.get(server_id, f"server {server_id}") for server_id in sorted(ids)) or "none"
 
 
 def quorum_size(members: Members) -> str:
@@ -26,10 +26,13 @@ def quorum_size(members: Members) -> str:
     voters = f"there are {len(members.voters)} voters"
     if isinstance(members.quorums, Majority):
         least = members.quorums.least
-        return f"{voters}, and {least} {'is' if least == 1 else 'are'} a quorum"
+        verb = "is" if least == 1 else "are"
+        return f"{voters}, and {least} {verb} a quorum"
     return f"{voters}; {members.quorums.describe()}"
 
 
 def failures(count: int) -> str:
     """Such as `no failure`, `1 failure`, `2 failures`."""
-    return "no failure" if count <= 0 else "1 failure" if count == 1 else f"{count} failures"
+    if count <= 0:
+        return "no failure"
+    return "1 failure" if count == 1 else f"{count} failures"

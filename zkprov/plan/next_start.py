@@ -43,29 +43,38 @@ class NextStart(msgspec.Struct, frozen=True):
 def next_start(
     host: InventoryHost, seen: HostCapacity | None, disk: Disk | None, written: Mapping[str, str], *, empty: bool
 ) -> NextStart:
-    """`seen`: None if the host was not read. `written`: the files that the plan writes there, by their names."""
+    """How the server on `host` will start.
+
+    `seen`: None if the host was not read
+    `written`: the files that the plan writes there, by their names
+    """
     known = seen or HostCapacity()
     own_start = bool(host.start_command) or known.own_unit
+
     settings = disk.settings if disk is not None else {}
     if ZOO_CFG in written:
         settings = dict(scan_zoo_cfg(written[ZOO_CFG], ZOO_CFG).settings)
+
     new_flags = tuple(written[FLAGS].split()) if FLAGS in written else None
     flags = _flags_of_own_start(known, new_flags) if own_start else _flags(host, known, new_flags)
-    set_heap = BY_HEAP
-    if own_start and not known.reads_file:
-        set_heap = BY_OWN_START
-    elif own_start or host.connection == "local" or names_largest_heap(host.jvm_flags):
-        set_heap = BY_FLAGS
     return NextStart(
-        host.name,
+        host=host.name,
         heap=None if flags is None else heap_by(flags, known.memory_kb),
         memory=known.memory_kb * 1024,
         free=known.free,
         settings=settings,
         empty=empty,
         own_start=own_start,
-        set_heap=set_heap,
+        set_heap=_how_to_set_heap(host, known, own_start=own_start),
     )
+
+
+def _how_to_set_heap(host: InventoryHost, seen: HostCapacity, *, own_start: bool) -> str:
+    if own_start and not seen.reads_file:
+        return BY_OWN_START
+    if own_start or host.is_local or names_largest_heap(host.jvm_flags):
+        return BY_FLAGS
+    return BY_HEAP
 
 
 def _flags_of_own_start(seen: HostCapacity, new: tuple[str, ...] | None) -> tuple[str, ...] | None:
@@ -77,7 +86,7 @@ def _flags_of_own_start(seen: HostCapacity, new: tuple[str, ...] | None) -> tupl
 
 def _flags(host: InventoryHost, seen: HostCapacity, new: tuple[str, ...] | None) -> tuple[str, ...] | None:
     """The flags with which zkprov or its unit starts the server; None if unknown. `new`: those that the plan writes."""
-    if host.connection == "local":
+    if host.is_local:
         return next(flags for flags in (new, seen.in_file, host.flags) if flags is not None)
     if new is None:
         return seen.in_unit if seen.running is None else seen.running

@@ -13,6 +13,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import manual_step
 from zkprov.plan.plan import Refusal
 
 
@@ -25,24 +26,35 @@ def refuse_observers_without_follower(
     """
     if len(after.voters) > 1:
         return None
-    with_port = {topology.member_id(f): f.name for f in topology.members if has_observer_masters(f.disk.value)}
-    names = [name for server_id, name in with_port.items() if server_id in after.observers]
-    inherited = "1" if len(with_port) == len(topology.members) else "0"
-    names += [host.name for host in joiners if host.settings.get(PORT_SETTING, inherited) != "0"]
-    if not names:
+    stranded = _observers_that_need_follower(topology, after, joiners)
+    if not stranded:
         return None
-    evidence = (
-        f"with {PORT_SETTING}, an observer connects only to followers",
-        "the only voter would be the leader",
-    )
-    ways = (
-        ("", "keep at least two voters"),
-        ("", f"or set {PORT_SETTING}: 0 in zkprov_settings of {', '.join(names)}; a member needs restart --config"),
-    )
+
+    names = ", ".join(stranded)
     return Refusal(
-        Rule.ASK_EVERY_SERVER,
-        f"no follower could serve {', '.join(names)}.",
-        evidence,
-        ways,
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"no follower could serve {names}.",
+        evidence=(
+            f"with {PORT_SETTING}, an observer connects only to followers",
+            "the only voter would be the leader",
+        ),
+        next=(
+            manual_step("keep at least two voters"),
+            manual_step(f"or set {PORT_SETTING}: 0 in zkprov_settings of {names}; a member needs restart --config"),
+        ),
         exit_code=ExitCode.NOT_HEALTHY,
     )
+
+
+def _observers_that_need_follower(topology: Topology, after: Members, joiners: Sequence[InventoryHost]) -> list[str]:
+    members = topology.members
+    with_port = {topology.member_id(facts): facts.name for facts in members if has_observer_masters(facts.disk.value)}
+    names = [name for server_id, name in with_port.items() if server_id in after.observers]
+
+    joiners_inherit_port = len(with_port) == len(members)
+    for host in joiners:
+        own_port = host.settings.get(PORT_SETTING)
+        has_port = joiners_inherit_port if own_port is None else own_port != "0"
+        if has_port:
+            names.append(host.name)
+    return names

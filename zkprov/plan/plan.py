@@ -191,12 +191,19 @@ class Plan(msgspec.Struct, frozen=True):
 
     @property
     def states_proved(self) -> int:
+        """For how many states the plan has a proof."""
         return sum(len(step.proofs) for step in self.steps)
 
     @property
     def reconfigures(self) -> bool:
         """Whether the plan changes the configuration, even if only for a moment."""
         return any(step.kind in RECONFIGURING or step.hands_over for step in self.steps)
+
+    @property
+    def changes_only_a_role(self) -> bool:
+        """Whether its joiner or leaver is a member before and after, which only gets a vote or gives it up."""
+        acts = {step.kind for step in self.steps} - {StepKind.SETTLE}
+        return acts in ({StepKind.PROMOTE}, {StepKind.DEMOTE})
 
     @property
     def rolls(self) -> bool:
@@ -231,6 +238,7 @@ class Plan(msgspec.Struct, frozen=True):
         return frozenset(leaver.server.id for leaver in self.leavers)
 
     def server(self, server_id: int) -> Server:
+        """The line in `servers` with this id. It must exist, as for `joiner`, `leaver` and `moved_server`."""
         return next(server for server in self.servers if server.id == server_id)
 
     def joiner(self, server_id: int) -> Joiner:
@@ -250,10 +258,12 @@ class Plan(msgspec.Struct, frozen=True):
         """The name of a server: its host, the name in its server line, or else `server 4`."""
         if host := self._hosts_by_id().get(server_id):
             return host
-        line = self.base.get(server_id)
-        address = plain_name(line.address.host) if line is not None else ""
-        is_host_name = address[:1].isalpha() and address != "localhost"
-        return address if is_host_name else f"server {server_id}"
+        if server := self.base.get(server_id):
+            address = plain_name(server.address.host)
+            is_host_name = address[:1].isalpha() and address != "localhost"
+            if is_host_name:
+                return address
+        return f"server {server_id}"
 
     def _hosts_by_id(self) -> dict[int, str]:
         hosts = dict(self.names)
@@ -283,6 +293,10 @@ class Plan(msgspec.Struct, frozen=True):
         """The plan with a note that a server may have been stopped for step `number`."""
         steps = [msgspec.structs.replace(step, begun=True) if step.number == number else step for step in self.steps]
         return msgspec.structs.replace(self, steps=tuple(steps))
+
+    def with_notes(self, *notes: str) -> Plan:
+        """The plan with these notes after its own."""
+        return msgspec.structs.replace(self, notes=(*self.notes, *notes))
 
     def with_step(self, step: Step) -> Plan:
         """The plan with `step` in place of the one with its number."""

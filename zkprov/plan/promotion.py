@@ -80,7 +80,7 @@ def promotion_blocker(health: Health, promotion: Promotion, policy: PromotionPol
         newcomers_form_quorum(promotion)  # R2
         or period_too_short(health, policy)  # R2
         or short_period_without_digests(health, policy)  # R2
-        or (too_few_in_sync(promotion) if policy.needs_spare_voter else None)  # R4
+        or _too_few_unless_overridden(promotion, policy)  # R4
     )
 
 
@@ -109,3 +109,7 @@ def too_few_in_sync(promotion: Promotion) -> TooFewInSync | None:
     """The voters in sync must be a quorum of the new configuration without the new voter."""
     why = joins_too_early(promotion.before, promotion.after, promotion.in_sync, promotion.server_id)
     return TooFewInSync(why) if why else None
+
+
+def _too_few_unless_overridden(promotion: Promotion, policy: PromotionPolicy) -> TooFewInSync | None:
+    return too_few_in_sync(promotion) if policy.needs_spare_voter else None

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
 from zkprov.checks.changes.backups import data_source
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
 from zkprov.plan.plan import Options, Plan
+from zkprov.plan.release_notes import parse_releases
 from zkprov.plan.step import Step, StepKind
 
 UNKNOWN = "unknown-release"
@@ -43,40 +45,60 @@ class Request(msgspec.Struct, frozen=True):
     options: Options
 
 
-def plan_of(
+def plan_of(  # noqa: PLR0913 - every planner has the first four at hand, and adds the last two by keyword
     health: Health, live: Members, inventory: Inventory, request: Request, *, kind: PlanKind, steps: Sequence[Step]
 ) -> Plan:
     """A plan of `steps`. The caller adds the servers that join or leave."""
-    releases = {health.topology.member_id(f): f.srvr.value.release for f in health.topology.members if f.srvr.value}
-    identity = next((f.identity.value for f in health.topology.members if f.identity.value), None)
-    made = request.provenance
+    topology = health.topology
+    provenance = request.provenance
+    releases = reported_releases(topology)
+    all_releases = (*releases.values(), *(step.release for step in steps))
     return Plan(
-        id=made.plan_id,
+        id=provenance.plan_id,
         kind=kind.value,
         ensemble=inventory.ensemble,
-        made_at=made.made_at,
-        made_by=made.made_by,
-        zkprov=made.zkprov,
+        made_at=provenance.made_at,
+        made_by=provenance.made_by,
+        zkprov=provenance.zkprov,
         base=live,
-        leader=next((x.id for x in health.leaders if x.id is not None and not x.stranger), -1),
-        history="" if identity is None else f"{identity.path}@{identity.czxid:x}/{identity.ctime_ms}",
+        leader=_leader_id(health),
+        history=next(histories_of(topology.members), ""),
         joiners=(),
         steps=tuple(steps),
         options=request.options,
         inventory_digest=inventory.stored_digest,
-        templates_digest=made.templates_digest,
+        templates_digest=provenance.templates_digest,
         releases=releases,
-        names=names_in(health.topology),
-        unknown=unknown_releases((*releases.values(), *(s.release for s in steps)), request.options),
+        names=names_in(topology),
+        unknown=unknown_releases(all_releases, request.options),
     )
+
+
+def reported_releases(topology: Topology) -> dict[int, str]:
+    """Id → release, for each member that reports it."""
+    return {topology.member_id(member): member.srvr.value.release for member in topology.members if member.srvr.value}
+
+
+def histories_of(servers: Iterable[ServerFacts]) -> Iterator[str]:
+    """The history of each server that reports it, as `Plan.history` has it: a permanent znode, `@`, and its creation."""
+    for facts in servers:
+        if identity := facts.identity.value:
+            yield f"{identity.path}@{identity.czxid:x}/{identity.ctime_ms}"
+
+
+def _leader_id(health: Health) -> int:
+    """The id of the leader; -1 if it is unknown."""
+    for leader in health.leaders:
+        if leader.id is not None and not leader.stranger:
+            return leader.id
+    return -1
 
 
 def unknown_releases(names: Iterable[str], options: Options) -> tuple[str, ...]:
     """The releases whose line `releases.toml` does not cover, unless the operator has accepted them."""
     if UNKNOWN in options.accepted:
         return ()
-    found = {release for name in names if (release := Release.read(name)) is not None}
-    return tuple(str(release) for release in sorted(found) if not release.has_known_line)
+    return tuple(str(release) for release in parse_releases(names) if not release.has_known_line)
 
 
 def with_backup(plan: Plan, health: Health, inventory: Inventory) -> Plan:
@@ -86,22 +108,28 @@ def with_backup(plan: Plan, health: Health, inventory: Inventory) -> Plan:
     """
     if not plan.options.backup or not plan.steps:
         return plan
-    hosts = frozenset(h.name for h in inventory.hosts)
+    topology = health.topology
+    hosts = frozenset(host.name for host in inventory.hosts)
     source = data_source(health, hosts, plan.leaving)
-    live = plan.base
-    step = Step(
+    members = plan.base.at_version(0)
+    backup = Step(
         number=1,
         kind=StepKind.BACKUP,
-        server=health.topology.member_id(source) if source else plan.steps[0].server,
+        server=topology.member_id(source) if source else plan.steps[0].server,
         host=source.name if source else "",
-        before=live.at_version(0),
-        after=live.at_version(0),
-        spare_after=tolerated_failures(live.quorums, serving_voters(health.topology)),
-        asks=tuple(g.gate for g in health.gates),
+        before=members,
+        after=members,
+        spare_after=tolerated_failures(members.quorums, serving_voters(topology)),
+        asks=tuple(gate.gate for gate in health.gates),
     )
-    steps = (step, *(msgspec.structs.replace(s, number=s.number + 1) for s in plan.steps))
-    known = {health.topology.member_id(f) for f in health.topology.members if f.name in hosts}
-    without = sorted(live.ids - known)
-    notes = [f"no backup of {listed([i], names_in(health.topology))}: it is not in the inventory" for i in without]
-    notes += [] if source else ["no backup of data: no running member is in the inventory"]
-    return msgspec.structs.replace(plan, steps=steps, notes=(*plan.notes, *notes))
+    later_steps = [msgspec.structs.replace(step, number=step.number + 1) for step in plan.steps]
+
+    in_inventory = {topology.member_id(member) for member in topology.members if member.name in hosts}
+    names = names_in(topology)
+    notes = [
+        f"no backup of {listed([server_id], names)}: it is not in the inventory"
+        for server_id in sorted(members.ids - in_inventory)
+    ]
+    if not source:
+        notes.append("no backup of data: no running member is in the inventory")
+    return msgspec.structs.replace(plan, steps=(backup, *later_steps)).with_notes(*notes)

@@ -16,7 +16,7 @@ from zkprov.checks.gates.configuration import dynamic
 from zkprov.checks.gates.own_disk import how_to_correct_id, why_not_new, why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
-from zkprov.model.cluster.server import Server
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, parse_suggestion
@@ -33,6 +33,7 @@ AFTER_THAT = "again, after that"
 """Purposes of a suggested command that repeats the refused one."""
 
 SHOW_SERVERS = Suggestion("zkprov status", "shows all servers")
+SHOW_MEMBERS = Suggestion("zkprov status", "shows the members")
 SHOW_GATES = Suggestion("zkprov check", "shows all gates")
 SHOW_QUORUMS = Suggestion("zkprov prove", "shows which servers could elect a leader")
 ADD_VOTER_FIRST = Suggestion("zkprov add-node HOST", "adds another voter first")
@@ -43,8 +44,8 @@ def why_state_forbids(health: Health, command: str, unneeded: Set[str] = frozens
 
     `unneeded`: the gates that this change does not need
     """
-    for blocker in current_blockers(health):
-        return _refuse_blocked(blocker, health, command)
+    if blockers := current_blockers(health):
+        return _refuse_blocked(blockers[0], health, command)
 
     dynamic_gate = dynamic(health.topology, Purpose.LOOK)
     if dynamic_gate.gate not in unneeded:
@@ -111,7 +112,7 @@ def _refuse_blocked(blocker: Reason, health: Health, command: str) -> Refusal:
 
 def _how_to_get_leader(health: Health) -> Suggestions:
     if to_quorum := ways_to_quorum(health.topology):
-        return tuple(map(Suggestion._make, to_quorum))
+        return tuple(Suggestion(command, purpose) for command, purpose in to_quorum)
 
     gate = health.gate(Gate.ONE_LEADER)
     if gate.verdict is Verdict.FAIL and _is_quorum_down(health.topology):
@@ -237,6 +238,25 @@ def bring_back(missing: Set[int], names: Mapping[int, str], command: str) -> Sug
     if not missing:
         return (ADD_VOTER_FIRST,)
     return (manual_step(f"bring {listed(missing, names)} back, then:"), Suggestion(command))
+
+
+def remove_and_add(name: str, role: Role | None, purpose: str) -> Suggestions:
+    """The commands that remove a member and add its host again. `role`: None for the role in the inventory."""
+    add = f"zkprov add-node {name}"
+    if role is not None:
+        add += f" --role {role}"
+    return (Suggestion(f"zkprov remove-node {name}", "first"), Suggestion(add, purpose))
+
+
+def refuse_maybe_running(name: str, why: str, command: str) -> Refusal:
+    """Refuse to treat a server as down that does not answer, but may still be running."""
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"cannot determine whether {name} is down.",
+        evidence=(why,),
+        next=(manual_step(f"make sure that {name} is stopped, or that it answers"), Suggestion(command, AGAIN)),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def refusal_for(reason: Reason, command: str) -> Refusal:

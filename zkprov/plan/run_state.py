@@ -9,11 +9,11 @@ class State(StrEnum):
     """Of a run. RUNNING, STOPPED: `resume` has something to do."""
 
     RUNNING = "running"
-    STOPPED = "stopped"  # interrupted, or stopped with something begun and standing
+    STOPPED = "stopped"  # interrupted, or stopped in a step that was not undone
     DONE = "done"
     UNDONE = "undone"  # failed, and what was begun was undone
     ABORTED = "aborted"
 
 
 OPEN_STATES = (State.RUNNING, State.STOPPED)
-"""Those of a run that `resume` continues."""
+"""The states of a run that `resume` continues."""

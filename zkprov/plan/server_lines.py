@@ -18,60 +18,58 @@ from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import MULTI_ADDRESS, MULTI_ADDRESS_FLAG, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.plan.plan import Refusal
 
 
 def refuse_line(host: InventoryHost, server: Server, topology: Topology) -> Refusal | None:
     """Refuse a line with which the server cannot work, or which the members cannot read."""
-    own = {**flags_of(host.jvm_flags).settings, **host.settings}
-    too_large = refuse_id_with_ttl(host.name, server, topology, own)
-    return too_large or refuse_several_addresses(host.name, server, topology)
+    own_settings = {**flags_of(host.jvm_flags).settings, **host.settings}
+    refusal = refuse_id_with_ttl(host.name, server, topology, own_settings)
+    return refusal or refuse_several_addresses(host.name, server, topology)
 
 
 def refuse_id_with_ttl(
-    name: str, server: Server, topology: Topology, own: Mapping[str, str] | None = None
+    name: str, server: Server, topology: Topology, own_settings: Mapping[str, str] | None = None
 ) -> Refusal | None:
-    """Refuse a voter that could win an election, but not lead. `own`: the settings of a server that is not installed yet."""
+    """Refuse a voter that could win an election, but not lead. `own_settings`: of a server that is not installed yet."""
     if not server.votes or server.id <= HIGHEST_WITH_TTL:
         return None
-    settings = {f.name: f.disk.value.effective for f in topology.members if f.disk.value is not None}
-    settings.setdefault(name, dict(own or {}))
-    names = [other for other, values in settings.items() if has_extended_types(values)]
-    if not names:
+    settings = {member.name: member.disk.value.effective for member in topology.members if member.disk.value}
+    settings.setdefault(name, dict(own_settings or {}))
+    with_ttl = [host for host, values in settings.items() if has_extended_types(values)]
+    if not with_ttl:
         return None
-    evidence = (
-        f"{EXTENDED_TYPES} is true on {', '.join(names)}",
-        f"with that setting, a server with an id above {HIGHEST_WITH_TTL} cannot lead",
-    )
-    way = ("", f"add {name} with a zkprov_id of at most {HIGHEST_WITH_TTL}, or let it be an observer")
     return Refusal(
-        Rule.ASK_EVERY_SERVER,
-        f"id {server.id} of {name} is too large for TTL znodes.",
-        evidence,
-        (way,),
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"id {server.id} of {name} is too large for TTL znodes.",
+        evidence=(
+            f"{EXTENDED_TYPES} is true on " + ", ".join(with_ttl),
+            f"with that setting, a server with an id above {HIGHEST_WITH_TTL} cannot lead",
+        ),
+        next=(manual_step(f"add {name} with a zkprov_id of at most {HIGHEST_WITH_TTL}, or let it be an observer"),),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
 def refuse_several_addresses(name: str, server: Server, topology: Topology) -> Refusal | None:
     """Refuse the first line with several addresses unless every member is known to accept it."""
-    if len(server.addresses) == 1 or (topology.live is not None and with_several_addresses(topology.live)):
+    members_have_several = topology.live is not None and with_several_addresses(topology.live)
+    if len(server.addresses) == 1 or members_have_several:
         return None
-    evidence = tuple(f"{f.name}: {why}" for f in topology.members if (why := _why_one_address_only(f)))
+    evidence = [f"{member.name}: {why}" for member in topology.members if (why := _why_one_address_only(member))]
     if not evidence:
         return None
-    ways = (
-        ("", f"add {MULTI_ADDRESS_FLAG} to zkprov_jvm_flags of the members, then:"),
-        Suggestion("zkprov restart --config", ""),
-        ("", f"or remove zkprov_further_addresses of {name}"),
-    )
     return Refusal(
-        Rule.ASK_EVERY_SERVER,
-        f"the members may not accept several addresses for {name}.",
-        evidence,
-        ways,
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"the members may not accept several addresses for {name}.",
+        evidence=tuple(evidence),
+        next=(
+            manual_step(f"add {MULTI_ADDRESS_FLAG} to zkprov_jvm_flags of the members, then:"),
+            Suggestion("zkprov restart --config"),
+            manual_step(f"or remove zkprov_further_addresses of {name}"),
+        ),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
@@ -114,7 +112,8 @@ def line_notes(name: str, server: Server, topology: Topology) -> Iterator[str]:
         )
     if server.id > USUAL_IDS[-1]:
         yield f"id {server.id} is above {USUAL_IDS[-1]}: {name} cannot lead with {EXTENDED_TYPES} (TTL znodes)"
-    if alike := [i for i in live.ids if session_byte(i) == session_byte(server.id)]:
+    alike = [other for other in live.ids if session_byte(other) == session_byte(server.id)]
+    if alike:
         yield (
             f"session ids of {name} begin like those of {topology.names_of(alike)}, so two clients may get the same "
             "one; prefer an id with another remainder by 256"

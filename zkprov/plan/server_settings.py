@@ -7,10 +7,9 @@ import msgspec
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.server_settings import OBSERVER_DELAYS, UPGRADING, forbids_ephemeral_znodes, observer_delay_s
 from zkprov.model.text.durations import short_duration
-from zkprov.plan.commands import command_of
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.refusals import AGAIN
 
@@ -18,29 +17,26 @@ NOTICEABLE_S = 2.0
 """A shorter delay of observers fits into every time limit."""
 
 
-def with_server_settings(plan: Plan, topology: Topology, command: str = "") -> Plan | Refusal:
-    """`command`: what to type again after a refusal."""
-    command = command or command_of(plan)  # TRANSITION: callers pass `traits_of(plan).command(plan)`
+def with_server_settings(plan: Plan, topology: Topology, command: str) -> Plan | Refusal:
+    """The plan with a time limit that fits the members, or why it is refused. `command`: what to type again."""
     return _refuse_without_lock(plan, topology, command) or _with_time_for_observers(plan, topology)
 
 
 def _refuse_without_lock(plan: Plan, topology: Topology, command: str) -> Refusal | None:
     """The lock is an ephemeral znode, and may be requested at any voter. The repair of a split begins without it."""
-    voters = [f for f in topology.members if topology.member_id(f) in plan.base.voters]
-    names = [f.name for f in voters if forbids_ephemeral_znodes(f)]
+    voters = [member for member in topology.members if topology.member_id(member) in plan.base.voters]
+    names = [voter.name for voter in voters if forbids_ephemeral_znodes(voter)]
     if not names or plan.split is not None:
         return None
-    evidence = (f"{', '.join(names)}: localSessionsEnabled is true, but {UPGRADING} is not",)
-    ways = (
-        ("", f"set {UPGRADING}=true in zoo.cfg there, and restart one server at a time; before each stop:"),
-        Suggestion(f"zkprov ok-to-stop {names[0]}", ""),
-        Suggestion(command, AGAIN),
-    )
     return Refusal(
-        Rule.NONE,
-        "zkprov's lock is an ephemeral znode, which these servers forbid.",
-        evidence,
-        ways,
+        rule=Rule.NONE,
+        headline="zkprov's lock is an ephemeral znode, which these servers forbid.",
+        evidence=(", ".join(names) + f": localSessionsEnabled is true, but {UPGRADING} is not",),
+        next=(
+            manual_step(f"set {UPGRADING}=true in zoo.cfg there, and restart one server at a time; before each stop:"),
+            Suggestion(f"zkprov ok-to-stop {names[0]}"),
+            Suggestion(command, AGAIN),
+        ),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
@@ -60,4 +56,4 @@ def _with_time_for_observers(plan: Plan, topology: Topology) -> Plan:
         f"the time limit of a step is therefore {short_duration(limit_s)}"
     )
     options = msgspec.structs.replace(plan.options, step_timeout_s=limit_s)
-    return msgspec.structs.replace(plan, options=options, notes=(*plan.notes, note))
+    return msgspec.structs.replace(plan, options=options).with_notes(note)

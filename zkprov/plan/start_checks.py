@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
 import msgspec
@@ -14,11 +14,18 @@ from zkprov.model.host.start_facts import UNCHANGED, Obstacle, StartChange, Star
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_step
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import (
+    Suggestion,
+    Suggestions,
+    manual_step,
+    parse_suggestion,
+)
 from zkprov.model.survey.facts import Fact
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.refusals import as_command
+from zkprov.plan.refusals import (
+    AGAIN,
+)
 from zkprov.plan.restarts import releases_before
 from zkprov.plan.step import FORMER, Step, StepKind
 
@@ -27,6 +34,7 @@ OTHER_RELEASE = "other-release"
 NEXT_START = "next-start"
 """The word with which a server is stopped although zkprov expects that it would not start. Scripts can be misread."""
 READ_FROM_HOST = (StartPart.FILES, StartPart.JAVA, StartPart.JARS, StartPart.PORT, StartPart.DATA)
+"""The obstacles that `--accept next-start` overrides."""
 
 
 class PlannedStart(NamedTuple):
@@ -56,27 +64,32 @@ def start_of_step(plan: Plan, step: Step) -> PlannedStart:
 
 def planned_starts(plan: Plan) -> list[PlannedStart]:
     """The starts of servers that have their files already, as far as they can be judged before the first step."""
-    found = [PlannedStart(moved.host) for moved in plan.moved if not moved.up]
-    adopted = set[str]()
+    starts = [PlannedStart(moved.host) for moved in plan.moved if not moved.up]
+    adopted: set[str] = set()
     for step in plan.steps:
         if step.kind is StepKind.REUNITE or (step.kind is StepKind.ELECT and step.files):
-            found += map(PlannedStart, step.hosts)
-        if step.kind is StepKind.REVIVE:
-            found.append(PlannedStart(step.host))
-        if step.kind is not StepKind.RESTART:
-            continue
-        start = start_of_step(plan, step)
-        if step.layout:
-            adopted.add(step.host)
-        change = msgspec.structs.replace(start.change, as_before_adoption=step.host in adopted)
-        installs = step.layout != FORMER and (bool(step.release) or step.host in adopted)
-        found.append(PlannedStart(step.host, change, installs))
-    return list(dict.fromkeys(found))
+            starts += map(PlannedStart, step.hosts)
+        elif step.kind is StepKind.REVIVE:
+            starts.append(PlannedStart(step.host))
+        elif step.kind is StepKind.RESTART:
+            if step.layout:
+                adopted.add(step.host)
+            starts.append(_restart_before_first_step(plan, step, changes_layout=step.host in adopted))
+    return list(dict.fromkeys(starts))
+
+
+def _restart_before_first_step(plan: Plan, step: Step, *, changes_layout: bool) -> PlannedStart:
+    """`changes_layout`: whether this step or an earlier one changes how the host's unit starts the server."""
+    change = msgspec.structs.replace(start_of_step(plan, step).change, as_before_adoption=changes_layout)
+    installs = step.layout != FORMER and (bool(step.release) or changes_layout)
+    return PlannedStart(step.host, change, installs=installs)
 
 
 def judge_planned(topology: Topology, start: PlannedStart, facts: Fact[StartFacts]) -> StartVerdict:
     """Judge a start without the obstacles that its step removes."""
-    verdict = judge_start(topology, start.host, facts, Release.read(start.change.release), Release.read(start.former))
+    planned = Release.read(start.change.release)
+    former = Release.read(start.former)
+    verdict = judge_start(topology, start.host, facts, planned, former)
     return verdict.without(StartPart.JARS, StartPart.RELEASE) if start.installs else verdict
 
 
@@ -94,8 +107,8 @@ def _in_repair(verdict: StartVerdict) -> StartVerdict:
     unsafe = [why for release in sorted(verdict.starting) if (why := _why_unsafe(release, verdict.expected))]
     if not unsafe:
         return verdict.without(StartPart.RELEASE)
-    other = [x.text for x in verdict.obstacles if x.part is StartPart.RELEASE]
-    obstacle = Obstacle(StartPart.RELEASE, "; ".join([*other, *unsafe]))
+    differences = [obstacle.text for obstacle in verdict.obstacles if obstacle.part is StartPart.RELEASE]
+    obstacle = Obstacle(StartPart.RELEASE, "; ".join([*differences, *unsafe]))
     obstacles = (*verdict.without(StartPart.RELEASE).obstacles, obstacle)
     # the remedy for an outdated drop-in is `adopt`, which would be refused again
     return msgspec.structs.replace(verdict, obstacles=obstacles, outdated_drop_in=False)
@@ -119,47 +132,62 @@ def _why_unsafe(release: Release, expected: Collection[Release]) -> str:
 
 def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict]) -> Plan | Refusal:
     """The plan with notes on what is unknown or accepted, or why it is refused."""
-    failed = {start: left for start, verdict in verdicts.items() if (left := not_accepted(verdict, plan)).obstacles}
+    remaining = {start: not_accepted(verdict, plan) for start, verdict in verdicts.items()}
+    failed = {start: verdict for start, verdict in remaining.items() if verdict.obstacles}
     if failed:
-        return _refuse(plan, failed)
-    notes = [f"{start.host} {line}" for start, verdict in verdicts.items() for line in verdict.lines]
-    hosts_by_reason: dict[str, dict[str, None]] = {}
+        return _refuse_starts(plan, failed)
+    return plan.with_notes(*_obstacle_lines(verdicts), *_unknown_notes(verdicts))
+
+
+def _obstacle_lines(verdicts: Mapping[PlannedStart, StartVerdict]) -> tuple[str, ...]:
+    """A sentence for each obstacle, each once."""
+    lines = [f"{start.host} {line}" for start, verdict in verdicts.items() for line in verdict.lines]
+    return tuple(dict.fromkeys(lines))
+
+
+def _unknown_notes(verdicts: Mapping[PlannedStart, StartVerdict]) -> Iterator[str]:
+    """A note for each reason why a start could not be judged."""
+    hosts_by_reason: dict[str, list[str]] = {}
     for start, verdict in verdicts.items():
         for reason in verdict.unknown:
-            hosts_by_reason.setdefault(reason, {})[start.host] = None
+            hosts_by_reason.setdefault(reason, []).append(start.host)
     for reason, hosts in hosts_by_reason.items():
-        notes.append(f"cannot determine whether {', '.join(hosts)} would start again: {reason}")
-    return msgspec.structs.replace(plan, notes=(*plan.notes, *dict.fromkeys(notes)))
+        names = ", ".join(dict.fromkeys(hosts))
+        yield f"cannot determine whether {names} would start again: {reason}"
 
 
-def _refuse(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Refusal:
+def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Refusal:
     names = ", ".join(dict.fromkeys(start.host for start in failed))
-    evidence = tuple(dict.fromkeys(f"{start.host} {line}" for start, v in failed.items() for line in v.lines))
     remedies = dict.fromkeys(remedy for verdict in failed.values() for remedy in verdict.remedies)
-    ways = [as_command(remedy) for remedy in remedies]
-    if any(verdict.without(StartPart.RELEASE).obstacles for verdict in failed.values()):
-        ways.append(Suggestion("zkprov check", "shows whether all members can start again"))
-        if any(x.part in READ_FROM_HOST for verdict in failed.values() for x in verdict.obstacles):
-            ways.append(("", f"if you know that it would start, add --accept {NEXT_START}"))
-        return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            f"{names} would not start again.",
-            evidence,
-            tuple(ways),
-            exit_code=ExitCode.NOT_HEALTHY,
-        )
-    if plan.kind in (PlanKind.RESTART, PlanKind.START):
-        only = ",".join(member.host for member in plan.restarted)
-        flags = " --config" * plan.options.configure + " --reboot" * plan.options.reboot
-        ways.append(
-            Suggestion(f"zkprov restart --only {only}{flags} --accept {OTHER_RELEASE}", "if you want that release")
-        )
-    if plan.kind == PlanKind.REPAIR:
-        ways.append(Suggestion("zkprov adopt", "again, when this is fixed"))
+    suggestions = [parse_suggestion(remedy) for remedy in remedies]
+
+    parts = {obstacle.part for verdict in failed.values() for obstacle in verdict.obstacles}
+    only_release = parts == {StartPart.RELEASE}
+    if only_release:
+        suggestions += _suggestions_for_other_release(plan)
+    else:
+        suggestions.append(Suggestion("zkprov check", "shows whether all members can start again"))
+    if not parts.isdisjoint(READ_FROM_HOST):
+        suggestions.append(manual_step(f"if you know that it would start, add --accept {NEXT_START}"))
+
     return Refusal(
-        Rule.ASK_EVERY_SERVER,
-        f"{names} would start another release.",
-        evidence,
-        tuple(ways),
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"{names} would start another release." if only_release else f"{names} would not start again.",
+        evidence=_obstacle_lines(failed),
+        next=tuple(suggestions),
         exit_code=ExitCode.NOT_HEALTHY,
     )
+
+
+def _suggestions_for_other_release(plan: Plan) -> Suggestions:
+    if plan.kind == PlanKind.REPAIR:
+        return (Suggestion("zkprov adopt", AGAIN),)
+    if plan.kind not in (PlanKind.RESTART, PlanKind.START):
+        return ()
+
+    command = "zkprov restart --only " + ",".join(member.host for member in plan.restarted)
+    if plan.options.configure:
+        command += " --config"
+    if plan.options.reboot:
+        command += " --reboot"
+    return (Suggestion(f"{command} --accept {OTHER_RELEASE}", "if you want that release"),)

@@ -62,8 +62,19 @@ SPLIT_STEPS = frozenset({StepKind.FREEZE, StepKind.FENCE, StepKind.ALONE, StepKi
 """The steps that run without a quorum. They rely on the journal and the fences on the hosts alone."""
 
 
-_OF_ALL = frozenset({StepKind.FREEZE, StepKind.ALONE, StepKind.ELECT, StepKind.CONFIRM})
-_OF_ALL |= {StepKind.STOP, StepKind.REWRITE, StepKind.REUNITE, StepKind.VERIFY}
+_ABOUT_ALL_SERVERS = frozenset(
+    {
+        StepKind.FREEZE,
+        StepKind.ALONE,
+        StepKind.ELECT,
+        StepKind.CONFIRM,
+        StepKind.STOP,
+        StepKind.REWRITE,
+        StepKind.REUNITE,
+        StepKind.VERIFY,
+    }
+)
+"""The steps whose name has no server."""
 
 
 CURRENT = "current"
@@ -77,6 +88,11 @@ class Proof(msgspec.Struct, frozen=True):
 
     state: str
     verdict: str
+
+    @property
+    def is_safe(self) -> bool:
+        """Whether only one quorum can exist in this state."""
+        return self.verdict == "safe"
 
 
 class Step(msgspec.Struct, frozen=True):
@@ -127,54 +143,9 @@ class Step(msgspec.Struct, frozen=True):
     @property
     def title(self) -> str:
         """What the step does, for a column of a table."""
-        name = self.host or f"server {self.server}"
-        several = ", ".join(self.hosts) if len(self.hosts) < 5 else f"{len(self.hosts)} members"
-        fixed = {
-            StepKind.START: f"start {name} as an observer",
-            StepKind.ADMIT: f"add {name} as an observer",
-            StepKind.PROMOTE: f"make {name} a voter",
-            StepKind.SETTLE: f"wait until stable for {short_duration(self.wait_s)}",
-            # `host` may be the one of the next joiner
-            StepKind.SEASON: self.season_title(f"server {self.server}"),
-            StepKind.HAND_OVER: f"hand over leadership from {name}",
-            StepKind.DEMOTE: f"make {name} an observer",
-            StepKind.REMOVE: f"remove {name}",
-            StepKind.REVIVE: f"start {name} with its data",
-            StepKind.RETURN: f"bring {name} back with an empty disk",
-            StepKind.BACKUP: "back up all configs" + f", and the data from {self.host}" * bool(self.host),
-            StepKind.FREEZE: f"back up all {len(self.hosts)} servers",
-            StepKind.FENCE: f"fence {name}: stop, disable, move data aside",
-            StepKind.ALONE: "prove that only the kept side can elect a leader",
-            StepKind.SEED: f"bring {name} back empty, and let it vote",
-            StepKind.ELECT: "write its configuration again, " * bool(self.files)
-            + "check that the kept side has one leader",
-            StepKind.CONFIRM: "confirm equal data, and a write through every member",
-            StepKind.ADOPT: "check all members, create the ledger",
-            StepKind.STOP: f"stop and disable {several}",
-            StepKind.REWRITE: f"repair zoo.cfg of {several}",
-            StepKind.REUNITE: f"stop and start {several} together",
-            StepKind.VERIFY: "check that the members agree",
-            StepKind.RETIRE: f"stop {name}, move its data aside" if self.host else f"record the disk of {name}",
-        }
-        match self.kind:
-            case StepKind.MOVE:
-                to = self.after.get(self.server)
-                return f"move {name} to {to.place if to else '?'}"
-            case StepKind.FLAG:
-                lines = "1 line" if len(self.settings) == 1 else f"{len(self.settings)} lines"
-                on = self.hosts[0] if len(self.hosts) == 1 else f"{len(self.hosts)} members"
-                return f"write {lines} to zoo.cfg of {on}"
-            case StepKind.LAY_OUT:
-                on = ", ".join(self.hosts) if len(self.hosts) < 4 else f"{len(self.hosts)} hosts"
-                return f"install {self.release} on {on}"
-            case StepKind.RESTART:
-                first = "hand over leadership, " * self.hands_over
-                new = ", ".join(self.files)
-                settings = ", ".join(s for s in self.settings if s in CHANGING)
-                other = " and ".join(filter(None, (self.release, settings or (f"new {new}" if new else ""))))
-                other += " by its former unit" * (self.layout == FORMER)
-                return f"{first}{self.act} {name}" + (f" with {other}" if other else "")
-        return fixed[self.kind]
+        if self.kind in _DETAILED_TITLES:
+            return _DETAILED_TITLES[self.kind](self)
+        return _TITLES[self.kind].format(name=_server_name(self), hosts=_name_hosts(self, most=4, noun="members"))
 
     def season_title(self, newcomer: str) -> str:
         """The title of a wait for the newcomer with this name."""
@@ -182,6 +153,7 @@ class Step(msgspec.Struct, frozen=True):
 
     @property
     def writes_drop_in(self) -> bool:
+        """Whether the step makes the unit start the release in `current`."""
         return self.layout in (CURRENT, CORRECTED)
 
     @property
@@ -192,8 +164,13 @@ class Step(msgspec.Struct, frozen=True):
     @property
     def name(self) -> str:
         """The name in events and the journal, such as `promote 4`."""
-        about = {StepKind.LAY_OUT: self.release, StepKind.FENCE: self.host}.get(self.kind, str(self.server))
-        return self.act if self.kind in _OF_ALL else f"{self.act} {about}"
+        if self.kind in _ABOUT_ALL_SERVERS:
+            return self.act
+        if self.kind is StepKind.LAY_OUT:
+            return f"{self.act} {self.release}"
+        if self.kind is StepKind.FENCE:
+            return f"{self.act} {self.host}"
+        return f"{self.act} {self.server}"
 
     @property
     def undone_on_host(self) -> bool:
@@ -203,6 +180,121 @@ class Step(msgspec.Struct, frozen=True):
 
     @property
     def proof(self) -> str:
+        """The result of all its proofs, for a column of a table; empty if it needs none."""
         if not self.proofs:
             return ""
-        return "one quorum" if all(p.verdict == "safe" for p in self.proofs) else "NOT PROVED"
+        return "one quorum" if all(proof.is_safe for proof in self.proofs) else "NOT PROVED"
+
+
+_TITLES = {
+    StepKind.START: "start {name} as an observer",
+    StepKind.ADMIT: "add {name} as an observer",
+    StepKind.PROMOTE: "make {name} a voter",
+    StepKind.HAND_OVER: "hand over leadership from {name}",
+    StepKind.DEMOTE: "make {name} an observer",
+    StepKind.REMOVE: "remove {name}",
+    StepKind.REVIVE: "start {name} with its data",
+    StepKind.RETURN: "bring {name} back with an empty disk",
+    StepKind.FENCE: "fence {name}: stop, disable, move data aside",
+    StepKind.ALONE: "prove that only the kept side can elect a leader",
+    StepKind.SEED: "bring {name} back empty, and let it vote",
+    StepKind.CONFIRM: "confirm equal data, and a write through every member",
+    StepKind.ADOPT: "check all members, create the ledger",
+    StepKind.STOP: "stop and disable {hosts}",
+    StepKind.REWRITE: "repair zoo.cfg of {hosts}",
+    StepKind.REUNITE: "stop and start {hosts} together",
+    StepKind.VERIFY: "check that the members agree",
+}
+"""The titles that name only the server or the hosts. `_DETAILED_TITLES` has the others."""
+
+
+def _server_name(step: Step) -> str:
+    return step.host or f"server {step.server}"
+
+
+def _name_hosts(step: Step, *, most: int, noun: str) -> str:
+    """The step's hosts by name, or their number if there are more than `most`."""
+    if len(step.hosts) > most:
+        return f"{len(step.hosts)} {noun}"
+    return ", ".join(step.hosts)
+
+
+def _settle_title(step: Step) -> str:
+    return f"wait until stable for {short_duration(step.wait_s)}"
+
+
+def _season_title(step: Step) -> str:
+    # `host` may be the one of the next joiner
+    return step.season_title(f"server {step.server}")
+
+
+def _retire_title(step: Step) -> str:
+    if step.host:
+        return f"stop {step.host}, move its data aside"
+    return f"record the disk of server {step.server}"
+
+
+def _restart_title(step: Step) -> str:
+    changes = [step.release] if step.release else []
+    if tls_settings := [setting for setting in step.settings if setting in CHANGING]:
+        changes.append(", ".join(tls_settings))
+    elif step.files:
+        changes.append("new " + ", ".join(step.files))
+    details = " and ".join(changes)
+    if step.layout == FORMER:
+        details += " by its former unit"
+
+    title = f"{step.act} {_server_name(step)}"
+    if details:
+        title += f" with {details}"
+    if step.hands_over:
+        title = f"hand over leadership, {title}"
+    return title
+
+
+def _move_title(step: Step) -> str:
+    moved = step.after.get(step.server)
+    place = moved.place if moved else "?"
+    return f"move {_server_name(step)} to {place}"
+
+
+def _install_title(step: Step) -> str:
+    hosts = _name_hosts(step, most=3, noun="hosts")
+    return f"install {step.release} on {hosts}"
+
+
+def _backup_title(step: Step) -> str:
+    if step.host:
+        return f"back up all configs, and the data from {step.host}"
+    return "back up all configs"
+
+
+def _flag_title(step: Step) -> str:
+    lines = "1 line" if len(step.settings) == 1 else f"{len(step.settings)} lines"
+    hosts = step.hosts[0] if len(step.hosts) == 1 else f"{len(step.hosts)} members"
+    return f"write {lines} to zoo.cfg of {hosts}"
+
+
+def _freeze_title(step: Step) -> str:
+    return f"back up all {len(step.hosts)} servers"
+
+
+def _elect_title(step: Step) -> str:
+    title = "check that the kept side has one leader"
+    if step.files:
+        title = f"write its configuration again, {title}"
+    return title
+
+
+_DETAILED_TITLES = {
+    StepKind.SETTLE: _settle_title,
+    StepKind.SEASON: _season_title,
+    StepKind.RETIRE: _retire_title,
+    StepKind.RESTART: _restart_title,
+    StepKind.MOVE: _move_title,
+    StepKind.LAY_OUT: _install_title,
+    StepKind.BACKUP: _backup_title,
+    StepKind.FLAG: _flag_title,
+    StepKind.FREEZE: _freeze_title,
+    StepKind.ELECT: _elect_title,
+}

@@ -10,7 +10,7 @@ initLimit (`LearnerHandler.run`).
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import ceil
 
 import msgspec
@@ -19,11 +19,15 @@ from zkprov.checks.changes.data_size import DataSize, sync_s, write_s
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.commands import with_override
 from zkprov.plan.next_start import NextStart
 from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.refusals import (
+    AFTER_THAT,
+)
 from zkprov.plan.step import Step, StepKind
 
 RULE = Rule.LEADER_READY_IN_TIME
@@ -62,8 +66,10 @@ def init_limit_in(settings: Mapping[str, str]) -> InitLimit | None:
 
 def present_init_limit(facts: ServerFacts) -> InitLimit | None:
     """The limit that the server reports, otherwise the one on its disk."""
-    reported = init_limit_in(facts.conf.value.settings) if facts.conf.value else None
-    return reported or (init_limit_in(facts.disk.value.settings) if facts.disk.value else None)
+    for source in (facts.conf.value, facts.disk.value):
+        if source and (limit := init_limit_in(source.settings)):
+            return limit
+    return None
 
 
 class Timing:
@@ -76,36 +82,55 @@ class Timing:
         self._new = {start.host: limit for start in starts if (limit := init_limit_in(start.settings))}
 
     def refusal(self, command: str) -> Refusal | None:
-        """`command`: what to type again."""
+        """Why a step could not finish within the limits. `command`: what to type again."""
         needed_s = write_s(self._size.at_least)
         for step in self._plan.steps:
-            limits = self._limits_after(step)
-            short = {i: limit for i, limit in limits.items() if limit and limit.seconds < needed_s}
-            if (voting := self._electorate(step)) and not voting.quorums.contains_quorum(voting.voters - short.keys()):
-                headline = "a new leader could not write its snapshot within initLimit."
-                late = {i: limit for i, limit in short.items() if i in voting.voters}
-                evidence = (*self._evidence(late), "the followers would give up, and the elections would not end")
-                return Refusal(RULE, headline, evidence, self._ways(late, command))
-            if step.kind in (StepKind.START, StepKind.RETURN) and self._plan.leader in short:
-                of_leader = {self._plan.leader: short[self._plan.leader]}
-                headline = f"{step.host} could not write its snapshot within initLimit."
-                evidence = (*self._evidence(of_leader), "the leader would end the sync before it is complete")
-                return Refusal(RULE, headline, evidence, self._ways(of_leader, command))
+            short = _shorter_than(needed_s, self._limits_after(step))
+            refusal = self._refuse_election(step, short, command) or self._refuse_sync(step, short, command)
+            if refusal:
+                return refusal
         return None
+
+    def _refuse_election(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Refusal | None:
+        """Refuse a change of leader unless a quorum waits long enough. `short`: the limits that are too short."""
+        electorate = self._electorate(step)
+        if not electorate or electorate.quorums.contains_quorum(electorate.voters - short.keys()):
+            return None
+        of_voters = {server_id: limit for server_id, limit in short.items() if server_id in electorate.voters}
+        return Refusal(
+            rule=RULE,
+            headline="a new leader could not write its snapshot within initLimit.",
+            evidence=(*self._evidence(of_voters), "the followers would give up, and the elections would not end"),
+            next=self._suggestions(of_voters, command),
+        )
+
+    def _refuse_sync(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Refusal | None:
+        """Refuse the start of an empty server unless the leader waits long enough."""
+        leader = self._plan.leader
+        if step.kind not in (StepKind.START, StepKind.RETURN) or leader not in short:
+            return None
+        of_leader = {leader: short[leader]}
+        return Refusal(
+            rule=RULE,
+            headline=f"{step.host} could not write its snapshot within initLimit.",
+            evidence=(*self._evidence(of_leader), "the leader would end the sync before it is complete"),
+            next=self._suggestions(of_leader, command),
+        )
 
     def warnings(self) -> Iterator[str]:
         """What is close to the limit or unknown, by the limits that the members have after the plan."""
         needed_s = sync_s(self._size)
-        limits = self._limits_after(self._plan.steps[-1])
-        members = {i: limits.get(i) for i in sorted(self._plan.final.ids)}
-        if len(members) < 2:
+        all_limits = self._limits_after(self._plan.steps[-1])
+        limits = {server_id: all_limits.get(server_id) for server_id in sorted(self._plan.final.ids)}
+        if len(limits) < 2:
             return
-        close = {i: limit for i, limit in members.items() if limit and limit.seconds < needed_s}
-        if close:
-            limit = _shortest(close)
-            what = f"{self._names(close)}: {limit}, but a sync by snapshot takes about {short_duration(needed_s)}"
-            yield f"{what}; {self._set_limit(limit)}, then run zkprov restart --config"
-        unknown = {i: limit for i, limit in members.items() if limit is None}
+
+        if short := _shorter_than(needed_s, limits):
+            shortest = _shortest(short)
+            problem = f"{self._names(short)}: {shortest}, but a sync by snapshot takes about {short_duration(needed_s)}"
+            yield f"{problem}; {self._set_limit(shortest)}, then run zkprov restart --config"
+
+        unknown = [server_id for server_id, limit in limits.items() if limit is None]
         if unknown and needed_s >= SHORTEST_S:
             wanted = short_duration(self._ample_s)
             yield f"initLimit × tickTime of {self._names(unknown)} is unknown: it should be at least {wanted}"
@@ -122,33 +147,39 @@ class Timing:
         if step.server != self._plan.leader or step.kind not in TAKES_LEADERSHIP:
             return None
         # after a plain restart, the former leader votes too
-        plain = step.kind is StepKind.RESTART and not step.hands_over
-        voting = step.before if plain else step.before.without(step.server)
+        is_plain_restart = step.kind is StepKind.RESTART and not step.hands_over
+        voting = step.before if is_plain_restart else step.before.without(step.server)
         return voting if len(voting.voters) > 1 else None
 
     def _evidence(self, short: Mapping[int, InitLimit]) -> Iterator[str]:
         yield f"a snapshot of the data ({self._size}) takes about {short_duration(write_s(self._size))} to write"
         for limit in dict.fromkeys(short.values()):
-            yield f"{self._names({i: x for i, x in short.items() if x == limit})}: {limit}"
+            ids = [server_id for server_id in short if short[server_id] == limit]
+            yield f"{self._names(ids)}: {limit}"
 
-    def _ways(self, short: Mapping[int, InitLimit], command: str) -> tuple[tuple[str, str], ...]:
-        raising = "zkprov restart --config"
-        ways = [("", self._set_limit(_shortest(short))), (raising, "applies that to all members, the leader last")]
-        if not command.startswith(raising):
-            ways.append((command, "again, after that"))
-        ways.append((with_override(command, self._plan, RULE), "if you know that the estimate is too high"))
-        return tuple(ways)
+    def _suggestions(self, short: Mapping[int, InitLimit], command: str) -> Suggestions:
+        restart = Suggestion("zkprov restart --config", "applies that to all members, the leader last")
+        suggestions = [manual_step(self._set_limit(_shortest(short))), restart]
+        if not command.startswith(restart.command):
+            suggestions.append(Suggestion(command, AFTER_THAT))
+        override = Suggestion(with_override(command, self._plan, RULE), "if you know that the estimate is too high")
+        return (*suggestions, override)
 
     @property
     def _ample_s(self) -> float:
         return max(USUAL_S, AMPLE * sync_s(self._size))
 
     def _set_limit(self, limit: InitLimit) -> str:
-        ticks = ceil(self._ample_s * 1000 / limit.tick_ms / 10) * 10
+        exact_ticks = self._ample_s * 1000 / limit.tick_ms
+        ticks = ceil(exact_ticks / 10) * 10
         return f"set initLimit to {ticks} in zkprov_settings of all members"
 
-    def _names(self, by_id: Mapping[int, object]) -> str:
-        return ", ".join(self._plan.name_of(i) for i in sorted(by_id))
+    def _names(self, ids: Iterable[int]) -> str:
+        return ", ".join(map(self._plan.name_of, sorted(ids)))
+
+
+def _shorter_than(seconds: float, limits: Mapping[int, InitLimit | None]) -> dict[int, InitLimit]:
+    return {server_id: limit for server_id, limit in limits.items() if limit and limit.seconds < seconds}
 
 
 def _shortest(limits: Mapping[int, InitLimit]) -> InitLimit:

@@ -24,11 +24,11 @@ def may_rest_before(plan: Plan, number: int) -> bool:
     """Whether a run may stop for long before step `number`, if all steps before it are done."""
     if number <= 1:
         return True
-    before = plan.steps[number - 2]
+    previous = plan.steps[number - 2]
     step = plan.steps[number - 1]
-    if any(s.kind is StepKind.FLAG for s in plan.steps[: number - 1]):
+    if any(earlier.kind is StepKind.FLAG for earlier in plan.steps[: number - 1]):
         return False
-    return step.server != before.server or step.kind in WAITS
+    return step.server != previous.server or step.kind in WAITS
 
 
 def leaves_server_unfinished(plan: Plan, number: int, *, begun: bool) -> bool:
@@ -53,7 +53,7 @@ def until_rest(plan: Plan, number: int) -> tuple[Step, ...]:
 def takes_s(plan: Plan, number: int, measured: Mapping[str, float]) -> float:
     """Seconds from the start of step `number` to the next rest.
 
-    `measured`: kind of step → the longest time that one has taken. A step that was never measured
+    `measured`: `Step.act` → the longest time that one has taken. A step that was never measured
     counts with its time limit, and a wait with its own length.
     """
     return sum(_takes_s(step, plan, measured) for step in until_rest(plan, number))
@@ -63,12 +63,7 @@ def _takes_s(step: Step, plan: Plan, measured: Mapping[str, float]) -> float:
     if step.kind in WAITS:
         return step.wait_s
     limit_s = plan.options.reboot_timeout_s if step.reboots else plan.options.step_timeout_s
-    return measured.get(_word(step), limit_s + time_for_data_s(plan.data))
-
-
-def _word(step: Step) -> str:
-    """The key of a step in `measured`: the first word of its name."""
-    return step.name.partition(" ")[0]
+    return measured.get(step.act, limit_s + time_for_data_s(plan.data))
 
 
 def too_late(plan: Plan, number: int, *, now: float, until: float, measured: Mapping[str, float]) -> str:
@@ -79,12 +74,13 @@ def too_late(plan: Plan, number: int, *, now: float, until: float, measured: Map
     """
     if not may_rest_before(plan, number):
         return ""
-    needed = takes_s(plan, number, measured)
-    left = until - now
-    if needed <= left:
+    needed_s = takes_s(plan, number, measured)
+    left_s = until - now
+    if needed_s <= left_s:
         return ""
-    steps = until_rest(plan, number)
-    known = all(s.kind in WAITS or _word(s) in measured for s in steps)
-    what = f"step {number} ({plan.steps[number - 1].title})"
-    takes = f"can take {duration_text(needed)}, as before" if known else f"may take {duration_text(needed)}"
-    return f"{what} {takes}, but only {duration_text(max(0.0, left))} remain"
+
+    is_measured = all(step.kind in WAITS or step.act in measured for step in until_rest(plan, number))
+    needed = duration_text(needed_s)
+    estimate = f"can take {needed}, as before" if is_measured else f"may take {needed}"
+    title = plan.steps[number - 1].title
+    return f"step {number} ({title}) {estimate}, but only {duration_text(max(0.0, left_s))} remain"

@@ -14,7 +14,6 @@ from zkprov.model.survey.client_look import ClientLook
 from zkprov.model.text.durations import short_duration
 from zkprov.model.waits import Wait
 from zkprov.plan.brokers import takes_members
-from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import StepKind
 
@@ -22,57 +21,53 @@ STOPPING = frozenset({StepKind.RESTART, StepKind.RETIRE, StepKind.MOVE})
 """The steps after which clients must find another server."""
 COMMAND_S = 60.0
 """Time limit for the operator's command."""
-AT_A_LOSS = {
+CONSEQUENCES = {
     Watch.STOP: "a lost member stops the run",
     Watch.WARN: "a lost member causes a warning",
     Watch.DETECTED: "not in the inventory, so only a certain loss stops the run",
 }
-
-
-def watches_clients(plan: Plan) -> bool:
-    """A plan that begins without a quorum has no clients to compare."""
-    return plan.kind not in (PlanKind.HEAL, PlanKind.REPAIR, PlanKind.CONVERT, PlanKind.START)
+"""What happens if a watched system loses a member."""
 
 
 def stops_servers(plan: Plan) -> bool:
     return any(step.kind in STOPPING for step in plan.steps)
 
 
-def with_watching(plan: Plan, look: ClientLook, unchecked: Iterable[str]) -> Plan:
-    """The plan with `watched`, `waits` and `unchecked`, by this look. `unchecked`: further lines for that."""
+def with_watching(plan: Plan, clients: ClientLook, unchecked: Iterable[str]) -> Plan:
+    """The plan with `watched`, `waits` and `unchecked`. `unchecked`: further lines for that."""
     return msgspec.structs.replace(
         plan,
-        watched=tuple(_watched(look)),
-        waits=tuple(_waits(plan, look)),
-        unchecked=(*plan.unchecked, *unchecked, *unchecked_clients(plan, look)),
+        watched=tuple(_watched(clients)),
+        waits=tuple(_waits(plan, clients)),
+        unchecked=(*plan.unchecked, *unchecked, *unchecked_clients(plan, clients)),
     )
 
 
-def _watched(look: ClientLook) -> Iterator[str]:
+def _watched(clients: ClientLook) -> Iterator[str]:
     """One line for all systems with the same consequence of a loss."""
-    for watch, consequence in AT_A_LOSS.items():
+    for watch, consequence in CONSEQUENCES.items():
         systems = [
             f"{dependent} ({len(member_names(dependent, state))} registered)"
-            for dependent, state in look.systems
+            for dependent, state in clients.systems
             if dependent.watch is watch and state.holders
         ]
         if systems:
             yield f"{', '.join(systems)}: {consequence}"
 
 
-def _waits(plan: Plan, look: ClientLook) -> Iterator[Wait]:
+def _waits(plan: Plan, clients: ClientLook) -> Iterator[Wait]:
     limit_s = plan.options.step_timeout_s
     if plan.options.drain_s and any(step.kind is StepKind.RETIRE for step in plan.steps):
         yield Wait(plan.options.drain_s, "before a removed server stops", "for its clients to leave")
-    if stops_servers(plan) and look.has_hidden_members:
-        length_s = min(limit_s, look.expiry_s(look.longest_session_s))
-        reason = f"until lost sessions of {_hidden_systems(look)} have expired (by maxSessionTimeout)"
+    if stops_servers(plan) and clients.has_hidden_members:
+        length_s = min(limit_s, clients.expiry_s(clients.longest_session_s))
+        reason = f"until lost sessions of {_hidden_systems(clients)} have expired (by maxSessionTimeout)"
         yield Wait(length_s, "after each stopped server", reason, is_fixed=True)
-    if stops_servers(plan) and not look.unlisted:
+    if stops_servers(plan) and not clients.unlisted:
         yield Wait(limit_s, "after each stopped server", "for its clients to reconnect")
-    if any(state.holders for _, state in look.systems):
+    if any(state.holders for _, state in clients.systems):
         yield Wait(limit_s, "between two steps", "if a watched member is missing or misplaced")
-    for dependent, _ in look.systems:
+    for dependent, _ in clients.systems:
         if dependent.command:
             yield Wait(COMMAND_S, "before each step", f"for the command of {dependent}")
         if dependent.access is not None and takes_members(plan):
@@ -80,34 +75,48 @@ def _waits(plan: Plan, look: ClientLook) -> Iterator[Wait]:
             yield Wait(longer_s, "before a member is removed", f"until the brokers of {dependent} are healthy")
 
 
-def _hidden_systems(look: ClientLook) -> str:
-    return listed(str(dependent) for dependent, state in look.systems if state.holders.keys() - look.sessions.keys())
+def _hidden_systems(clients: ClientLook) -> str:
+    """The systems that have members whose sessions no server lists."""
+    visible = clients.sessions.keys()
+    return listed(str(dependent) for dependent, state in clients.systems if state.holders.keys() - visible)
 
 
-def unchecked_clients(plan: Plan, look: ClientLook) -> Iterator[str]:
-    """What a run of `plan` cannot find out about clients, by this look."""
-    for dependent, state in look.systems:
+def unchecked_clients(plan: Plan, clients: ClientLook) -> Iterator[str]:
+    """What a run of `plan` cannot find out about clients."""
+    yield from _unchecked_systems(clients)
+    if stops_servers(plan):
+        yield from _unchecked_sessions(plan, clients)
+
+
+def _unchecked_systems(clients: ClientLook) -> Iterator[str]:
+    for dependent, state in clients.systems:
         yield from gaps_in(dependent, state)
         if not state.holders and not state.unread:
             yield nothing_registered(dependent, state)
-        if look.lists_all and (paths := [held[0] for s, held in state.holders.items() if s not in look.sessions]):
-            names = listed(dependent.label_of(path, state) for path in paths)
+        if not clients.lists_all:
+            continue
+        disconnected = [paths[0] for session, paths in state.holders.items() if session not in clients.sessions]
+        if disconnected:
+            names = listed(dependent.label_of(path, state) for path in disconnected)
             yield f"{dependent}: {names}: registered, but connected to no server"
-    if not stops_servers(plan):
-        return
-    for why in dict.fromkeys(look.unlisted.values()):
-        servers = listed(name for name, other in look.unlisted.items() if other == why)
+
+
+def _unchecked_sessions(plan: Plan, clients: ClientLook) -> Iterator[str]:
+    """What a run cannot find out about the clients of a server that it stops."""
+    for why in dict.fromkeys(clients.unlisted.values()):
+        servers = listed(name for name, other in clients.unlisted.items() if other == why)
         yield f"whether the clients on {servers} reconnect: {why}"
-    if look.one_port:
-        yield f"clients on a second port of {listed(sorted(look.one_port))}: only the AdminServer lists both ports"
+    if clients.one_port:
+        yield f"clients on a second port of {listed(sorted(clients.one_port))}: only the AdminServer lists both ports"
+
     limit_s = plan.options.step_timeout_s
-    if look.has_hidden_members and look.expiry_s(look.longest_session_s) > limit_s:
+    if clients.has_hidden_members and clients.expiry_s(clients.longest_session_s) > limit_s:
         yield (
-            f"members of {_hidden_systems(look)} whose sessions last longer than {short_duration(limit_s)} "
-            f"(--step-timeout): maxSessionTimeout allows {short_duration(look.longest_session_s)}"
+            f"members of {_hidden_systems(clients)} whose sessions last longer than {short_duration(limit_s)} "
+            f"(--step-timeout): maxSessionTimeout allows {short_duration(clients.longest_session_s)}"
         )
-    has_clients = bool(look.sessions) or look.has_hidden_members
-    if has_clients and look.leader not in look.expired:
+    has_clients = bool(clients.sessions) or clients.has_hidden_members
+    if has_clients and clients.leader not in clients.expired:
         yield "whether sessions expire or are closed: the leader reports that in mntr, from 3.6 on and with metrics"
 
 

@@ -1,4 +1,4 @@
-"""What the handlers say of the plans that they are for."""
+"""The handlers in the registry fit their kinds of plans."""
 
 from __future__ import annotations
 
@@ -20,4 +20,4 @@ def test_steps_without_a_quorum_need_a_run_of_their_own(kind: str) -> None:
 
 
 def test_a_bootstrap_says_how_it_is_finished() -> None:
-    assert HANDLERS["bootstrap"].unfinished == "zkprov bootstrap  continues it"
+    assert str(HANDLERS["bootstrap"].unfinished) == "zkprov bootstrap  continues it"

@@ -1,4 +1,4 @@
-"""Lists with groups: what a change of one server makes of them, which rules allow it, and what ZooKeeper is asked."""
+"""Configurations with groups: how a change of one server alters them, which rules allow it, and what ZooKeeper is sent."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.plan.plan import Refusal
-from zkprov.plan.quorum_groups import GROUP, WEIGHT, seat_for
+from zkprov.plan.quorum_groups import GROUP, WEIGHT, SeatCandidate, seat_for
 
 
 def server(server_id: int, role: Role = Role.PARTICIPANT) -> Server:
@@ -66,45 +66,47 @@ def lists(draw: st.DrawFn) -> Members:
 
 
 class TestTheList:
-    def test_a_voter_comes_into_a_group(self) -> None:
+    def test_a_voter_joins_an_existing_group(self) -> None:
         assert THREE_OF_TWO.with_server(server(7), Seat(2)).lines[8:] == ("group.2=3:4:7", "group.3=5:6", "weight.7=1")
 
     def test_a_voter_makes_a_new_group(self) -> None:
         made = THREE_OF_TWO.with_server(server(7), Seat(9, 0))
         assert (made.groups[-1], made.seat(7)) == ((9, (7,)), Seat(9, 0))
 
-    def test_an_observer_comes_without_weight(self) -> None:
+    def test_an_observer_joins_without_weight(self) -> None:
         observer = server(7, Role.OBSERVER)
         assert THREE_OF_TWO.with_server(observer, Seat(2, 3)).seat(7) == Seat(2, 0)
         assert THREE_OF_TWO.with_server(observer).groups == THREE_OF_TWO.groups
 
-    def test_who_gives_its_vote_up_keeps_its_group_and_counts_for_nothing(self) -> None:
+    def test_a_demoted_voter_keeps_its_group_with_weight_0(self) -> None:
         made = THREE_OF_TWO.with_server(server(2, Role.OBSERVER))
         assert made.seat(2) == Seat(1, 0)
         assert made.quorums.contains_quorum({1, 3, 4}) and not made.quorums.contains_quorum({1, 3, 5})
         assert made.with_server(server(2), Seat(1)).same_list(THREE_OF_TWO)
 
-    def test_another_place_is_the_same_seat(self) -> None:
+    def test_a_new_address_keeps_the_seat(self) -> None:
         heavy = grouped((1, 2), (3, 4), weights={2: 3})
         moved = Server(2, (ServerAddress("10.9.9.9", 2888, 3888),), client=ClientAddress(2181))
         assert heavy.with_server(moved).seat(2) == Seat(1, 3)
 
-    def test_the_last_of_a_group_takes_it_along(self) -> None:
+    def test_a_group_is_removed_with_its_last_server(self) -> None:
         made = grouped((1, 2), (3,), weights={3: 2}).without(3)
         assert (made.groups, made.weights) == (((1, (1, 2)),), ())
 
     @pytest.mark.parametrize("seat", [None, Seat(1)])
-    def test_a_vote_needs_a_group_where_there_are_some(self, seat: Seat | None) -> None:
+    def test_a_voter_needs_a_group_if_there_are_groups(self, seat: Seat | None) -> None:
         live = members((1, 2, 3)) if seat else THREE_OF_TWO
         with pytest.raises(ValueError, match="has no groups" if seat else "is in no group"):
             live.with_server(server(7), seat)
 
-    def test_an_observer_is_not_promoted_by_the_weight_that_it_has_not(self) -> None:
+    def test_an_observer_is_not_promoted_with_its_weight_of_0(self) -> None:
         with pytest.raises(ValueError, match="is to vote, but is in no group"):
             THREE_OF_TWO.with_server(server(2, Role.OBSERVER)).with_server(server(2))
 
     @given(lists(), st.integers(1, 9), st.sampled_from([None, Seat(1), Seat(2, 0), Seat(4, 2)]), st.sampled_from(Role))
-    def test_zookeeper_reads_what_we_make(self, live: Members, server_id: int, seat: Seat | None, role: Role) -> None:
+    def test_a_changed_configuration_can_be_parsed_again(
+        self, live: Members, server_id: int, seat: Seat | None, role: Role
+    ) -> None:
         listed = live.get(server_id)
         assume(role is Role.OBSERVER or seat is not None or listed is not None)
         changed = live.with_server(server(server_id, role), seat)
@@ -117,7 +119,7 @@ class TestTheList:
         # nothing else differs
         assert changed.without(server_id) == live.without(server_id)
 
-    def test_it_is_described_with_its_weights(self) -> None:
+    def test_groups_are_described_with_their_weights(self) -> None:
         assert grouped((1, 2), (3,), weights={1: 3}).quorums.describe().endswith("groups {1*3,2}, {3}")
         assert grouped((1, 2), (3,)).seats == "group 1 {1,2}, group 2 {3}"
         assert members((1, 2, 3)).seats == ""
@@ -125,7 +127,7 @@ class TestTheList:
 
 class TestTheRules:
     @given(lists(), st.sets(st.integers(1, 7)), st.integers(1, 4), st.integers(0, 3))
-    def test_the_margin_of_a_joiner(self, live: Members, up: set[int], group: int, weight: int) -> None:
+    def test_r4_for_a_joiner_agrees_with_the_oracle(self, live: Members, up: set[int], group: int, weight: int) -> None:
         """R4: without it those in sync are a quorum of the list with it; with it as many may fail as before, or one."""
         up &= live.voters
         after = live.with_server(server(9), Seat(group, weight))
@@ -133,7 +135,9 @@ class TestTheRules:
         assert (joins_too_early(live, after, up, 9) == "") == (holds or len(live.voters) == 1)
 
     @given(lists(), st.sets(st.integers(1, 7)), st.integers(1, 7), st.booleans())
-    def test_the_margin_of_a_leaver(self, live: Members, up: set[int], leaver: int, serves: bool) -> None:
+    def test_r4_for_a_leaver_agrees_with_the_oracle(
+        self, live: Members, up: set[int], leaver: int, serves: bool
+    ) -> None:
         assume(leaver in live.voters and len(live.voters) > 1)
         up = (up & live.voters) | {leaver} if serves else (up & live.voters) - {leaver}
         after = live.without(leaver)
@@ -146,7 +150,7 @@ class TestTheRules:
     def test_newcomers_are_no_quorum(self, live: Members, young: set[int]) -> None:
         assert (newcomers_rule(live, young) is None) == (not is_quorum(young & live.voters, as_oracle(live)))
 
-    def test_a_majority_would_have_allowed_it(self) -> None:
+    def test_groups_forbid_what_a_plain_majority_would_allow(self) -> None:
         five = grouped((1, 2, 3), (4,), (5,))
         assert removal_margin(five, five.without(5), {1, 2, 3, 4, 5}, 5, up=True) is not None
         plain = members((1, 2, 3, 4, 5))
@@ -200,20 +204,20 @@ class TestTheRules:
 
 
 class TestWhatIsAsked:
-    def test_a_joiner(self) -> None:
+    def test_a_join_sends_the_whole_configuration(self) -> None:
         client = RecordingClient()
         reconfig.join(client, server(7), THREE_OF_TWO, seat=Seat(2))  # type: ignore[arg-type]
         want = "\n".join(THREE_OF_TWO.with_server(server(7), Seat(2)).lines)
         assert client.asked == [(None, None, want, 0x100000000)]
 
-    def test_a_leaver(self) -> None:
+    def test_a_removal_sends_the_whole_configuration(self) -> None:
         client = RecordingClient()
         reconfig.leave(client, 3, THREE_OF_TWO)  # type: ignore[arg-type]
         ((_, _, text, version),) = client.asked
         assert version == 0x100000000
         assert parse_members(text, "asked", 0).same_servers(THREE_OF_TWO.without(3).at_version(0))
 
-    def test_of_a_majority_one_alone(self) -> None:
+    def test_without_groups_a_removal_sends_only_the_id(self) -> None:
         client = RecordingClient()
         reconfig.leave(client, 3, members((1, 2, 3), version=9))  # type: ignore[arg-type]
         assert client.asked == [(None, "3", None, 9)]
@@ -228,7 +232,7 @@ class TestWhatIsAsked:
         ],
         ids=["two", "another's group", "another's weight", "nobody"],
     )
-    def test_one_server_differs_and_no_other(self, after: Members) -> None:
+    def test_a_request_must_change_exactly_one_server(self, after: Members) -> None:
         client = RecordingClient()
         with pytest.raises(ValueError):
             reconfig.replace(client, THREE_OF_TWO, after, 3)  # type: ignore[arg-type]
@@ -246,28 +250,37 @@ class TestTheSeat:
             ({"quorum_group": 8}, None, Seat(8)),
         ],
     )
-    def test_by_the_inventory_else_as_the_other_had_it(
+    def test_the_inventory_decides_the_seat_before_the_default(
         self, variables: dict[str, int], like: Seat | None, seat: Seat
     ) -> None:
-        assert seat_for(host(7, **variables), "zk7", THREE_OF_TWO, "zkprov", votes=True, like=like) == seat
+        assert (
+            seat_for(
+                SeatCandidate(name="zk7", host=host(7, **variables), votes=True, default=like), THREE_OF_TWO, "zkprov"
+            )
+            == seat
+        )
 
-    def test_of_an_observer(self) -> None:
-        assert seat_for(host(7), "zk7", THREE_OF_TWO, "zkprov", votes=False) is None
-        assert seat_for(host(7, quorum_group=2), "zk7", THREE_OF_TWO, "zkprov", votes=False) == Seat(2, 0)
+    def test_an_observer_needs_no_group_and_gets_weight_0(self) -> None:
+        assert seat_for(SeatCandidate(name="zk7", host=host(7), votes=False), THREE_OF_TWO, "zkprov") is None
+        assert seat_for(
+            SeatCandidate(name="zk7", host=host(7, quorum_group=2), votes=False), THREE_OF_TWO, "zkprov"
+        ) == Seat(2, 0)
 
-    def test_nobody_says_it(self) -> None:
-        said = seat_for(host(7), "zk7", THREE_OF_TWO, "zkprov add-node zk7", votes=True)
+    def test_a_voter_without_a_group_is_refused(self) -> None:
+        said = seat_for(SeatCandidate(name="zk7", host=host(7), votes=True), THREE_OF_TWO, "zkprov add-node zk7")
         assert isinstance(said, Refusal) and said.exit_code == 2
         assert "group 2 {3,4}" in said.evidence[0] and GROUP in said.next[0][1]
 
     @pytest.mark.parametrize("variables", [{"quorum_group": 1}, {"quorum_weight": 2}])
-    def test_a_majority_has_none(self, variables: dict[str, int]) -> None:
+    def test_a_group_is_refused_if_the_ensemble_has_none(self, variables: dict[str, int]) -> None:
         live = members((1, 2, 3))
-        said = seat_for(host(7, **variables), "zk7", live, "zkprov add-node zk7", votes=True)
+        said = seat_for(SeatCandidate(name="zk7", host=host(7, **variables), votes=True), live, "zkprov add-node zk7")
         assert isinstance(said, Refusal) and said.exit_code == 2 and WEIGHT in said.next[0][1]
-        assert seat_for(host(7, **variables), "zk7", live, "zkprov", votes=False) is None
-        assert seat_for(host(7, quorum_weight=1), "zk7", live, "zkprov", votes=True) is None
+        assert seat_for(SeatCandidate(name="zk7", host=host(7, **variables), votes=False), live, "zkprov") is None
+        assert seat_for(SeatCandidate(name="zk7", host=host(7, quorum_weight=1), votes=True), live, "zkprov") is None
 
-    def test_of_a_member_that_is_no_host(self) -> None:
+    def test_a_member_outside_the_inventory_keeps_its_seat(self) -> None:
         assert inventory(3).host("elsewhere") is None
-        assert seat_for(None, "elsewhere", THREE_OF_TWO, "zkprov", votes=True, like=Seat(3)) == Seat(3)
+        assert seat_for(
+            SeatCandidate(name="elsewhere", host=None, votes=True, default=Seat(3)), THREE_OF_TWO, "zkprov"
+        ) == Seat(3)

@@ -106,7 +106,7 @@ def _java_options(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm)
     # the other flags about the heap fit only the members' heap
     left_out = (_MAX_HEAP,) if heap else _HEAP_FLAGS
     flags = [flag for flag in offered if not flag.startswith(left_out)]
-    if heap and host.connection == "local":
+    if heap and host.is_local:
         flags.append(f"{_MAX_HEAP}{heap}")
     if any(flag.startswith("-XX:") for flag in flags):
         flags.insert(0, IGNORE_UNKNOWN)

@@ -43,7 +43,7 @@ def refuse_without_archive(ensemble: Ensemble, name: str, command: str) -> Refus
     """Refuses a host that lacks its release, if the inventory has no archive of it. `command`: what to type again."""
     host = ensemble.inventory_host(name)
     # a playbook or hook of the operator may install the release
-    zkprov_installs = host.connection != "local" and not host.why_no_switch and ensemble.playbooks is None
+    zkprov_installs = host.installs_releases and ensemble.playbooks is None
     if not zkprov_installs or not host.release or host.source_of(host.release):
         return None
 
@@ -51,7 +51,7 @@ def refuse_without_archive(ensemble: Ensemble, name: str, command: str) -> Refus
     if installed is None or host.release in installed.releases:
         return None
     if installed.unit and installed.unit.path:
-        return None
+        return None  # its unit may start files of its own
 
     set_archive = f"set archive and sha512 of {host.release} in zkprov_releases ({ensemble.inventory.path})"
     return Refusal(

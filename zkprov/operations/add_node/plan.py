@@ -34,7 +34,6 @@ from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
-from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import short_duration
@@ -43,6 +42,7 @@ from zkprov.plan.admission import joiner_of, why_id_not_new
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.observer_masters import refuse_observers_without_follower
+from zkprov.plan.options import override_notes
 from zkprov.plan.plan import Joiner, Plan, Refusal
 from zkprov.plan.promotion import (
     Promotion,
@@ -52,22 +52,24 @@ from zkprov.plan.promotion import (
     short_period_without_digests,
 )
 from zkprov.plan.provenance import Request, plan_of
-from zkprov.plan.quorum_groups import group_notes, refuse_early_vote, refuse_lone_quorum, seat_for
+from zkprov.plan.quorum_groups import SeatCandidate, group_notes, refuse_early_vote, refuse_lone_quorum, seat_for
 from zkprov.plan.refusals import (
-    as_command,
+    SHOW_SERVERS,
+    failed_safety_gate,
     refusal_for,
     refuse_by_gate,
     refuse_closed_folder,
     refuse_static,
     start_members,
 )
+from zkprov.plan.release_notes import parse_releases
 from zkprov.plan.step import Step, StepKind
 
-TWO_LEADERS = (Gate.ONE_QUORUM, Gate.ONE_LEADER, Gate.NO_ROGUE, Gate.NO_STANDALONE, Gate.SAME_HISTORY)
+SECOND_LEADER_GATES = (Gate.ONE_QUORUM, Gate.ONE_LEADER, Gate.NO_ROGUE, Gate.NO_STANDALONE, Gate.SAME_HISTORY)
 """The gates that fail if there is, or may be, a second leader (R1)."""
-SUMMED = (Gate.ONE_LEADER, Gate.ONE_QUORUM)
+GATES_WITH_SUMMARY = (Gate.ONE_LEADER, Gate.ONE_QUORUM)
 """The gates whose summary says more than their evidence."""
-SHORT_S = 120.0
+SHORT_PERIOD_S = 120.0
 """The newcomer period to suggest to an operator who cannot wait for the default."""
 
 
@@ -113,14 +115,15 @@ def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan 
 
 def joiners_of(health: Health, inventory: Inventory, request: AddRequest) -> list[Joiner] | Refusal:
     """The requested hosts with their server lines and seats, or the refusal of the first host that cannot join."""
-    joiners = list[Joiner]()
+    joiners: list[Joiner] = []
     live = health.topology.live or Members(())
     inherited = request.inherited_seat(health)
     for host in request.hosts:
         joiner = joiner_of(host, health, inventory, joiners, request.options.role)
         if isinstance(joiner, Refusal):
             return joiner
-        seat = seat_for(host, host.name, live, request.command, votes=joiner.server.votes, like=inherited)
+        candidate = SeatCandidate(name=host.name, host=host, votes=joiner.server.votes, default=inherited)
+        seat = seat_for(candidate, live, request.command)
         if isinstance(seat, Refusal):
             return seat
         joiners.append(msgspec.structs.replace(joiner, seat=seat))
@@ -130,6 +133,7 @@ def joiners_of(health: Health, inventory: Inventory, request: AddRequest) -> lis
 def _plan_joiners(
     health: Health, live: Members, inventory: Inventory, request: AddRequest, joiners: Sequence[Joiner]
 ) -> Plan | Refusal:
+    """The plan for joiners whose hosts may join, in an ensemble whose state allows it."""
     for joiner in joiners:
         if refusal := why_id_not_new(joiner, health, inventory, request.command):
             return refusal
@@ -152,14 +156,9 @@ def _plan_joiners(
     )
 
 
-def _danger_in(health: Health) -> GateResult | None:
-    """The first failed gate that makes the ensemble unsafe."""
-    return next((gate for gate in health.gates if gate.unsafe and gate.verdict is Verdict.FAIL), None)
-
-
 def _comes_before_state(host_refusal: Refusal, health: Health) -> bool:
     """Whether the refusal of a new host tells the operator more than a refusal for the state of the ensemble."""
-    danger = _danger_in(health)
+    danger = failed_safety_gate(health)
     first_problem = danger or first_stop(health.gates)
     if health.topology.live and first_problem and first_problem.gate == Gate.ONE_QUORUM:
         # the disk or the server of the new host may be what could form a second quorum
@@ -170,7 +169,7 @@ def _comes_before_state(host_refusal: Refusal, health: Health) -> bool:
 
 def _why_state_forbids(health: Health, inventory: Inventory, request: AddRequest) -> Refusal | None:
     """Why the present ensemble allows no joiner: danger first, then R12 and R4, then the other gates, then R2."""
-    if danger := _danger_in(health):
+    if danger := failed_safety_gate(health):
         return _refuse_unsafe(danger)
     dynamic = health.gate(Gate.DYNAMIC)
     if health.topology.live is not None and dynamic.verdict is Verdict.FAIL:
@@ -185,12 +184,12 @@ def _why_state_forbids(health: Health, inventory: Inventory, request: AddRequest
 
 
 def _refuse_unsafe(danger: GateResult) -> Refusal:
-    problem = danger.summary if danger.gate in SUMMED else f"gate `{danger.gate}` failed"
+    problem = danger.summary if danger.gate in GATES_WITH_SUMMARY else f"gate `{danger.gate}` failed"
     return Refusal(
-        rule=Rule.ONE_QUORUM if danger.gate in TWO_LEADERS else Rule.ASK_EVERY_SERVER,
+        rule=Rule.ONE_QUORUM if danger.gate in SECOND_LEADER_GATES else Rule.ASK_EVERY_SERVER,
         headline=f"the ensemble is unsafe: {problem}.",
         evidence=tuple(map(str, danger.evidence)),
-        next=(Suggestion("zkprov status", "shows all servers"), as_command(danger.remedy)),
+        next=(SHOW_SERVERS, *danger.next),
     )
 
 
@@ -204,8 +203,9 @@ def _refuse_too_few_answers(health: Health, request: AddRequest) -> Refusal | No
     host = request.hosts[0]
     server_id = host.id
     if server_id is None:
+        # the rule only counts votes, so any id that no member has will do
         server_id = max(live.ids, default=0) + 1
-    seat = seat_for(host, host.name, live, request.command, votes=True)
+    seat = seat_for(SeatCandidate(name=host.name, host=host, votes=True), live, request.command)
     if isinstance(seat, Refusal) or server_id in live.ids:
         return None
 
@@ -217,7 +217,8 @@ def _refuse_too_few_answers(health: Health, request: AddRequest) -> Refusal | No
         newcomers=frozenset(),
     )
     names = {**names_in(health.topology), server_id: host.name}
-    refusal = refuse_early_vote(promotion, request.options, names, request.command, map(str, answers.evidence))
+    evidence = map(str, answers.evidence)
+    refusal = refuse_early_vote(promotion, request.options, names, request.command, evidence=evidence)
     if refusal is None:
         return None
     return msgspec.structs.replace(refusal, next=(*start_members(health), *refusal.next))
@@ -315,6 +316,7 @@ class AddPlanner:
         self._in_sync.add(joiner.server.id)
         after = self.members.with_server(joiner.server, joiner.seat)
         promote = self._next_step(StepKind.PROMOTE, joiner, after)
+        # `steady` stands for the healthy checks in a row before a promotion
         self._append(promote, asks=(*promote.asks, "steady"))
         self.members = after
         if not self._is_founding:
@@ -322,6 +324,7 @@ class AddPlanner:
             self._has_made_newcomers = True
 
     def _promotion_of(self, joiner: Joiner) -> Promotion:
+        """The promotion of the joiner, if it came after the steps so far."""
         return Promotion(
             server_id=joiner.server.id,
             before=self.members,
@@ -331,7 +334,7 @@ class AddPlanner:
         )
 
     def _refuse_early_vote(self, joiner: Joiner) -> Refusal | None:
-        """R4."""
+        """R4: the voters in sync must be a quorum without the joiner."""
         names = {**self._names, joiner.server.id: joiner.host}
         return refuse_early_vote(self._promotion_of(joiner), self.options, names, self.request.command)
 
@@ -384,19 +387,23 @@ class AddPlanner:
         return Suggestion(f"{self.request.command} --wait", f"waits {wait}: {names} {are_newcomers}")
 
     def _suggest_shorter_period(self, joiner: Joiner, after: Members) -> Suggestion | None:
-        """The command with a newcomer period of `SHORT_S`, if that is allowed and helps."""
+        """The command with a newcomer period of `SHORT_PERIOD_S`, if that is allowed and helps."""
         topology = self.health.topology
         has_equal_digests = self.health.gate(Gate.DIGESTS).verdict is Verdict.PASS
-        if self.options.season_s <= SHORT_S or not has_equal_digests or why_season_too_short(topology, SHORT_S):
+        if (
+            self.options.season_s <= SHORT_PERIOD_S
+            or not has_equal_digests
+            or why_season_too_short(topology, SHORT_PERIOD_S)
+        ):
             return None
 
-        must_still_wait = bool(newcomers_to_await(after, newcomers_in(topology, SHORT_S), joiner.server.id))
+        must_still_wait = bool(newcomers_to_await(after, newcomers_in(topology, SHORT_PERIOD_S), joiner.server.id))
         # a replacement that removes the old server last needs the newcomers' whole time for that
         has_removed_first = bool(self.steps)
         if not self.request.can_wait and (must_still_wait or not has_removed_first):
             return None
         wait = " --wait" if must_still_wait else ""
-        command = f"{self.request.command}{wait} --season {SHORT_S / 60:g}m --reason …"
+        command = f"{self.request.command}{wait} --season {SHORT_PERIOD_S / 60:g}m --reason …"
         return Suggestion(command, "shorter newcomer period")
 
     def _next_step(self, kind: StepKind, joiner: Joiner, after: Members) -> Step:
@@ -404,8 +411,8 @@ class AddPlanner:
         only_waits = kind in (StepKind.SETTLE, StepKind.SEASON)
         proofs = () if only_waits else prove_step(self.health.topology, self.members, after, joiner.server)
         return make_step(
-            self.health,
-            kind,
+            health=self.health,
+            kind=kind,
             server=joiner.server.id,
             host=joiner.host,
             before=self.members,
@@ -423,7 +430,7 @@ class AddPlanner:
 def joiner_notes(health: Health, request: AddRequest) -> tuple[str, ...]:
     """The safeguards that the members' release lacks, and those that the operator has weakened."""
     reported = [facts.srvr.value.release for facts in health.topology.members if facts.srvr.value]
-    releases = [release for release in map(Release.read, reported) if release]
+    releases = parse_releases(reported)
     options = request.options
 
     notes = []
@@ -431,8 +438,7 @@ def joiner_notes(health: Health, request: AddRequest) -> tuple[str, ...]:
         notes.append("R5: this release has no db.autocreate: an empty server can vote once it is listed as a voter")
     if not all(release.has_digests for release in releases):
         notes.append("R8: this release has no digests, so zkprov cannot compare the data")
-    for rule, reason in sorted(options.overrides.items()):
-        notes.append(f"override {rule}: {reason}")
+    notes += override_notes(options)
     if options.season_s < SEASON_S:
         notes.append(f"{_describe_short_period(options.season_s)}: {options.reason}")
     return tuple(notes)

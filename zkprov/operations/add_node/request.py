@@ -7,12 +7,11 @@ from difflib import get_close_matches
 from functools import partial
 from typing import NamedTuple
 
-import msgspec
-
 from zkprov.checks.changes.inventory_mismatch import inventory_mismatches
 from zkprov.checks.cluster.topology import release_of, topology_of
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, first_stop
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.hosts.reachability import members_on_hosts
@@ -24,12 +23,15 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.members_release import refuse_without_archive, take_members_release
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.plan import Options, Plan, Refusal
-from zkprov.plan.refusals import AGAIN, as_command
+from zkprov.plan.refusals import (
+    AGAIN,
+    SHOW_SERVERS,
+)
 from zkprov.plan.server_lines import line_notes
 
 MOST_NAMED = 20
@@ -55,7 +57,7 @@ def request_add(
     for host in hosts:
         check_resolves(ensemble, host)
 
-    request = AddRequest(new_provenance(ensemble, made_by), options, hosts)
+    request = AddRequest(provenance=new_provenance(ensemble, made_by), options=options, hosts=hosts)
     health = steady_health(ensemble)
     plan = plan_add(health, ensemble.inventory, request)
     if isinstance(plan, Refusal):
@@ -67,7 +69,7 @@ def hosts_to_add(ensemble: Ensemble) -> tuple[str, ...]:
     """The inventory hosts that are not members. Raises `NotHealthyError` if no server reports the configuration."""
     live = topology_of(ensemble.survey()).live
     if live is None:
-        remedy = "zkprov status  for a new ensemble: zkprov bootstrap"
+        remedy = NarrowSuggestion("zkprov status", "for a new ensemble: zkprov bootstrap")
         raise NotHealthyError("no server reports the configuration", place=ensemble.inventory.ensemble, remedy=remedy)
     members = {host.name for host, _ in members_on_hosts(ensemble, "", live)}
     return tuple(host.name for host in ensemble.inventory.hosts if host.name not in members)
@@ -91,7 +93,7 @@ def with_preflight(ensemble: Ensemble, plan: Plan, health: Health, command: str)
     release = release_of(health.topology)
     servers = []
     for joiner in plan.joiners:
-        render = partial(render_joiner, ensemble, joiner.host, joiner.server, plan.base, release)
+        render = partial(render_joiner, ensemble, joiner.host, server=joiner.server, live=plan.base, release=release)
         servers.append(NewServer(joiner.host, joiner.server, render))
     return check_ready(ensemble, plan, health, servers, command)
 
@@ -110,7 +112,8 @@ def check_ready(
         if refusal := refuse_without_archive(ensemble, new.host, command):
             return refusal
 
-        gates = run_preflight(ensemble, topology, new.host, plan.base, new.server, frozenset(plan.stay_down))
+        excused = frozenset(plan.stay_down)
+        gates = run_preflight(ensemble, topology, name=new.host, live=plan.base, server=new.server, excused=excused)
         if failed := first_stop(gates):
             return _refuse_not_ready(new.host, failed, command)
         for gate in gates:
@@ -121,7 +124,7 @@ def check_ready(
     notes += inventory_mismatches(topology, ensemble.inventory.hosts)
 
     distinct_notes = [note for note in dict.fromkeys(notes) if note]
-    return msgspec.structs.replace(plan, notes=(*plan.notes, *distinct_notes))
+    return plan.with_notes(*distinct_notes)
 
 
 def _refuse_not_ready(host: str, failed: GateResult, command: str) -> Refusal:
@@ -129,7 +132,7 @@ def _refuse_not_ready(host: str, failed: GateResult, command: str) -> Refusal:
         rule=Rule.ASK_EVERY_SERVER,
         headline=f"{host} and the members are not ready for each other.",
         evidence=tuple(map(str, failed.evidence)),
-        next=(as_command(failed.remedy), Suggestion(command, AGAIN)),
+        next=(*failed.next, Suggestion(command, AGAIN)),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
@@ -155,7 +158,7 @@ def named_host(inventory: Inventory, name: str) -> InventoryHost:
     """The inventory host with this name. Raises `BadInput` if there is none, and never proposes another one."""
     host = inventory.host(name)
     if host is None:
-        remedy = f"{_how_to_list(inventory, name)}\nzkprov status  shows all servers"
+        remedy = (manual_step(_how_to_list(inventory, name)), NarrowSuggestion(*SHOW_SERVERS))
         raise BadInput(f"no host {name!r}", place=inventory.path, remedy=remedy)
     return host
 

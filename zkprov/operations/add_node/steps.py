@@ -20,7 +20,7 @@ from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
 from zkprov.checks.security.certificates import NO_TLS
 from zkprov.checks.security.sasl import NO_SASL
-from zkprov.checks.verdict import GateResult, Verdict, first_stop
+from zkprov.checks.verdict import GateResult, Verdict, failed_gate, first_stop, unknown_gate
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting, PreflightPassed, Undoing
 from zkprov.engine.run.active_run import ActiveRun
@@ -38,11 +38,13 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
-from zkprov.model.errors import StaleError
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
 from zkprov.model.survey.facts import Mode
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.undo import undo_joiner
+from zkprov.operations.stale_members import members_changed
 from zkprov.plan.admission import why_not_empty
 from zkprov.plan.plan import Plan
 from zkprov.plan.promotion import (
@@ -55,6 +57,7 @@ from zkprov.plan.promotion import (
     promotion_blocker,
 )
 from zkprov.plan.step import Step, StepKind
+from zkprov.system.waiting import Deadline
 
 ROLE_S = 2.0
 """How long to wait for a server to change its role before the gates judge it."""
@@ -83,14 +86,19 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     check_one_quorum(health.topology, live, live, server)
     preflight(run, step, health, server)
     files = _render_files(run, step, health)
+    install(run, host, step, files)
+    # from here on, the host's fence stops this attempt if another has taken the run over
+    began = start_server(run, step, lambda: host.new_server.configure_and_start(dict(files), run.holder))
+    return await_follower(run, host, step, began)
+
+
+def install(run: ActiveRun, host: Host, step: Step, files: Mapping[str, str]) -> None:
+    """Installs ZooKeeper, and then checks that the run still has the lock. `files`: what the caller will write next."""
     names = ", ".join(sorted(files))
     run.events.emit(Acting(what=f"{step.host}: install, configure ({names}), start"))
     run.meters.start("installing", step.host)
     host.new_server.install()
     run.fence(step.number)
-    # from here on, the host's fence stops this attempt if another has taken the run over
-    began = start_server(run, step, lambda: host.new_server.configure_and_start(dict(files), run.holder))
-    return await_follower(run, host, step, began)
 
 
 def _check_still_empty(run: ActiveRun, step: Step, health: Health) -> None:
@@ -100,13 +108,13 @@ def _check_still_empty(run: ActiveRun, step: Step, health: Health) -> None:
         return  # files of an earlier attempt are protected by its fence; without one, another program has written them
     if host.service.is_active() or host.data.has_content():
         summary = f"{step.host} has a running server or data, which it did not have when the plan was made (R5)"
-        raise GateFailed(GateResult(Gate.JOINER, Verdict.FAIL, summary, remedy="zkprov status"))
+        raise GateFailed(failed_gate(Gate.JOINER, summary, remedy=STATUS))
 
     facts = health.topology.survey.by_name(step.host)
     if refusal := why_not_empty(run.ensemble.inventory_host(step.host), facts, health):
         evidence = "; ".join(refusal.evidence)
         summary = f"{refusal.headline} ({evidence}) (R5)"
-        raise GateFailed(GateResult(Gate.JOINER, Verdict.FAIL, summary, remedy="zkprov status"))
+        raise GateFailed(failed_gate(Gate.JOINER, summary, remedy=STATUS))
 
 
 def _render_files(run: ActiveRun, step: Step, health: Health) -> Mapping[str, str]:
@@ -115,6 +123,7 @@ def _render_files(run: ActiveRun, step: Step, health: Health) -> Mapping[str, st
 
 
 def _clear_earlier_attempt(run: ActiveRun, host: Host, step: Step) -> None:
+    """Stops the server that an earlier attempt may have started, and moves its files aside."""
     host.service.stop(STOP_S)
     run.fence(step.number)
     folder = host.data.set_aside(f"set-aside-{run.plan.id}-{run.attempt}")
@@ -123,11 +132,13 @@ def _clear_earlier_attempt(run: ActiveRun, host: Host, step: Step) -> None:
 
 def preflight(run: ActiveRun, step: Step, health: Health, server: Server, excused: Set[int] = frozenset()) -> None:
     """Checks names, connections, clocks and certificates before the host is changed. `excused`: members without files yet."""
-    gates = run_preflight(run.ensemble, health.topology, step.host, live_of(health), server, excused)
+    live = live_of(health)
+    gates = run_preflight(run.ensemble, health.topology, name=step.host, live=live, server=server, excused=excused)
     if stop := first_stop(gates):
         raise GateFailed(stop)
     for gate in gates:
-        if gate.summary not in (NO_TLS, NO_SASL):
+        had_nothing_to_check = gate.summary in (NO_TLS, NO_SASL)
+        if not had_nothing_to_check:
             unknown = [str(evidence) for evidence in (*gate.evidence, *gate.warnings)]
             run.events.emit(PreflightPassed(summary=gate.summary, not_told=unknown))
 
@@ -194,10 +205,7 @@ def _await_permission(run: ActiveRun, step: Step, server: Server) -> Members | N
         if present is not None and (present.role is server.role or present.votes):
             return None
         if not live.same_list(step.before):
-            raise StaleError(
-                f"the members are {live} instead of {step.before}: another client changed them",
-                remedy="zkprov abort  then plan the change again",
-            )
+            raise members_changed(step, live)
 
         after = step.after.at_version(live.version)
         check_one_quorum(health.topology, live, after, server)
@@ -220,7 +228,7 @@ def _check_promotion(run: ActiveRun, health: Health, after: Members, server: Ser
     """Raises `GateFailed` unless the survey in `health` allows the promotion. `now_ms`: the ensemble's time."""
     if ledger_of(health.topology.survey) is None:
         summary = "no server shows the record that this run wrote under /zkprov"
-        raise GateFailed(GateResult("R2 newcomers", Verdict.UNKNOWN, summary, remedy="zkprov status"))
+        raise GateFailed(unknown_gate(Gate.NEWCOMERS, summary, rule=Rule.NEWCOMERS, remedy=STATUS))
 
     recorded = newcomers_in(health.topology, run.plan.options.season_s, now_ms)
     promotion = Promotion(
@@ -239,15 +247,15 @@ def _as_failed_gate(blocker: PromotionBlocker) -> GateResult:
     match blocker:
         case NewMajority():
             remedy = "wait until their newcomer period is over"
-            return GateResult("R2 newcomers", Verdict.FAIL, str(blocker), remedy=remedy)
+            return failed_gate(Gate.NEWCOMERS, str(blocker), rule=Rule.NEWCOMERS, remedy=remedy)
         case PeriodTooShort():
             remedy = f"plan the change again, with --season {blocker.least_s}s or more"
-            return GateResult("R2 newcomers", Verdict.FAIL, blocker.why, remedy=remedy)
+            return failed_gate(Gate.NEWCOMERS, blocker.why, rule=Rule.NEWCOMERS, remedy=remedy)
         case DigestsNotEqual():
             summary = f"a shorter newcomer period needs equal digests: {blocker.digests.summary}"
             return msgspec.structs.replace(blocker.digests, verdict=Verdict.FAIL, summary=summary)
         case TooFewInSync():
-            return GateResult("R4 spare", Verdict.FAIL, blocker.why, remedy="zkprov status")
+            return failed_gate(Gate.SPARE, blocker.why, rule=Rule.SPARE_VOTER, remedy=STATUS)
 
 
 def _await_role(run: ActiveRun, host: str, role: Role) -> None:
@@ -256,14 +264,14 @@ def _await_role(run: ActiveRun, host: str, role: Role) -> None:
     It first continues in its old role, then stops serving. Full surveys would only slow the change down.
     """
     should_observe = role is Role.OBSERVER
-    deadline = run.clock.monotonic() + run.gates.patience_s(ROLE_S)
-    while run.clock.monotonic() < deadline:
-        srvr = run.ensemble.quick_look(host).srvr.value
+    deadline = Deadline(run.gates.patience_s(ROLE_S), run.clock)
+    while deadline.left_s > 0:
+        srvr = run.ensemble.probes.ask(host).srvr.value
         if srvr is not None:
             observes = srvr.mode is Mode.OBSERVER
             if observes == should_observe:
                 return
-        run.gates.pause(GLANCE_S)
+        run.pause(GLANCE_S)
 
 
 STEPS = {
@@ -279,14 +287,14 @@ class AddHandler(Handler):
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return f"{server_name(run.plan, step.server)} is a voter and remains one"
 
-    def left_to_do(self, plan: Plan, live: Members) -> tuple[str, ...]:
+    def left_to_do(self, plan: Plan, live: Members) -> Suggestions:
         missing = [joiner for joiner in plan.joiners if joiner.server.id not in live.ids]
         if not missing:
             return ()
         command = "zkprov add-node " + " ".join(joiner.host for joiner in missing)
         if not any(joiner.server.votes for joiner in missing):
             command += " --role observer"
-        return (command,)
+        return (Suggestion(command),)
 
     def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
         if undone is None and step.kind is StepKind.PROMOTE:
@@ -297,11 +305,13 @@ class AddHandler(Handler):
 
 def _await_new_voter(run: ActiveRun, host: str) -> None:
     """Waits until the server serves, or until the time for that is over."""
-    limit_s = SERVES_S + time_for_data_s(run.ensemble.size)
-    deadline = run.clock.monotonic() + limit_s
-    is_announced = False
-    while not run.ensemble.quick_look(host).serving and run.clock.monotonic() < deadline:
-        if not is_announced:
-            run.events.emit(Undoing(what=f"{host} is a voter: waiting up to {short_duration(limit_s)} until it serves"))
-            is_announced = True
-        run.gates.pause(GLANCE_S)
+    limit_s = SERVES_S + time_for_data_s(run.ensemble.surveys.data_size())
+    deadline = Deadline(limit_s, run.clock)
+    if run.ensemble.probes.ask(host).serving:
+        return
+
+    run.events.emit(Undoing(what=f"{host} is a voter: waiting up to {short_duration(limit_s)} until it serves"))
+    while deadline.left_s > 0:
+        run.pause(GLANCE_S)
+        if run.ensemble.probes.ask(host).serving:
+            return

@@ -12,7 +12,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import InterruptedRun, NotHealthyError, UnreachableError
-from zkprov.model.suggestion import ABORT, Suggestion
+from zkprov.model.suggestion import ABORT, RESUME, Suggestion
 from zkprov.plan.step import Step, StepKind
 
 TRIES = 3
@@ -38,7 +38,7 @@ def undo_joiner(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     undone = f"{step.host} is not a member" if may_have_joined else NOTHING_CHANGED
     if has_our_fence:
         return _clear_host(run, host, step) or undone
-    if may_have_joined and run.ensemble.quick_look(step.host).up:
+    if may_have_joined and run.ensemble.probes.ask(step.host).up:
         return f"{undone}; the server on {step.host} keeps running, because this run did not start it"
     return undone
 
@@ -46,6 +46,7 @@ def undo_joiner(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
 def _remove_unless_voter(run: ActiveRun, step: Step) -> bool:
     """Removes the joiner from the configuration. Returns False if it is a voter, which stays."""
     start = run.plan.first_step(step).number
+    # one more round than requests, to read the result of the last one
     for requests in range(TRIES + 1):
         # After this write, every earlier request of the session is decided, and the session reads the final configuration.
         # A survey may not: servers that lag behind can miss a new voter.
@@ -62,7 +63,7 @@ def _remove_unless_voter(run: ActiveRun, step: Step) -> bool:
             return True
         if requests < TRIES:
             _request_removal(run, step.server, live)
-    raise NotHealthyError(f"{step.host} is still a member", remedy="zkprov resume")
+    raise NotHealthyError(f"{step.host} is still a member", remedy=RESUME)
 
 
 def _request_removal(run: ActiveRun, server_id: int, live: Members) -> None:

@@ -5,10 +5,13 @@ zkprov looks for the data first. It believes the operator only if it cannot look
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 
 from zkprov.checks.cluster.newcomers import invalid_entries, is_ledger_known
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.operator import operator_name
@@ -17,6 +20,7 @@ from zkprov.hosts import data_copy
 from zkprov.hosts.removed_data import moved_folders
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, Retired, how_to_clear, how_to_delete_manually
 from zkprov.model.survey.used_folders import is_used
 from zkprov.model.text.printable import printable
@@ -29,18 +33,20 @@ def attest_retired(ensemble: Ensemble, server_id: int, fate: str, reason: str) -
 
     Raises `BadInput` for an unknown server, and if its data is still there.
     """
-    known = _retired_server(ensemble, server_id)
-    if known is None:
-        what = "zkprov did not write this entry, and does not use it"
-        raise BadInput(what, place=_znode(server_id), remedy=how_to_clear(_znode(server_id)))
+    retired = _retired_server(ensemble, server_id)
+    if retired is None:
+        problem = "zkprov did not write this entry, and does not use it"
+        raise BadInput(problem, place=_znode(server_id), remedy=how_to_clear(_znode(server_id)))
+
     again = shell_command("zkprov retired attest {} --{} --reason {:text}", server_id, fate, printable(reason))
-    seen = _look_for_data(ensemble, known, again)
+    finding = _look_for_data(ensemble, retired, again)
     with ledger_writer(ensemble) as ledger:
         # the former reason names the run that removed the server: if that run is resumed, it finds its entry by it
-        reasons = "; ".join(filter(None, (known.reason, f"{fate}: {reason} ({operator_name()})")))
-        ledger.retire(msgspec.structs.replace(known, fate=fate, reason=reasons))
+        confirmation = f"{fate}: {reason} ({operator_name()})"
+        reasons = f"{retired.reason}; {confirmation}" if retired.reason else confirmation
+        ledger.retire(msgspec.structs.replace(retired, fate=fate, reason=reasons))
         _forget_voter(ledger, server_id)
-    return seen
+    return finding
 
 
 def clear_retired(ensemble: Ensemble, server_id: int) -> bool:
@@ -48,18 +54,21 @@ def clear_retired(ensemble: Ensemble, server_id: int) -> bool:
 
     Raises `BadInput` until the disk is confirmed as gone, because it could still vote.
     """
-    known = _retired_server(ensemble, server_id)
-    if known is not None and known.fate not in GONE:
+    retired = _retired_server(ensemble, server_id)
+    if retired is not None and retired.fate not in GONE:
         raise BadInput(
-            f"the disk of server {server_id} is {known.fate}, so its server may still vote",
+            f"the disk of server {server_id} is {retired.fate}, so its server may still vote",
             place=_znode(server_id),
-            remedy=f"zkprov retired attest {server_id} --wiped --reason …  when it is wiped; --destroyed if it no longer exists",
+            remedy=NarrowSuggestion(
+                f"zkprov retired attest {server_id} --wiped --reason …",
+                "when it is wiped; --destroyed if it no longer exists",
+            ),
         )
     with ledger_writer(ensemble) as ledger:
         ledger.clear_retired(server_id)
-        if known is not None:
+        if retired is not None:
             _forget_voter(ledger, server_id)
-    return known is not None
+    return retired is not None
 
 
 def _forget_voter(ledger: Ledger, server_id: int) -> None:
@@ -70,68 +79,81 @@ def _forget_voter(ledger: Ledger, server_id: int) -> None:
 
 def _retired_server(ensemble: Ensemble, server_id: int) -> Retired | None:
     """The ledger's entry; None if it is invalid. Raises `BadInput` if there is none, `NotHealthyError` if that is unknown (R9)."""
-    topology = topology_of(ensemble.whole_survey())
-    found = next((r for r in ensemble.retired if r.id == server_id), None)
-    if found is None and _znode(server_id) in invalid_entries(topology):
+    topology = topology_of(ensemble.surveys.take_patiently())
+    for retired in ensemble.surveys.retired:
+        if retired.id == server_id:
+            return retired
+    if _znode(server_id) in invalid_entries(topology):
         return None
-    if found is None and not is_ledger_known(topology):
+    if not is_ledger_known(topology):
         raise NotHealthyError(
             f"cannot determine whether server {server_id} was removed: no quorum reported the removed servers",
             place="/zkprov/retired",
-            remedy="zkprov status  then try again",
+            remedy=NarrowSuggestion("zkprov status", "then try again"),
         )
-    if found is None:
-        raise BadInput(
-            f"no removed server has the id {server_id}", place="/zkprov/retired", remedy="zkprov retired list"
-        )
-    return found
+    raise BadInput(f"no removed server has the id {server_id}", place="/zkprov/retired", remedy="zkprov retired list")
 
 
-def _look_for_data(ensemble: Ensemble, known: Retired, again: str) -> str:
+def _look_for_data(ensemble: Ensemble, retired: Retired, again: str) -> str:
     """Look for the data of a removed server. Returns what was seen, in words. Raises `BadInput` if the data is there.
 
     `again`: the command that the operator typed
     """
-    host = ensemble.inventory.host(known.host)
+    host = ensemble.inventory.host(retired.host)
     if host is None:
-        return f"not checked: {known.host} is not in the inventory, so zkprov believes you"
-    disk = ensemble.last.disk(host.name) if ensemble.last else None
-    if ensemble.last is not None:
-        _refuse_data_in_place(topology_of(ensemble.last), host, known)
+        return f"not checked: {retired.host} is not in the inventory, so zkprov believes you"
+
+    survey = ensemble.surveys.last
+    if survey is not None:
+        _check_no_data_in_place(topology_of(survey), host, retired)
+    is_disk_read = survey is not None and survey.disk(host.name) is not None
+    if not is_disk_read and not retired.where:
+        return f"not checked, so zkprov believes you: {host.name}: its disk was not read"
+    return _look_in_moved_folders(ensemble, host, retired, again)
+
+
+def _look_in_moved_folders(ensemble: Ensemble, host: InventoryHost, retired: Retired, again: str) -> str:
+    """Look where zkprov moves the data of this host, and where the ledger says that it is."""
     hosts = ensemble.inventory.hosts
-    moved = moved_folders(host, known, hosts)
-    is_foreign = bool(known.where) and known.where not in moved
-    is_in_use = is_foreign and is_used(known.where, host, hosts)
+    moved = moved_folders(host, retired, hosts)
+    # the folders of the host may have changed in the inventory since
+    names_other_folder = bool(retired.where) and retired.where not in moved
+    is_in_use = names_other_folder and is_used(retired.where, host, hosts)
     try:
-        if disk is None and not known.where:
-            raise NotHealthyError("its disk was not read")
-        left = [place for place in moved if _has_data(ensemble, host, place)]
-        # the folders of the host may have changed in the inventory since
-        is_elsewhere = is_foreign and not is_in_use and _has_data(ensemble, host, known.where)
+        with_data = [folder for folder in moved if _has_data(ensemble, host, folder)]
+        other_has_data = names_other_folder and not is_in_use and _has_data(ensemble, host, retired.where)
     except ZkprovError as error:
         return f"not checked, so zkprov believes you: {host.name}: {error.problem}"
-    if is_elsewhere:
-        raise BadInput(
-            f"the ledger names {known.where}, which has data, but is not where zkprov moves the data of this host",
-            place=host.name,
-            remedy=f"find out which server wrote that data; if it was server {known.id}, delete it manually\n"
-            f"otherwise the entry is wrong: {how_to_delete_manually(_znode(known.id))}",
-        )
-    if not left and is_in_use:
-        return (
-            f"not checked, so zkprov believes you: the ledger names {known.where}, which a server of the inventory uses"
-        )
-    if not left:
-        return f"zkprov found no data of server {known.id} on {host.name}"
-    where = "" if host.connection == "local" else f"on {host.name}: "
-    raise BadInput(
-        f"the data of server {known.id} is still at {' and '.join(left)}",
+
+    if other_has_data:
+        raise _data_in_other_folder(host, retired)
+    if with_data:
+        raise _data_still_there(host, retired, with_data, again)
+    if is_in_use:
+        why = f"the ledger names {retired.where}, which a server of the inventory uses"
+        return f"not checked, so zkprov believes you: {why}"
+    return f"zkprov found no data of server {retired.id} on {host.name}"
+
+
+def _data_in_other_folder(host: InventoryHost, retired: Retired) -> BadInput:
+    return BadInput(
+        f"the ledger names {retired.where}, which has data, but is not where zkprov moves the data of this host",
         place=host.name,
-        remedy=shell_command("rm -r {}", left) + f"  {where}deletes it for good\n{again}",
+        remedy=(
+            manual_step(f"find out which server wrote that data; if it was server {retired.id}, delete it manually"),
+            manual_step(f"otherwise the entry is wrong: {how_to_delete_manually(_znode(retired.id))}"),
+        ),
     )
 
 
-def _refuse_data_in_place(topology: Topology, host: InventoryHost, known: Retired) -> None:
+def _data_still_there(host: InventoryHost, retired: Retired, folders: Sequence[str], again: str) -> BadInput:
+    purpose = "deletes it for good" if host.is_local else f"on {host.name}: deletes it for good"
+    delete = NarrowSuggestion(shell_command("rm -r {}", folders), purpose)
+    problem = f"the data of server {retired.id} is still at " + " and ".join(folders)
+    return BadInput(problem, place=host.name, remedy=(delete, Suggestion(again)))
+
+
+def _check_no_data_in_place(topology: Topology, host: InventoryHost, retired: Retired) -> None:
     """Raises `BadInput` if the data folder of `host` has data with the id of the removed server.
 
     The error never advises to delete that folder. The entry or `myid` may be forged, and the data may be the only copy
@@ -139,19 +161,21 @@ def _refuse_data_in_place(topology: Topology, host: InventoryHost, known: Retire
     """
     disk = topology.survey.disk(host.name)
     live = topology.live
-    if disk is None or disk.my_id != known.id or not disk.has_data:
+    if disk is None or disk.my_id != retired.id or not disk.has_data:
         return
-    if live is not None and known.id in live.ids:
+    if live is not None and retired.id in live.ids:
         return
-    if known.fate == LEFT_BEHIND and live is not None and topology.member_on(host) is None:
-        remedy = f"zkprov remove-node {host.name}  stops the server and moves its data aside"
+
+    remedy: Suggestions
+    if retired.fate == LEFT_BEHIND and live is not None and topology.member_on(host) is None:
+        remedy = (NarrowSuggestion(f"zkprov remove-node {host.name}", "stops the server and moves its data aside"),)
     else:
         remedy = (
-            "zkprov status  shows what runs there\n"
-            f"if it is server {known.id}, stop it and move that folder aside manually"
+            NarrowSuggestion("zkprov status", "shows what runs there"),
+            manual_step(f"if it is server {retired.id}, stop it and move that folder aside manually"),
         )
     raise BadInput(
-        f"the data of server {known.id} is still in {host.data_dir}, where a server can start with it",
+        f"the data of server {retired.id} is still in {host.data_dir}, where a server can start with it",
         place=host.name,
         remedy=remedy,
     )

@@ -10,15 +10,17 @@ from zkprov.checks.changes.removed_servers import was_checked_before
 from zkprov.checks.changes.stop_or_remove import member_named, voters_in_sync, why_may_be_up, why_vote_must_stay
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_its_disk
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import failed_gate, unknown_gate
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler, Summary
 from zkprov.engine.journal.event_kinds import Acting, Draining
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
@@ -33,18 +35,22 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.host.disk_facts import Disk
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, LedgerEntries, Retired
 from zkprov.model.text.durations import short_duration
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import plain_name
+from zkprov.operations.remove_node.plan import describe_sessions
 from zkprov.operations.remove_node.undo import undo_leaver
+from zkprov.operations.stale_members import PLAN_AGAIN, members_changed
 from zkprov.plan.plan import Leaver, Plan
 from zkprov.plan.step import LEAVING, Step, StepKind
+from zkprov.system.waiting import Deadline
 
 TRIES = 3
 """Attempts at a reconfig that had no effect. The answer is usually lost if a leader is removed."""
 DRAIN_POLL_S = 1.0
-PLAN_AGAIN = "zkprov abort  then plan the change again"
 
 
 def hand_over(run: ActiveRun, step: Step) -> str:
@@ -55,22 +61,26 @@ def hand_over(run: ActiveRun, step: Step) -> str:
     health = _await_removal(run, step)
     if step.kind is StepKind.DEMOTE:
         _forget_newcomer(run, health, step.server)
-    leader = next((x.name for x in health.leaders if x.id is not None and not x.stranger), "another server")
+    leaders = [leader.name for leader in health.leaders if leader.id is not None and not leader.stranger]
+    leader = leaders[0] if leaders else "another server"
     return f"{leader} leads; {server_name(run.plan, step.server)} is an observer"
 
 
 def _forget_newcomer(run: ActiveRun, health: Health, server_id: int) -> None:
     """Forget since when a newcomer votes: its time as an observer does not count, should it vote again (R2)."""
-    known = ledger_in(health.topology)
-    entry = known.members.get(server_id) if known else None
-    if known and entry and not entry.seasoned and (known.now_ms - entry.since_ms) / 1000 < entry.season_s:
+    ledger = ledger_in(health.topology)
+    if not ledger or not (entry := ledger.members.get(server_id)):
+        return
+    voter_for_s = (ledger.now_ms - entry.since_ms) / 1000
+    if not entry.seasoned and voter_for_s < entry.season_s:
         run.ledger.remove_member(server_id)
 
 
 def remove(run: ActiveRun, step: Step) -> str:
     """Remove the server from the configuration. Returns once all members have the new one in memory and on disk."""
     _reconfigure(run, step)
-    return agreement(live_of(_await_removal(run, step)))
+    health = _await_removal(run, step)
+    return agreement(live_of(health))
 
 
 def _reconfigure(run: ActiveRun, step: Step) -> None:
@@ -80,32 +90,49 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
     tries = 0
     while True:
         health = run.gates.wait_until_passed(samples=samples)
-        live = live_of(health)
         samples = 1
-        present = config_line_of(run.plan, live, step.server)
-        if live.same_list(step.after) or live.same_list(step.before.without(step.server)):
+        live = live_of(health)
+        present = _line_to_change(run, step, live)
+        if present is None:
             return
-        known = (step.before, step.before.with_server(present.with_role(Role.OBSERVER))) if present else ()
-        if present is None or not any(live.same_list(members) for members in known):
-            what = f"the members are {live} instead of {step.before}: another client changed them"
-            raise StaleError(what, remedy=PLAN_AGAIN)
+
         observer = present.with_role(Role.OBSERVER)
-        leads = any(x.id == step.server and not x.stranger for x in health.leaders)
-        gives_up = present.votes and (leads or step.server in step.after.ids)
-        after = live.with_server(observer) if gives_up else live.without(step.server)
+        leads = any(leader.id == step.server and not leader.stranger for leader in health.leaders)
+        becomes_observer = present.votes and (leads or step.server in step.after.ids)
+        after = live.with_server(observer) if becomes_observer else live.without(step.server)
         _check_rules(run, health, live, after, present)
         if not still_fresh_after_intent(run, step, deadline, health):
             continue
+
         tries += 1
         if tries > TRIES:
-            what = f"{server_name(run.plan, step.server)} is still {'a voter' if present.votes else 'an observer'} after {TRIES} tries"
-            raise GateFailed(GateResult(Gate.RECONFIG, Verdict.FAIL, what, remedy="zkprov status"))
-        if gives_up:
+            role = "a voter" if present.votes else "an observer"
+            summary = f"{server_name(run.plan, step.server)} is still {role} after {TRIES} tries"
+            raise GateFailed(failed_gate(Gate.RECONFIG, summary, remedy=STATUS))
+        if becomes_observer:
             send_reconfig(run, step, observer, live)
         else:
-            what = f"reconfig leaving {step.server} from config {live.version_hex}"
-            run.events.emit(Acting(what=what, from_config=live.version_hex))
-            await_reconfig(run, step, reconfig.leave(run.client, step.server, live, stop=run.stop, clock=run.clock))
+            _send_removal(run, step, live)
+
+
+def _line_to_change(run: ActiveRun, step: Step, live: Members) -> Server | None:
+    """The server's line in `live`; None if the step is done. Raises `StaleError` if another client has changed the members."""
+    present = config_line_of(run.plan, live, step.server)
+    if live.same_list(step.after) or live.same_list(step.before.without(step.server)):
+        return None
+    if present is None:
+        raise members_changed(step, live)
+    after_hand_over = step.before.with_server(present.with_role(Role.OBSERVER))
+    if not live.same_list(step.before) and not live.same_list(after_hand_over):
+        raise members_changed(step, live)
+    return present
+
+
+def _send_removal(run: ActiveRun, step: Step, live: Members) -> None:
+    request = f"reconfig leaving {step.server} from config {live.version_hex}"
+    run.events.emit(Acting(what=request, from_config=live.version_hex))
+    outcome = reconfig.leave(run.client, step.server, live, stop=run.stop, clock=run.clock)
+    await_reconfig(run, step, outcome)
 
 
 def _await_removal(run: ActiveRun, step: Step) -> Health:
@@ -119,20 +146,36 @@ def _await_removal(run: ActiveRun, step: Step) -> Health:
 def _check_rules(run: ActiveRun, health: Health, live: Members, after: Members, server: Server) -> None:
     """Check the plan's rules again by the latest survey. Raises `GateFailed`."""
     leaver = run.plan.leaver(server.id)
-    asked = member_named(health.topology, leaver.host or str(server.id))
-    if not leaver.up and (not leaver.host or not asked.up) and (why := why_may_be_up(health.topology, asked)):
-        what = f"{server_name(run.plan, server.id)} was down when the plan was made, but now {why}"
-        raise GateFailed(GateResult("R7 leaving", Verdict.FAIL, what, remedy=PLAN_AGAIN))
-    here = voters_in_sync(health)
-    new = {n.id for n in health.newcomers}
-    overrides = set(run.plan.options.overrides)
+    if not leaver.up:
+        _check_still_down(run, health.topology, leaver)
+
     if server.votes:
-        up = server.id in here
-        name = leaver.host
-        for reason in why_vote_must_stay(live, after, here, new, server.id, up=up, overrides=overrides, name=name):
+        in_sync = voters_in_sync(health)
+        reasons = why_vote_must_stay(
+            before=live,
+            after=after,
+            in_sync=in_sync,
+            newcomers={newcomer.id for newcomer in health.newcomers},
+            server_id=server.id,
+            up=server.id in in_sync,
+            overrides=set(run.plan.options.overrides),
+            name=leaver.host,
+        )
+        if reasons:
+            reason = reasons[0]
             summary = "; ".join((reason.what, *reason.evidence))
-            raise GateFailed(GateResult(f"{reason.rule} leaving", Verdict.FAIL, summary, remedy="zkprov status"))
+            raise GateFailed(failed_gate(Gate.LEAVING, summary, rule=Rule(reason.rule), remedy=STATUS))
     check_one_quorum(health.topology, live, after, after.get(server.id) or server)
+
+
+def _check_still_down(run: ActiveRun, topology: Topology, leaver: Leaver) -> None:
+    """Raises `GateFailed` if a server that was down may run now, unless it serves on a host where zkprov can stop it."""
+    named = member_named(topology, leaver.host or str(leaver.server.id))
+    if leaver.host and named.up:
+        return
+    if why := why_may_be_up(topology, named):
+        summary = f"{server_name(run.plan, leaver.server.id)} was down when the plan was made, but now {why}"
+        raise GateFailed(failed_gate(Gate.LEAVING, summary, rule=Rule.COMPLETE_REMOVAL, remedy=PLAN_AGAIN))
 
 
 def retire(run: ActiveRun, step: Step) -> str:
@@ -141,56 +184,88 @@ def retire(run: ActiveRun, step: Step) -> str:
     The first record comes before all that, so that every survey asks for the server from then on.
     """
     leaver = run.plan.leaver(step.server)
-    health = run.gates.wait_until_passed(expect=step.after)
-    ledger = ledger_in(health.topology)
-    before = _own_entry(run, step.server, ledger)
-    if before is not None and before.fate in (SET_ASIDE, *GONE):
+    topology = run.gates.wait_until_passed(expect=step.after).topology
+    earlier_entry = _own_entry(run, step.server, ledger_in(topology))
+    if earlier_entry is not None and earlier_entry.fate in (SET_ASIDE, *GONE):
         run.ledger.remove_member(step.server)
-        return (
-            f"its data is at {before.where}" if before.fate == SET_ASIDE else f"its disk is confirmed as {before.fate}"
-        )
-    facts = health.topology.survey.by_name(leaver.host)
-    disk = health.topology.survey.disk(leaver.host)
-    last = _config_on(disk) or (before.last_list if before else None)
-    record = before or _new_entry(run, leaver, last)
-    run.ledger.retire(record)
+        return _describe_fate(earlier_entry)
+
+    disk = topology.survey.disk(leaver.host)
+    entry = earlier_entry or _new_entry(run, leaver, _config_on(disk))
+    run.ledger.retire(entry)
+
     host = _host_of(run, leaver)
-    begun = host is not None and was_checked_before(health.topology, before, host.host)
-    why_not = "" if begun else why_not_its_disk(disk, leaver.server, left=True)
-    if host is None or why_not:
-        if host is not None and facts is not None and facts.up:
-            stop = GateResult(
-                Gate.OWN_DISK, Verdict.FAIL, f"{leaver.host}: {why_not}", remedy=f"zkprov render {leaver.host} --diff"
-            )
-            raise GateFailed(stop)
-        gone = f"zkprov retired attest {step.server} --destroyed --reason …"
-        if host is None and leaver.up and leaver.host:
-            what = f"{leaver.host} cannot be reached, but it served when the plan was made: its server may still run"
-            remedy = f"zkprov resume  when {leaver.host} can be reached again; if it never can, first: {gone}"
-            raise GateFailed(GateResult(Gate.STOPPED, Verdict.UNKNOWN, what, remedy=remedy))
-        why = f" ({why_not})" if host is not None else ""
-        return f"recorded{why}; its disk can vote until you confirm that it is gone: {gone}"
+    if host is None:
+        return _leave_unreachable(leaver)
+    facts = topology.survey.by_name(leaver.host)
+    was_checked = was_checked_before(topology, earlier_entry, host.host)
+    if not was_checked and (why := why_not_its_disk(disk, leaver.server, left=True)):
+        return _leave_foreign_disk(leaver, why, is_running=facts is not None and facts.up)
+
     take_fence(run, host, step)
-    drained = _drain(run, leaver) if facts is not None and facts.serving else ""
+    clients_left = _drain(run, leaver) if facts is not None and facts.serving else ""
+    disk_after_stop = _stop_for_good(run, host, step)
+    last_config = _config_on(disk_after_stop) or _config_on(disk) or entry.last_list
+    folder = _move_data_aside(run, host, step, msgspec.structs.replace(entry, last_list=last_config))
+    return f"stopped and disabled{clients_left}; its data was moved to {folder}"
+
+
+def _describe_fate(entry: Retired) -> str:
+    if entry.fate == SET_ASIDE:
+        return f"its data is at {entry.where}"
+    return f"its disk is confirmed as {entry.fate}"
+
+
+def _leave_unreachable(leaver: Leaver) -> str:
+    """The step's result for a host that zkprov cannot reach. Raises `GateFailed` if its server may still run."""
+    if leaver.up and leaver.host:
+        summary = f"{leaver.host} cannot be reached, but it served when the plan was made: its server may still run"
+        when = f"when {leaver.host} can be reached again; if it never can, first: {_attest_command(leaver)}"
+        raise GateFailed(unknown_gate(Gate.STOPPED, summary, remedy=NarrowSuggestion("zkprov resume", when)))
+    return f"recorded; {_how_to_confirm(leaver)}"
+
+
+def _leave_foreign_disk(leaver: Leaver, why: str, *, is_running: bool) -> str:
+    """The step's result for a host whose files may be another server's. Raises `GateFailed` if a server runs there."""
+    if is_running:
+        compare = Suggestion(f"zkprov render {leaver.host} --diff")
+        raise GateFailed(failed_gate(Gate.OWN_DISK, f"{leaver.host}: {why}", remedy=compare))
+    return f"recorded ({why}); {_how_to_confirm(leaver)}"
+
+
+def _how_to_confirm(leaver: Leaver) -> str:
+    return f"its disk can vote until you confirm that it is gone: {_attest_command(leaver)}"
+
+
+def _attest_command(leaver: Leaver) -> str:
+    return f"zkprov retired attest {leaver.server.id} --destroyed --reason …"
+
+
+def _stop_for_good(run: ActiveRun, host: Host, step: Step) -> Disk | None:
+    """Disables and stops the server. Returns its disk as it is then. Raises `GateFailed` if a server still answers."""
     _check_still_removed(run, step)
-    run.events.emit(Acting(what=f"{leaver.host}: disable, stop, move its data aside"))
+    run.events.emit(Acting(what=f"{host.name}: disable, stop, move its data aside"))
     host.service.disable()
     host.service.stop(STOP_S)
-    seen = run.ensemble.survey([leaver.host], clients=False).servers[0]
-    if seen.up:
-        what = f"{leaver.host} still answers after its stop: {seen.srvr}"
-        remedy = f"find out which server runs on {leaver.host}"
-        raise GateFailed(GateResult(Gate.STOPPED, Verdict.FAIL, what, remedy=remedy))
-    last = _config_on(seen.disk.value) or last
+
+    facts = run.ensemble.survey([host.name], clients=False).servers[0]
+    if facts.up:
+        summary = f"{host.name} still answers after its stop: {facts.srvr}"
+        raise GateFailed(failed_gate(Gate.STOPPED, summary, remedy=f"find out which server runs on {host.name}"))
+    return facts.disk.value
+
+
+def _move_data_aside(run: ActiveRun, host: Host, step: Step, entry: Retired) -> str:
+    """Returns the folder that has the data now. The ledger names it before the move, so that it is known after a crash."""
     label = f"retired-{step.server}-{run.plan.id}"
-    run.ledger.retire(msgspec.structs.replace(record, where=place_aside(host.host, label), last_list=last))
+    run.ledger.retire(msgspec.structs.replace(entry, where=place_aside(host.host, label)))
     _check_still_removed(run, step)
-    where = host.data.set_aside(label)
-    run.ledger.retire(msgspec.structs.replace(record, where=where, fate=SET_ASIDE, last_list=last))
-    if last is not None:
+    folder = host.data.set_aside(label)
+    run.ledger.retire(msgspec.structs.replace(entry, where=folder, fate=SET_ASIDE))
+    if entry.last_list is not None:
         # otherwise the version last confirmed there is all that is known about the configuration on this disk
         run.ledger.remove_member(step.server)
-    return f"stopped and disabled{drained}; its data was moved to {where}"
+    return folder
 
 
 def _check_still_removed(run: ActiveRun, step: Step) -> None:
@@ -199,27 +274,40 @@ def _check_still_removed(run: ActiveRun, step: Step) -> None:
     run.fence(step.number)
     live = run.ledger.live()
     if step.server in live.ids:
-        what = f"the members are {live}: another client has added {server_name(run.plan, step.server)} again"
-        raise StaleError(what, remedy=PLAN_AGAIN)
+        problem = f"the members are {live}: another client has added {server_name(run.plan, step.server)} again"
+        raise StaleError(problem, remedy=PLAN_AGAIN)
 
 
 def _own_entry(run: ActiveRun, server_id: int, ledger: LedgerEntries | None) -> Retired | None:
     """The entry that this run has made. Another run's entry for the same id is about another disk."""
-    entries = ledger.retired if ledger is not None else ()
-    return next((r for r in entries if r.id == server_id and r.reason.startswith(_reason(run))), None)
+    if ledger is None:
+        return None
+    for entry in ledger.retired:
+        if entry.id == server_id and entry.reason.startswith(_reason(run)):
+            return entry
+    return None
 
 
-def _new_entry(run: ActiveRun, leaver: Leaver, last: Members | None) -> Retired:
+def _new_entry(run: ActiveRun, leaver: Leaver, last_config: Members | None) -> Retired:
+    """The entry for a server whose disk is still in place."""
     host = run.ensemble.inventory.host(leaver.host)
-    name = leaver.host or plain_name(leaver.server.address.host)
-    client = host.client if host else client_of(leaver.server)
-    return Retired(leaver.server.id, name, client, run.ledger.now_ms(), "", LEFT_BEHIND, last, _reason(run))
+    return Retired(
+        id=leaver.server.id,
+        host=leaver.host or plain_name(leaver.server.address.host),
+        client=host.client if host else client_of(leaver.server),
+        since_ms=run.ledger.now_ms(),
+        fate=LEFT_BEHIND,
+        last_list=last_config,
+        reason=_reason(run),
+    )
 
 
 def _reason(run: ActiveRun) -> str:
-    origin = f"run {run.plan.id} by {run.plan.made_by}"
-    # on one line, as the ledger is read
-    return printable(f"{origin}: {run.plan.options.reason}" if run.plan.options.reason else origin)
+    """The reason in this run's entries, on one line, as the ledger is read."""
+    reason = f"run {run.plan.id} by {run.plan.made_by}"
+    if run.plan.options.reason:
+        reason += f": {run.plan.options.reason}"
+    return printable(reason)
 
 
 def _config_on(disk: Disk | None) -> Members | None:
@@ -236,30 +324,31 @@ def _host_of(run: ActiveRun, leaver: Leaver) -> Host | None:
         host.fence.held_by()
     except (InterruptedRun, BusyError):
         raise
-    except ZkprovError as problem:
-        if run.ensemble.quick_look(leaver.host).up:
+    except ZkprovError as error:
+        if run.ensemble.probes.ask(leaver.host).up:
             raise
-        run.events.emit(Acting(what=f"{leaver.host} remains as it is: {problem.problem}"))
+        run.events.emit(Acting(what=f"{leaver.host} remains as it is: {error.problem}"))
         return None
     return host
 
 
 def _drain(run: ActiveRun, leaver: Leaver) -> str:
     """Wait until the server has no clients, for at most `drain_s` seconds. Returns how many are left, in words."""
-    began = run.clock.monotonic()
+    drain_s = run.plan.options.drain_s
+    deadline = Deadline(drain_s, run.clock)
     while True:
-        cons = run.ensemble.survey([leaver.host]).servers[0].cons
-        if cons.value is None:
+        sessions = run.ensemble.survey([leaver.host]).servers[0].cons.value
+        if sessions is None:
             return "; number of its clients unknown"
-        left_s = run.plan.options.drain_s - (run.clock.monotonic() - began)
-        if not cons.value:
+        if not sessions:
             return ""
+
+        left_s = deadline.left_s
         if left_s <= 0:
-            sessions = f"{len(cons.value)} client session{'s' if len(cons.value) > 1 else ''}"
-            return f"; {sessions} still open after {short_duration(run.plan.options.drain_s)}"
-        run.events.emit(Draining(clients=len(cons.value), left_s=round(left_s, 1), of_s=run.plan.options.drain_s))
+            return f"; {describe_sessions(len(sessions))} still open after {short_duration(drain_s)}"
+        run.events.emit(Draining(clients=len(sessions), left_s=round(left_s, 1), of_s=drain_s))
         run.checkpoint()
-        run.gates.pause(min(left_s, DRAIN_POLL_S))
+        run.pause(min(left_s, DRAIN_POLL_S))
 
 
 STEPS = {
@@ -282,7 +371,8 @@ class RemoveHandler(Handler):
         gone = [leaver.host for leaver in run.plan.leavers if leaver.host and leaver.server.id not in members]
         if not gone or inventory.lab:
             return Summary()
-        clean_up = f"remove {' and '.join(gone)} from {inventory.path}, or add-node --all-missing adds it again"
+        names = " and ".join(gone)
+        clean_up = manual_step(f"remove {names} from {inventory.path}, or add-node --all-missing adds it again")
         return Summary(next=(clean_up,))
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
@@ -291,27 +381,31 @@ class RemoveHandler(Handler):
             with contextlib.suppress(ZkprovError):
                 if step.server in run.ledger.live().ids:
                     return f"{name} is an observer now, not a voter"
-        rest = "" if step.kind is StepKind.SETTLE else "; it must still be stopped and its data moved aside (R7)"
-        return f"{name} is no longer a member{rest}"
+        if step.kind is StepKind.SETTLE:
+            return f"{name} is no longer a member"
+        return f"{name} is no longer a member; it must still be stopped and its data moved aside (R7)"
 
-    def left_to_do(self, plan: Plan, live: Members) -> tuple[str, ...]:
+    def left_to_do(self, plan: Plan, live: Members) -> Suggestions:
         names = names_still_to_remove(plan, live)
-        return (f"zkprov remove-node {' '.join(names)}",) if names else ()
+        if not names:
+            return ()
+        return (Suggestion("zkprov remove-node " + " ".join(names)),)
 
     def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
         if undone is not None:
             return super().give_up(run, step, undone)
-        removed = step.server not in run.ledger.live().ids
-        if removed and _own_entry(run, step.server, ledger_in(run.gates.health().topology)) is None:
-            # its disk can still vote
-            run.ledger.retire(_new_entry(run, run.plan.leaver(step.server), None))
+        if step.server not in run.ledger.live().ids:
+            # its disk can still vote, so the ledger must know it
+            ledger = ledger_in(run.gates.health().topology)
+            if _own_entry(run, step.server, ledger) is None:
+                run.ledger.retire(_new_entry(run, run.plan.leaver(step.server), last_config=None))
         return run.ledger.live()
 
     def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
         if step.server in live.ids:
             return ServerState("remains an observer")
-        is_running = run.ensemble.inventory.host(step.host) is not None and run.ensemble.quick_look(step.host).up
-        stop = f"zkprov remove-node {step.host}  stops it and moves its data aside"
+        is_running = run.ensemble.inventory.host(step.host) is not None and run.ensemble.probes.ask(step.host).up
+        stop = NarrowSuggestion(f"zkprov remove-node {step.host}", "stops it and moves its data aside")
         text = "is no longer a member; its disk is recorded (zkprov retired list)"
         return ServerState(text, more=(stop,) if is_running else ())
 

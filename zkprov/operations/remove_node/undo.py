@@ -13,10 +13,10 @@ def undo_leaver(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """Give the server its vote back, if the operator aborts the run. None if it stays removed or an observer."""
     run.fence(step.number)
     live = run.ledger.live()
-    meant = run.plan.server(step.server)
+    planned = run.plan.server(step.server)
     present = config_line_of(run.plan, live, step.server)
     if present is None:
         return None
-    if present.role is meant.role:
+    if present.role is planned.role:
         return NOTHING_CHANGED
-    return give_vote_back(run, step, live, meant) if cause is UndoCause.ABORT else None
+    return give_vote_back(run, step, live, planned) if cause is UndoCause.ABORT else None

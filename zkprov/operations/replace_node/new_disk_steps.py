@@ -6,15 +6,17 @@ The member is in the configuration already, so nothing is reconfigured. It canno
 
 from __future__ import annotations
 
+from collections.abc import Set
 from functools import partial
 
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.newcomers import newcomers_in
 from zkprov.checks.cluster.topology import release_of
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_new
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import failed_gate
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting
@@ -30,11 +32,13 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.from_members import take_from_members
-from zkprov.operations.add_node.steps import preflight
+from zkprov.operations.add_node.steps import install, preflight
 from zkprov.operations.replace_node.plan import OthersAreNoQuorum, return_blocker
-from zkprov.operations.replace_node.undo import server_state, undo_return
+from zkprov.operations.replace_node.undo import server_state, set_aside_label, undo_return
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
@@ -42,70 +46,94 @@ from zkprov.plan.step import Step, StepKind
 
 def bring_back(run: ActiveRun, step: Step) -> str:
     """Start the member, and wait until it is in sync. Then record it as a newcomer. Other members may still be missing."""
-    meant = run.plan.server(step.server)
+    server = run.plan.server(step.server)
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
-    render = partial(render_member, run.ensemble, step.host, meant, live_of(health), release_of(health.topology))
+    render = partial(_render_files, run, step, health)
     take_from_members(run.ensemble, step.host, health.topology, render)
     host = run.ensemble.host(step.host)
+
     began = run.clock.monotonic()
     facts = health.topology.survey.by_name(step.host)
-    # a server that an earlier attempt has started may serve already
-    if not (facts is not None and facts.serving and host.fence.held_by() == run.plan.id):
-        _configure_and_start(run, host, step, meant, health)
+    is_started_by_earlier_attempt = facts is not None and facts.serving and host.fence.held_by() == run.plan.id
+    if not is_started_by_earlier_attempt:
+        _configure_and_start(run, host, step, server, health)
         await_serving(run, host, step)
     run.stands = f"{step.host} runs on its new disk"
+    health = _record_return(run, step, server)
+    run.stands = ""
+
+    took = short_duration(round(run.clock.monotonic() - began, 1))
+    summary = f"serves again after {took}"
+    if server.votes:
+        summary += " as a newcomer"
+    absent = len(not_serving(health.topology))
+    return f"{summary}; {agreement(live_of(health), absent)}"
+
+
+def _record_return(run: ActiveRun, step: Step, server: Server) -> Health:
+    """Waits until the member passes the gates too, and records it in the ledger."""
     run.gates.leaving = excused_ids(run.plan, step.number + 1)
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
     run.gates.keep_last()
     run.record_intent(step)
+
     live = live_of(health)
-    new = record_newcomer(run, health, live, step.server, step.host, new_disk=True) if meant.votes else frozenset[int]()
-    confirm_on_disks(run, health, live, new)
-    run.stands = ""
-    took = short_duration(round(run.clock.monotonic() - began, 1))
-    newcomer = " as a newcomer" if meant.votes else ""
-    return f"serves again after {took}{newcomer}; {agreement(live, len(not_serving(health.topology)))}"
+    recorded: Set[int] = frozenset()
+    if server.votes:
+        recorded = record_newcomer(run, health, live, step.server, step.host, new_disk=True)
+    confirm_on_disks(run, health, live, recorded)
+    return health
 
 
-def _configure_and_start(run: ActiveRun, host: Host, step: Step, meant: Server, health: Health) -> None:
-    if host.fence.held_by() != run.plan.id and (why := why_not_new(health.topology.survey.by_name(step.host), meant)):
-        remedy = f"check the files on {step.host}, move away what is not needed, then plan again"
-        raise GateFailed(GateResult("R5 disk", Verdict.FAIL, f"{step.host}: {why}", remedy=remedy))
-    _check_rules(run, health, step, meant)
+def _configure_and_start(run: ActiveRun, host: Host, step: Step, server: Server, health: Health) -> None:
+    if host.fence.held_by() != run.plan.id:
+        _check_disk_is_new(health, step, server)
+    _check_rules(run, health, step, server)
     take_fence(run, host, step)
     run.checkpoint()
     if not run.gates.fresh:
         health = run.gates.wait_until_passed()
+
     if host.data.has_folders():
         host.service.stop(STOP_S)
         run.fence(step.number)
-        where = host.data.set_aside(f"set-aside-{run.plan.id}" + (f"-{run.attempt}" if run.attempt else ""))
-        run.events.emit(Acting(what=f"{step.host}: its former files were moved to {where}"))
+        folder = host.data.set_aside(set_aside_label(run))
+        run.events.emit(Acting(what=f"{step.host}: its former files were moved to {folder}"))
+
     live = live_of(health)
-    check_one_quorum(health.topology, live, live, meant)
-    preflight(run, step, health, meant, excused_ids(run.plan, step.number))
-    files = render_member(run.ensemble, step.host, meant, live, release_of(health.topology))
-    run.events.emit(Acting(what=f"{step.host}: install, configure ({', '.join(sorted(files))}), start"))
-    run.meters.start("installing", step.host)
-    host.new_server.install()
-    run.fence(step.number)
+    check_one_quorum(health.topology, live, live, server)
+    preflight(run, step, health, server, excused=excused_ids(run.plan, step.number))
+    files = _render_files(run, step, health)
+    install(run, host, step, files)
     host.new_server.configure_and_start(dict(files), run.holder)
 
 
-def _check_rules(run: ActiveRun, health: Health, step: Step, meant: Server) -> None:
+def _render_files(run: ActiveRun, step: Step, health: Health) -> dict[str, str]:
+    server = run.plan.server(step.server)
+    release = release_of(health.topology)
+    return render_member(run.ensemble, step.host, server=server, live=live_of(health), release=release)
+
+
+def _check_disk_is_new(health: Health, step: Step, server: Server) -> None:
+    if why := why_not_new(health.topology.survey.by_name(step.host), server):
+        remedy = f"check the files on {step.host}, move away what is not needed, then plan again"
+        raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=remedy))
+
+
+def _check_rules(run: ActiveRun, health: Health, step: Step, server: Server) -> None:
     """Check by the latest survey that the others are a quorum (R4), and that newcomers are not (R2). Raises `GateFailed`."""
     live = live_of(health)
     newcomers = {newcomer.id for newcomer in newcomers_in(health.topology, run.plan.options.season_s)}
-    blocker = return_blocker(live, meant, voters_in_sync(health), newcomers)
+    blocker = return_blocker(live, server, voters_in_sync(health), newcomers)
     if isinstance(blocker, OthersAreNoQuorum):
-        server_list = ", ".join(member_name(health.topology, i) for i in sorted(blocker.in_sync)) or "none"
-        summary = f"without {step.host} too few voters are in sync: {server_list}; {live.quorums.describe()}"
-        raise GateFailed(GateResult("R4 spare", Verdict.FAIL, summary, remedy="zkprov status"))
+        in_sync = ", ".join(member_name(health.topology, voter) for voter in sorted(blocker.in_sync)) or "none"
+        summary = f"without {step.host} too few voters are in sync: {in_sync}; {live.quorums.describe()}"
+        raise GateFailed(failed_gate(Gate.SPARE, summary, rule=Rule.SPARE_VOTER, remedy=STATUS))
     if blocker is not None:
         # a heal remains unfinished, and so blocks every other command
         again = "zkprov resume" if run.plan.split is not None else f"zkprov replace-node {step.host} --same-host"
         remedy = f"wait until their newcomer period is over, then: {again}"
-        raise GateFailed(GateResult("R2 newcomers", Verdict.FAIL, str(blocker), remedy=remedy))
+        raise GateFailed(failed_gate(Gate.NEWCOMERS, str(blocker), rule=Rule.NEWCOMERS, remedy=remedy))
 
 
 STEPS = {StepKind.RETURN: StepHandler(bring_back, undo_return, hooks="local")}
@@ -117,8 +145,8 @@ class NewDiskHandler(Handler):
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return run.stands or f"{step.host} {server_state(run, step).text}"
 
-    def left_to_do(self, plan: Plan, live: Members) -> tuple[str, ...]:
-        return tuple(f"zkprov replace-node {member.host} --same-host" for member in plan.restarted)
+    def left_to_do(self, plan: Plan, live: Members) -> Suggestions:
+        return tuple(Suggestion(f"zkprov replace-node {member.host} --same-host") for member in plan.restarted)
 
     def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
         return server_state(run, step)

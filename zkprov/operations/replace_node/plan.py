@@ -9,7 +9,7 @@ a newcomer. Until it is in sync it has no vote: from 3.6 on, `db.autocreate=fals
 
 from __future__ import annotations
 
-from collections.abc import Set
+from collections.abc import Sequence, Set
 from typing import ClassVar
 
 import msgspec
@@ -25,21 +25,30 @@ from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.plan import AddPlanner, AddRequest, joiner_notes, joiners_of, plan_add
-from zkprov.operations.proved_steps import make_step, unproved, with_wait
-from zkprov.operations.remove_node.plan import RemovePlanner, notes_of, why_not_remove
+from zkprov.operations.proved_steps import make_step, unproved, wait_after, with_wait
+from zkprov.operations.remove_node.plan import RemovePlanner, leaver_notes, why_not_remove
 from zkprov.plan.admission import why_id_not_new, why_other_release
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import failures, listed, names_in, quorum_size
-from zkprov.plan.plan import WHILE_DOWN_FORMAT, Joiner, Options, Plan, Refusal, Restarted
+from zkprov.plan.plan import WHILE_DOWN_FORMAT, Joiner, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of, with_backup
 from zkprov.plan.quorum_groups import group_notes
-from zkprov.plan.refusals import AGAIN, refusal_for, why_state_forbids
-from zkprov.plan.step import Step, StepKind
+from zkprov.plan.refusals import (
+    AGAIN,
+    SHOW_MEMBERS,
+    SHOW_QUORUMS,
+    refusal_for,
+    refuse_maybe_running,
+    remove_and_add,
+    why_state_forbids,
+)
+from zkprov.plan.step import StepKind
 
 
 class ReplaceRequest(AddRequest, frozen=True):
@@ -64,71 +73,77 @@ def plan_replace(health: Health, inventory: Inventory, request: ReplaceRequest) 
     `health` must be checked for a change, by a survey that includes the new host, with `old` excused
     if it is down.
     """
-    dead = health.topology.live is not None and not member_named(health.topology, request.old).up
-    made = (_out_and_in if dead else _in_and_out)(health, inventory, request)
-    return made if isinstance(made, Refusal) else with_backup(made, health, inventory)
+    live = health.topology.live
+    if live is None or member_named(health.topology, request.old).up:
+        plan = _add_then_remove(health, inventory, request)
+    else:
+        plan = _remove_then_add(health, live, inventory, request)
+    if isinstance(plan, Refusal):
+        return plan
+    return with_backup(plan, health, inventory)
 
 
-def _in_and_out(health: Health, inventory: Inventory, request: ReplaceRequest) -> Plan | Refusal:
-    added = plan_add(health, inventory, request)
-    if isinstance(added, Refusal):
-        return added
-    leaver = member_named(health.topology, request.old)
-    if refusal := why_not_remove(leaver, health, inventory, request.command):
+def _add_then_remove(health: Health, inventory: Inventory, request: ReplaceRequest) -> Plan | Refusal:
+    addition = plan_add(health, inventory, request)
+    if isinstance(addition, Refusal):
+        return addition
+    old = member_named(health.topology, request.old)
+    if refusal := why_not_remove(old, health, inventory, request.command):
         return refusal
-    new = added.joiners[0]
-    steps = list(added.steps)
-    if new.server.votes:
-        steps.append(_season(steps, new, request.options.season_s))
-    came = frozenset({new.server.id}) & added.final.voters
-    walk = RemovePlanner(health, added.final.at_version(added.base.version), request.options, steps, came)
-    if stop := walk.remove(leaver, inventory):
-        return refusal_for(stop, request.command)
-    notes = (*added.notes, *notes_of(health, _without_overrides(request), walk.leavers))
-    leavers = tuple(walk.leavers)
+
+    new = addition.joiners[0].server
+    steps = list(addition.steps)
+    if new.votes:
+        # until the newcomer period of the new server ends, the old disk is the safer one
+        steps.append(wait_after(steps[-1], StepKind.SEASON, request.options.season_s))
+
+    members = addition.final.at_version(addition.base.version)
+    remover = RemovePlanner(health, members, request.options, steps=steps, new_voters=members.voters & {new.id})
+    if reason := remover.remove(old, inventory):
+        return refusal_for(reason, request.command)
+    plan = msgspec.structs.replace(
+        addition, kind=PlanKind.REPLACE.value, steps=tuple(remover.steps), leavers=tuple(remover.leavers)
+    )
+    return plan.with_notes(*leaver_notes(health.topology, remover.leavers))
+
+
+def _remove_then_add(health: Health, live: Members, inventory: Inventory, request: ReplaceRequest) -> Plan | Refusal:
+    old = member_named(health.topology, request.old)
+    refusal = why_state_forbids(health, request.command) or why_not_remove(old, health, inventory, request.command)
+    if refusal:
+        return refusal
+    # check the new server before the old one is removed
+    joiner = _checked_joiner(health, inventory, request)
+    if isinstance(joiner, Refusal):
+        return joiner
+
+    remover = RemovePlanner(health, live, request.options)
+    if reason := remover.remove(old, inventory):
+        return refusal_for(reason, request.command)
+    adder = AddPlanner(health, remover.members, request, steps=remover.steps)
+    if refusal := adder.add(joiner):
+        return refusal
+
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.REPLACE, steps=adder.steps)
     return msgspec.structs.replace(
-        added, kind=PlanKind.REPLACE.value, steps=tuple(walk.steps), leavers=leavers, notes=notes
+        plan,
+        joiners=(joiner,),
+        leavers=tuple(remover.leavers),
+        unseasoned=tuple(newcomer.id for newcomer in adder.first_newcomers),
+        notes=(
+            *group_notes([joiner], adder.steps),
+            *joiner_notes(health, request),
+            *leaver_notes(health.topology, remover.leavers),
+        ),
     )
 
 
-def _out_and_in(health: Health, inventory: Inventory, request: ReplaceRequest) -> Plan | Refusal:
-    live = health.topology.live
-    assert live is not None  # noqa: S101 — the caller has looked
-    leaver = member_named(health.topology, request.old)
-    stop = why_state_forbids(health, request.command) or why_not_remove(leaver, health, inventory, request.command)
-    if stop:
-        return stop
-    # check the new server before the old one is removed
+def _checked_joiner(health: Health, inventory: Inventory, request: ReplaceRequest) -> Joiner | Refusal:
     joiners = joiners_of(health, inventory, request)
     if isinstance(joiners, Refusal):
         return joiners
     (joiner,) = joiners
-    if known := why_id_not_new(joiner, health, inventory, request.command):
-        return known
-    out = RemovePlanner(health, live, request.options)
-    if why_not := out.remove(leaver, inventory):
-        return refusal_for(why_not, request.command)
-    walk = AddPlanner(health, out.list, request, out.steps)
-    if refusal := walk.add(joiner):
-        return refusal
-    plan = plan_of(health, live, inventory, request, kind=PlanKind.REPLACE, steps=walk.steps)
-    notes = (*group_notes([joiner], walk.steps), *joiner_notes(health, request))
-    notes += notes_of(health, _without_overrides(request), out.leavers)
-    young = tuple(n.id for n in walk.first_newcomers)
-    leavers = tuple(out.leavers)
-    return msgspec.structs.replace(plan, joiners=(joiner,), leavers=leavers, unseasoned=young, notes=notes)
-
-
-def _season(steps: list[Step], new: Joiner, wait_s: float) -> Step:
-    """The wait for the new server's newcomer period. Until then the old disk is the safer one."""
-    after = steps[-1].after
-    left = steps[-1].spare_after
-    return Step(len(steps) + 1, StepKind.SEASON, new.server.id, new.host, after, after, left, wait_s=wait_s)
-
-
-def _without_overrides(request: ReplaceRequest) -> Options:
-    """The options without overrides, which the notes of the new server contain already."""
-    return msgspec.structs.replace(request.options, overrides={})
+    return why_id_not_new(joiner, health, inventory, request.command) or joiner
 
 
 class NewDiskRequest(Request, frozen=True):
@@ -149,83 +164,107 @@ def plan_new_disk(health: Health, inventory: Inventory, request: NewDiskRequest)
     member = member_named(health.topology, request.name)
     server = live.get(member.id) if member.id is not None else None
     if server is None:
-        evidence = (f"the members are {live}",)
         return Refusal(
-            Rule.NONE,
-            f"{request.name} is not a member.",
-            evidence,
-            (Suggestion("zkprov status", "shows the members"),),
+            rule=Rule.NONE,
+            headline=f"{request.name} is not a member.",
+            evidence=(f"the members are {live}",),
+            next=(SHOW_MEMBERS,),
             exit_code=ExitCode.WRONG_USAGE,
         )
-    if refusal := _why_not_start(health, inventory, server, request) or why_state_forbids(health, request.command):
-        return refusal
-    return _plan(health, live, inventory, server, request)
+
+    refusal = (
+        _refuse_unless_down(health, request)
+        or _refuse_host(health, inventory, server, request)
+        or why_state_forbids(health, request.command)
+        or _refuse_return(health, live, server, request)
+    )
+    return refusal or _plan_return(health, live, inventory, server, request)
 
 
-def _why_not_start(health: Health, inventory: Inventory, server: Server, request: NewDiskRequest) -> Refusal | None:
-    """Refuse a member that is not down, that zkprov cannot start, or whose disk is not new."""
+def _refuse_unless_down(health: Health, request: NewDiskRequest) -> Refusal | None:
     member = member_named(health.topology, request.name)
-    again = Suggestion(request.command, AGAIN)
-    evidence: tuple[str, ...]
-    ways: tuple[tuple[str, str], ...]
     if member.up:
-        evidence = ("a server that runs has no new disk",)
-        ways = (Suggestion(f"zkprov replace-node {request.name} NEW", "replaces it by another host"),)
-        return Refusal(Rule.EMPTY_JOINER, f"{request.name} is running.", evidence, ways)
-    if why := why_may_be_up(health.topology, member):
-        ways = (("", f"make sure that {request.name} is stopped, or that it answers"), again)
         return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            f"cannot determine whether {request.name} is down.",
-            (why,),
-            ways,
-            exit_code=ExitCode.NOT_HEALTHY,
+            rule=Rule.EMPTY_JOINER,
+            headline=f"{request.name} is running.",
+            evidence=("a server that runs has no new disk",),
+            next=(Suggestion(f"zkprov replace-node {request.name} NEW", "replaces it by another host"),),
         )
+    if why := why_may_be_up(health.topology, member):
+        return refuse_maybe_running(request.name, why, request.command)
+    return None
+
+
+def _refuse_host(health: Health, inventory: Inventory, server: Server, request: NewDiskRequest) -> Refusal | None:
+    """Refuse a member that zkprov cannot start, whose disk is not new, or whose release is unfit."""
     host = inventory.host(request.name)
     if host is None:
-        ways = (("", f"add it to {inventory.path}, so that zkprov can install and start it"), again)
-        evidence = (f"it is not in the group {inventory.ensemble}",)
+        add_host = manual_step(f"add it to {inventory.path}, so that zkprov can install and start it")
         return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            f"zkprov cannot start {request.name}, because it is not in the inventory.",
-            evidence,
-            ways,
+            rule=Rule.ASK_EVERY_SERVER,
+            headline=f"zkprov cannot start {request.name}, because it is not in the inventory.",
+            evidence=(f"it is not in the group {inventory.ensemble}",),
+            next=(add_host, Suggestion(request.command, AGAIN)),
             exit_code=ExitCode.NOT_HEALTHY,
         )
+    return (
+        _refuse_unless_new_disk(health, server, request)
+        or _refuse_empty_vote(health, host, server, request)
+        or why_other_release(host, health)
+    )
+
+
+def _refuse_unless_new_disk(health: Health, server: Server, request: NewDiskRequest) -> Refusal | None:
     facts = health.topology.survey.by_name(request.name)
     if why := why_unread(facts):
-        ways = (("", f"make its folders on {request.name} readable, or move its old configuration aside"), again)
+        correct = manual_step(f"make its folders on {request.name} readable, or move its old configuration aside")
         return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            f"cannot determine whether the disk of {request.name} is new.",
-            (why,),
-            ways,
+            rule=Rule.ASK_EVERY_SERVER,
+            headline=f"cannot determine whether the disk of {request.name} is new.",
+            evidence=(why,),
+            next=(correct, Suggestion(request.command, AGAIN)),
             exit_code=ExitCode.NOT_HEALTHY,
         )
     if why := why_not_new(facts, server):
         disk = facts.disk.value if facts is not None else None
-        if disk is not None and disk.active:
-            stop = f"find out why it does not answer, and stop it on {request.name} before you move its files"
-            ways = (("", stop), again)
-        else:
-            move = f"if its files are not needed, move them aside on {request.name}, then:"
-            start = Suggestion(f"zkprov restart --only {request.name}", "starts it with its present data")
-            ways = (*([start] if not why_not_start(disk, server) else []), ("", move), (request.command, ""))
-        return Refusal(Rule.EMPTY_JOINER, f"{request.name} has no new disk.", (why,), ways)
-    old = {
-        f"{listed([i], names_in(health.topology))} runs {r}"
-        for i, r in running_releases(health.topology).items()
-        if not r.has_autocreate
-    }
-    if old:
-        evidence = (*sorted(old), "only 3.6 and newer keep an empty server from voting (db.autocreate=false)")
-        role = f" --role {server.role}" if host.role is not server.role else ""
-        ways = (
-            Suggestion(f"zkprov remove-node {request.name}", "first"),
-            Suggestion(f"zkprov add-node {request.name}{role}", "then adds it as a new server"),
+        return Refusal(
+            rule=Rule.EMPTY_JOINER,
+            headline=f"{request.name} has no new disk.",
+            evidence=(why,),
+            next=_suggestions_for_old_disk(disk, server, request),
         )
-        return Refusal(Rule.EMPTY_JOINER, f"{request.name} could vote without data.", evidence, ways)
-    return why_other_release(host, health)
+    return None
+
+
+def _suggestions_for_old_disk(disk: Disk | None, server: Server, request: NewDiskRequest) -> Suggestions:
+    if disk is not None and disk.active:
+        stop = manual_step(f"find out why it does not answer, and stop it on {request.name} before you move its files")
+        return (stop, Suggestion(request.command, AGAIN))
+
+    move_aside = manual_step(f"if its files are not needed, move them aside on {request.name}, then:")
+    if why_not_start(disk, server):
+        return (move_aside, Suggestion(request.command))
+    start = Suggestion(f"zkprov restart --only {request.name}", "starts it with its present data")
+    return (start, move_aside, Suggestion(request.command))
+
+
+def _refuse_empty_vote(health: Health, host: InventoryHost, server: Server, request: NewDiskRequest) -> Refusal | None:
+    """Refuse the return if a member runs a release that lets a server without data vote."""
+    names = names_in(health.topology)
+    too_old = {
+        f"{listed([server_id], names)} runs {release}"
+        for server_id, release in running_releases(health.topology).items()
+        if not release.has_autocreate
+    }
+    if not too_old:
+        return None
+    role = server.role if server.role is not host.role else None
+    return Refusal(
+        rule=Rule.EMPTY_JOINER,
+        headline=f"{request.name} could vote without data.",
+        evidence=(*sorted(too_old), "only 3.6 and newer keep an empty server from voting (db.autocreate=false)"),
+        next=remove_and_add(request.name, role, "then adds it as a new server"),
+    )
 
 
 class OthersAreNoQuorum(msgspec.Struct, frozen=True):
@@ -247,50 +286,84 @@ def return_blocker(
     return None
 
 
-def _plan(
-    health: Health, live: Members, inventory: Inventory, server: Server, request: NewDiskRequest
-) -> Plan | Refusal:
-    here = voters_in_sync(health)
+def _refuse_return(health: Health, live: Members, server: Server, request: NewDiskRequest) -> Refusal | None:
+    """The refusal for what `return_blocker` finds."""
+    in_sync = voters_in_sync(health)
     names = names_in(health.topology)
-    evidence: tuple[str, ...]
-    ways: tuple[tuple[str, str], ...]
-    found = newcomers_in(health.topology, request.options.season_s)
-    blocker = return_blocker(live, server, here, {newcomer.id for newcomer in found})
+    newcomers = newcomers_in(health.topology, request.options.season_s)
+    blocker = return_blocker(live, server, in_sync, {newcomer.id for newcomer in newcomers})
+    if blocker is None:
+        return None
+
     if isinstance(blocker, OthersAreNoQuorum):
-        evidence = (f"{quorum_size(live)}; in sync without {request.name}: {listed(blocker.in_sync, names)}",)
-        missing = listed(live.voters - here - {server.id}, names)
-        ways = (("", f"bring {missing} back first, then:"), (request.command, ""))
-        return Refusal(Rule.SPARE_VOTER, f"without {request.name}, the others are not a quorum.", evidence, ways)
-    if blocker is not None:
-        awaited = newcomers_to_await(live, found, server.id)
-        evidence = (
+        missing = listed(live.voters - in_sync - {server.id}, names)
+        return Refusal(
+            rule=Rule.SPARE_VOTER,
+            headline=f"without {request.name}, the others are not a quorum.",
+            evidence=(f"{quorum_size(live)}; in sync without {request.name}: {listed(blocker.in_sync, names)}",),
+            next=(manual_step(f"bring {missing} back first, then:"), Suggestion(request.command)),
+        )
+
+    wait_s = newcomers_to_await(live, newcomers, server.id)[-1].left_s
+    return Refusal(
+        rule=Rule.NEWCOMERS,
+        headline="the newest voters could elect a leader on their own.",
+        evidence=(
             quorum_size(live),
             f"{len(blocker.unseasoned)} would be newcomers: {listed(blocker.unseasoned, names)}",
             f"{request.name} counts as one, because its data is new",
-        )
-        ways = ((request.command, f"again, in {short_duration(awaited[-1].left_s)}"),)
-        return Refusal(Rule.NEWCOMERS, "the newest voters could elect a leader on their own.", evidence, ways)
-    host = request.name
-    undo = f"stop {request.name}, move its new files aside"
-    proofs = prove_step(health.topology, live, live, server)
-    step = make_step(health, StepKind.RETURN, server.id, host, live, live, here | {server.id}, proofs, undo)
+        ),
+        next=(Suggestion(request.command, f"again, in {short_duration(wait_s)}"),),
+    )
+
+
+def _plan_return(
+    health: Health, live: Members, inventory: Inventory, server: Server, request: NewDiskRequest
+) -> Plan | Refusal:
+    step = make_step(
+        health=health,
+        kind=StepKind.RETURN,
+        server=server.id,
+        host=request.name,
+        before=live,
+        after=live,
+        here=voters_in_sync(health) | {server.id},
+        proofs=prove_step(health.topology, live, live, server),
+        undo=f"stop {request.name}, move its new files aside",
+    )
     if states := unproved(step.proofs):
-        ways = (Suggestion("zkprov prove", "shows which servers could elect a leader"),)
-        return Refusal(Rule.ONE_QUORUM, f"two quorums could exist while {host} comes back.", states, ways)
+        return Refusal(
+            rule=Rule.ONE_QUORUM,
+            headline=f"two quorums could exist while {request.name} comes back.",
+            evidence=states,
+            next=(SHOW_QUORUMS,),
+        )
+
     steps = with_wait(step, request.options.settle_s)
     plan = plan_of(health, live, inventory, request, kind=PlanKind.NEW_DISK, steps=steps)
-    notes = [f"until {host} is in sync, the ensemble tolerates {failures(tolerated_failures(live.quorums, here))}"]
-    if server.votes:
-        season = short_duration(request.options.season_s)
-        notes.append(f"{host} is a newcomer for {season}; never start its former disk anywhere")
-    notes += [f"shorter newcomer period: {request.options.reason}"] if request.options.reason else []
-    restarted = (Restarted(host, server, up=False),)
-    others = tuple(n.id for n in found if n.id != server.id)
+    newcomers = newcomers_in(health.topology, request.options.season_s)
     stay_down = tuple(sorted(not_serving(health.topology) - {server.id}))
-    if stay_down:
-        notes.append(f"not started, and not waited for: {listed(stay_down, names)}")
-        plan = msgspec.structs.replace(plan, format=WHILE_DOWN_FORMAT)
     plan = msgspec.structs.replace(
-        plan, restarted=restarted, notes=tuple(notes), unseasoned=others, stay_down=stay_down
+        plan,
+        restarted=(Restarted(request.name, server, up=False),),
+        unseasoned=tuple(newcomer.id for newcomer in newcomers if newcomer.id != server.id),
+        stay_down=stay_down,
+        format=WHILE_DOWN_FORMAT if stay_down else plan.format,
+        notes=_return_notes(health, live, server, request, stay_down),
     )
     return with_backup(plan, health, inventory)
+
+
+def _return_notes(
+    health: Health, live: Members, server: Server, request: NewDiskRequest, stay_down: Sequence[int]
+) -> tuple[str, ...]:
+    tolerated = tolerated_failures(live.quorums, voters_in_sync(health))
+    notes = [f"until {request.name} is in sync, the ensemble tolerates {failures(tolerated)}"]
+    if server.votes:
+        period = short_duration(request.options.season_s)
+        notes.append(f"{request.name} is a newcomer for {period}; never start its former disk anywhere")
+    if request.options.reason:
+        notes.append(f"shorter newcomer period: {request.options.reason}")
+    if stay_down:
+        notes.append(f"not started, and not waited for: {listed(stay_down, names_in(health.topology))}")
+    return tuple(notes)

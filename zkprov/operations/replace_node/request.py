@@ -31,34 +31,44 @@ def request_replace(
     """
     host = host_to_add(ensemble, new)
     survey = ensemble.survey()
-    known = check_health(survey)
+    topology = check_health(survey).topology
     members, _ = members_leaving(ensemble, (old,))
     if not members:
         raise BadInput(f"{old} is no longer a member", place=survey.ensemble, remedy=f"zkprov add-node {new}")
-    leaver = member_named(known.topology, members[0])
-    member = known.topology.live.get(leaver.id) if known.topology.live and leaver.id is not None else None
-    if leaver.name == host.name or (member is not None and host.is_server(member)):
-        what = f"{new} is {old}: a server cannot replace itself"
+
+    leaver = member_named(topology, members[0])
+    line = topology.live.get(leaver.id) if topology.live and leaver.id is not None else None
+    if leaver.name == host.name or (line is not None and host.is_server(line)):
+        problem = f"{new} is {old}: a server cannot replace itself"
         remedy = f"name another host; if {old} has a new disk: zkprov replace-node {old} --same-host"
-        raise BadInput(what, place=ensemble.inventory.path, remedy=remedy)
+        raise BadInput(problem, place=ensemble.inventory.path, remedy=remedy)
     check_resolves(ensemble, host)
+
     role = Role.OBSERVER if leaver.part == "observer" else Role.PARTICIPANT
-    options = msgspec.structs.replace(options, role=role)
-    request = ReplaceRequest(new_provenance(ensemble, made_by), options, (host,), leaver.name)
-    health = steady_health(ensemble, frozenset() if leaver.up or leaver.id is None else frozenset({leaver.id}))
-    made = plan_replace(health, ensemble.inventory, request)
-    return made if isinstance(made, Refusal) else with_preflight(ensemble, made, health, request.command)
+    request = ReplaceRequest(
+        provenance=new_provenance(ensemble, made_by),
+        options=msgspec.structs.replace(options, role=role),
+        hosts=(host,),
+        old=leaver.name,
+    )
+    excused = frozenset() if leaver.up or leaver.id is None else frozenset({leaver.id})
+    health = steady_health(ensemble, excused)
+    plan = plan_replace(health, ensemble.inventory, request)
+    if isinstance(plan, Refusal):
+        return plan
+    return with_preflight(ensemble, plan, health, request.command)
 
 
 def request_new_disk(ensemble: Ensemble, server: str, options: Options, made_by: str | None = None) -> Plan | Refusal:
     """Plan to bring `server` (a name or an id) back on its new disk. Raises `BadInput` if it is not a member."""
     (host,) = present_members(ensemble, (server,))
-    down = not_serving(topology_of(ensemble.last or ensemble.survey()))
+    down = not_serving(topology_of(ensemble.surveys.last or ensemble.survey()))
     request = NewDiskRequest(new_provenance(ensemble, made_by), options, host)
     health = steady_health(ensemble, down)
-    made = plan_new_disk(health, ensemble.inventory, request)
-    if isinstance(made, Refusal):
-        return made
-    meant = made.restarted[0].server
-    render = partial(render_member, ensemble, host, meant, made.base, release_of(health.topology))
-    return check_ready(ensemble, made, health, [NewServer(host, meant, render)], request.command)
+    plan = plan_new_disk(health, ensemble.inventory, request)
+    if isinstance(plan, Refusal):
+        return plan
+
+    line = plan.restarted[0].server
+    render = partial(render_member, ensemble, host, server=line, live=plan.base, release=release_of(health.topology))
+    return check_ready(ensemble, plan, health, [NewServer(host, line, render)], request.command)

@@ -10,48 +10,70 @@ from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.server_start import log_of
+from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
-from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.plan.step import Step
 
 
 def server_state(run: ActiveRun, step: Step) -> ServerState:
     """The state of the server after its name, in words, and the commands that it needs."""
     host = run.ensemble.inventory_host(step.host)
-    if run.ensemble.quick_look(step.host).serving:
+    if run.ensemble.probes.ask(step.host).serving:
         return ServerState("serves on its new disk")
-    again = f"zkprov replace-node {step.host} --same-host"
-    return ServerState("still does not serve", needs=(log_of(host), again))
+    again = Suggestion(f"zkprov replace-node {step.host} --same-host")
+    return ServerState("still does not serve", needs=(manual_step(log_of(host)), again))
 
 
 def undo_return(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """Stop the member and move its new files aside. None if the others need it now, or if that fails."""
-    run_id = run.plan.id
     host = run.ensemble.host(step.host)
     try:
-        if host.fence.held_by() != run_id:
-            return NOTHING_CHANGED
-        host.fence.take(FenceHolder(run_id, run.attempt))
-
-        def needed() -> bool:
-            return not ok_to_stop(check_health(run.ensemble.survey(clients=False)), [step.host]).ok
-
-        # the hook may take long, so look again after it
-        if host.service.is_active() and (needed() or (host.service.run_hook_before_stop() and needed())):
-            run.report_not_undone(f"{step.host} keeps running: without it the others are no quorum (R4)")
-            return None
-        if not host.data.has_folders():
-            return NOTHING_CHANGED
-        run.fence(step.number)
-        host.service.stop(STOP_S)
-        run.fence(step.number)
-        where = host.data.set_aside(f"set-aside-{run_id}" + (f"-{run.attempt}" if run.attempt else "") + ".u")
+        return _stop_and_move_aside(run, host, step)
     except (InterruptedRun, BusyError):
         raise
-    except ZkprovError as problem:
-        run.report_not_undone(f"{step.host} remains as it is: {problem.problem}")
+    except ZkprovError as error:
+        run.report_not_undone(f"{step.host} remains as it is: {error.problem}")
         return None
-    done = f"{step.host} is stopped again; its files were moved to {where}"
-    run.events.emit(Undoing(what=done))
-    return done
+
+
+def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> str | None:
+    if host.fence.held_by() != run.plan.id:
+        return NOTHING_CHANGED
+    host.fence.take(run.holder)
+    if host.service.is_active() and not _prepare_stop(run, host):
+        run.report_not_undone(f"{step.host} keeps running: without it the others are no quorum (R4)")
+        return None
+    if not host.data.has_folders():
+        return NOTHING_CHANGED
+
+    run.fence(step.number)
+    host.service.stop(STOP_S)
+    run.fence(step.number)
+    folder = host.data.set_aside(f"{set_aside_label(run)}.u")
+    undone = f"{step.host} is stopped again; its files were moved to {folder}"
+    run.events.emit(Undoing(what=undone))
+    return undone
+
+
+def _prepare_stop(run: ActiveRun, host: Host) -> bool:
+    """Runs the operator's hook if the server may be stopped. Returns whether it still may."""
+    if not _may_stop(run, host):
+        return False
+    has_run_hook = host.service.run_hook_before_stop()
+    # the hook may take long, so survey again after it
+    return not has_run_hook or _may_stop(run, host)
+
+
+def _may_stop(run: ActiveRun, host: Host) -> bool:
+    health = check_health(run.ensemble.survey(clients=False))
+    return ok_to_stop(health, [host.name]).ok
+
+
+def set_aside_label(run: ActiveRun) -> str:
+    """The end of the name of a folder that this attempt moves aside."""
+    label = f"set-aside-{run.plan.id}"
+    if run.attempt:
+        label += f"-{run.attempt}"
+    return label

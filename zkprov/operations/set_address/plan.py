@@ -16,7 +16,6 @@ import msgspec
 
 from zkprov.checks.changes.leader_handover import leader_in
 from zkprov.checks.changes.stop_or_remove import (
-    Leaver,
     Reason,
     configuration_unknown,
     member_named,
@@ -24,23 +23,33 @@ from zkprov.checks.changes.stop_or_remove import (
     why_may_be_up,
 )
 from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import WILDCARDS, Server, ServerAddress, printed
+from zkprov.model.cluster.server import WILDCARDS, ClientAddress, HostPort, Server, ServerAddress, printed
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums, with_wait
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
+from zkprov.plan.options import override_notes
 from zkprov.plan.plan import Moved, Options, Plan, Refusal
 from zkprov.plan.provenance import Request, plan_of
-from zkprov.plan.refusals import AGAIN, bring_back, refusal_for, why_state_forbids
+from zkprov.plan.refusals import (
+    AFTER_THAT,
+    AGAIN,
+    bring_back,
+    refusal_for,
+    refuse_maybe_running,
+    remove_and_add,
+    why_state_forbids,
+)
 from zkprov.plan.server_lines import refuse_several_addresses
 from zkprov.plan.step import StepKind
 
@@ -58,8 +67,9 @@ class SetAddressRequest(Request, frozen=True):
 
 def wanted_line(server: Server, host: InventoryHost, disk: Disk | None) -> Server:
     """The member's line with the address in the inventory. A client port that is in zoo.cfg stays there."""
-    stays = _static_client_port(server, disk) == str(host.client_port)
-    return Server(server.id, _wanted_addresses(server, host), server.role, None if stays else host.client_part)
+    port_stays_in_zoo_cfg = _static_client_port(server, disk) == str(host.client_port)
+    client = None if port_stays_in_zoo_cfg else host.client_part
+    return Server(id=server.id, addresses=_wanted_addresses(server, host), role=server.role, client=client)
 
 
 def _wanted_addresses(server: Server, host: InventoryHost) -> tuple[ServerAddress, ...]:
@@ -69,7 +79,7 @@ def _wanted_addresses(server: Server, host: InventoryHost) -> tuple[ServerAddres
     if host.server_address in server.addresses:
         return tuple(dict.fromkeys((host.server_address, *server.addresses)))
     replaced = server.address_at(host.address)
-    return (host.server_address, *(a for a in server.addresses if a != replaced))
+    return (host.server_address, *(address for address in server.addresses if address != replaced))
 
 
 def _static_client_port(server: Server, disk: Disk | None) -> str:
@@ -80,53 +90,265 @@ def _static_client_port(server: Server, disk: Disk | None) -> str:
 def plan_address(health: Health, inventory: Inventory, request: SetAddressRequest) -> Plan | Refusal:
     """Plan to change one server line. The plan has no steps if the configuration has this line already."""
     live = health.topology.live
-    to = request.to
-    server = live.get(to.id) if live is not None else None
+    server = live.get(request.to.id) if live is not None else None
     if live is None or server is None:
         return refusal_for(configuration_unknown(health), request.command)
-    member = member_named(health.topology, request.host)
-    if server.canonical == to.canonical and member.up:
+    is_up = member_named(health.topology, request.host).up
+    moved = Moved(host=request.host, server=server, to=request.to, up=is_up)
+    if moved.up and not _changes_line(moved):
         return plan_of(health, live, inventory, request, kind=PlanKind.SET_ADDRESS, steps=())
-    stop = why_state_forbids(health, request.command) or _cannot(health, live, server, inventory, request)
-    if stop is None and not member.up:
-        stop = _why_not_start(health, member, inventory, request, moved=server.canonical != to.canonical)
-    if stop:
-        return stop
-    proofs = prove_move(health.topology, live, to)
-    after = live.with_server(to)
-    undo = f"{request.host} gets its former address back" if member.up else ""
-    here = voters_in_sync(health)
-    step = make_step(health, StepKind.MOVE, to.id, request.host, live, after, here, proofs, undo)
+
+    host = inventory.host(request.host)
+    refusal = (
+        why_state_forbids(health, request.command)
+        or _refuse_new_line(health.topology, live, moved, host, request.command)
+        or _refuse_for_now(health, live, moved, request)
+        or _refuse_start(health.topology, moved, host, request.command)
+    )
+    if refusal:
+        return refusal
+
+    step = make_step(
+        health=health,
+        kind=StepKind.MOVE,
+        server=server.id,
+        host=moved.host,
+        before=live,
+        after=live.with_server(moved.to),
+        here=voters_in_sync(health),
+        proofs=prove_move(health.topology, live, moved.to),
+        undo=f"{moved.host} gets its former address back" if moved.up else "",
+    )
     if refusal := refuse_two_quorums(step):
         return refusal
     steps = with_wait(step, request.options.settle_s)
     plan = plan_of(health, live, inventory, request, kind=PlanKind.SET_ADDRESS, steps=steps)
-    notes = [f"override {rule}: {reason}" for rule, reason in sorted(request.options.overrides.items())]
-    if len(to.addresses) < len(server.addresses):
-        notes.insert(0, f"{request.host} keeps {len(to.addresses)} of its {len(server.addresses)} addresses")
-    if (there := client_of(to)) is not None and there not in server.client_endpoints:
-        notes.insert(0, f"add {there} to the connection strings of clients: {request.host} moves there")
-    if not member.up:
-        notes.append(f"{request.host} is down: it gets its new address in its files, and is started")
-    return msgspec.structs.replace(plan, moved=(Moved(request.host, server, to, member.up),), notes=tuple(notes))
+    return msgspec.structs.replace(plan, moved=(moved,), notes=_notes(moved, request.options))
+
+
+def _changes_line(moved: Moved) -> bool:
+    return moved.server.canonical != moved.to.canonical
+
+
+def _new_client_endpoint(moved: Moved) -> HostPort | None:
+    """Where clients reach the member afterwards; None if they can reach it there already."""
+    endpoint = client_of(moved.to)
+    return None if endpoint in moved.server.client_endpoints else endpoint
+
+
+def _notes(moved: Moved, options: Options) -> tuple[str, ...]:
+    notes = []
+    if (endpoint := _new_client_endpoint(moved)) is not None:
+        notes.append(f"add {endpoint} to the connection strings of clients: {moved.host} moves there")
+    if len(moved.to.addresses) < len(moved.server.addresses):
+        notes.append(f"{moved.host} keeps {len(moved.to.addresses)} of its {len(moved.server.addresses)} addresses")
+    notes += override_notes(options)
+    if not moved.up:
+        notes.append(f"{moved.host} is down: it gets its new address in its files, and is started")
+    return tuple(notes)
+
+
+# The new line itself
+
+
+def _refuse_new_line(
+    topology: Topology, live: Members, moved: Moved, host: InventoryHost | None, command: str
+) -> Refusal | None:
+    """Refuse a line that ZooKeeper or zkprov cannot change to, whatever the state of the ensemble."""
+    return (
+        _refuse_ambiguous_address(moved, host, command)
+        or refuse_several_addresses(moved.host, moved.to, topology)
+        or _refuse_static_client_port(moved, topology.survey.disk(moved.host))
+        or _refuse_tls_change(moved)
+        or _refuse_overlapping_client_address(moved, command)
+        or _refuse_losing_access(moved, host)
+        or _refuse_taken_address(moved, live)
+    )
+
+
+def _refuse_ambiguous_address(moved: Moved, host: InventoryHost | None, command: str) -> Refusal | None:
+    """Refuse a member with several addresses, unless the inventory shows which of them changes."""
+    addresses = moved.server.addresses
+    if len(addresses) <= 1:
+        return None
+    if host is not None:
+        keeps_host_name = any(address.host == host.address for address in addresses)
+        if keeps_host_name or host.further_addresses is not None:
+            return None
+
+    name_all = manual_step(f"name its other addresses in zkprov_further_addresses of {moved.host}; [] drops them")
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"cannot determine which address of {moved.host} changes.",
+        evidence=(moved.server.line, f"in the inventory: only {moved.to.address}"),
+        next=(name_all, Suggestion(command, AGAIN)),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _refuse_static_client_port(moved: Moved, disk: Disk | None) -> Refusal | None:
+    port = _static_client_port(moved.server, disk)
+    if moved.to.client is None or not port:
+        return None
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"the client port of {moved.host} is in its zoo.cfg, and changes only at a restart.",
+        evidence=(f"in zoo.cfg: clientPort={port}", f"in the inventory: {moved.to.client.port}"),
+        next=(
+            manual_step(f"for now, set zkprov_client_port of {moved.host} back to {port}"),
+            Suggestion(f"zkprov ok-to-stop {moved.host}"),
+            manual_step(f"then change clientPort in zoo.cfg on {moved.host}, and restart that server manually"),
+        ),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _refuse_tls_change(moved: Moved) -> Refusal | None:
+    has_plain_port = moved.server.client is not None
+    gets_plain_port = moved.to.client is not None
+    if has_plain_port == gets_plain_port:
+        return None
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"{moved.host} would start or stop serving clients without TLS.",
+        evidence=_both_lines(moved),
+        next=(manual_step("set zkprov_posture back: this command does not change whether clients use TLS"),),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _refuse_overlapping_client_address(moved: Moved, command: str) -> Refusal | None:
+    """Refuse a running member whose new client address overlaps the present one.
+
+    ZooKeeper opens the new one before it closes the other, fails, and then serves no clients (measured with 3.9.5).
+    """
+    present = moved.server.client
+    new = moved.to.client
+    if not moved.up or present is None or new is None:
+        return None
+    if present.port != new.port or _is_wildcard(present) == _is_wildcard(new):
+        return None
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"ZooKeeper cannot change the client address of {moved.host} and keep its port.",
+        evidence=_both_lines(moved),
+        next=(manual_step(f"give {moved.host} another zkprov_client_port as well"), Suggestion(command, AGAIN)),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _is_wildcard(client: ClientAddress) -> bool:
+    return client.host is None or client.host in WILDCARDS
+
+
+def _both_lines(moved: Moved) -> tuple[str, ...]:
+    return (f"now: {moved.server.line}", f"in the inventory: {moved.to.line}")
+
+
+def _refuse_losing_access(moved: Moved, host: InventoryHost | None) -> Refusal | None:
+    """Refuse a running member that zkprov can reach at only one of its two addresses."""
+    if not moved.up or host is None:
+        return None
+    present = host.at(moved.server)
+    new = host.at(moved.to)
+    why = _why_only_one_reachable(present, new)
+    if not why:
+        return None
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"zkprov could not reach {moved.host} during the change.",
+        evidence=(f"clients reach it at {present.client} now, and then at {new.client}", why),
+        next=(
+            manual_step(f"keep the host name and the client port of {moved.host}"),
+            Suggestion(f"zkprov replace-node {moved.host} NEW", "puts a new server in its place"),
+        ),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _why_only_one_reachable(present: InventoryHost, new: InventoryHost) -> str:
+    """Empty if zkprov can reach the server at both addresses."""
+    where = "only to the address in the inventory"
+    if present.posture.clients and present.client != new.client:
+        return f"zkprov connects with TLS {where}"
+    if present.client_sasl and present.client != new.client:
+        return f"zkprov sends SASL credentials {where}"
+    if set(present.tunnels) != set(new.tunnels):
+        return f"an SSH tunnel leads {where}"
+    return ""
+
+
+def _refuse_taken_address(moved: Moved, live: Members) -> Refusal | None:
+    """Refuse an address of another member. ZooKeeper accepts that on loopback (measured with 3.9.5)."""
+    wanted = moved.to.canonical.listens_at
+    others = [server for server in live.servers if server.id != moved.to.id]
+    conflicts = tuple(other.line for other in others if other.canonical.listens_at & wanted)
+    if not conflicts:
+        return None
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"another member already uses the new address of {moved.host}.",
+        evidence=conflicts,
+        next=(manual_step(f"give {moved.host} its own ports or host name in the inventory"),),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+# The leader and the quorum
 
 
 def why_not_now(health: Health, live: Members, server: Server, to: Server, options: Options) -> Reason | None:
     """Why a member cannot move now: it leads, or the others are no quorum without it, unless R4 is overridden."""
     names = names_in(health.topology)
     name = listed([server.id], names)
-    if leader_in(health) == server.id and _between_servers(server) != _between_servers(to):
-        what = f"{name} is the leader, and would lose its followers"
+    changes_quorum_address = set(server.canonical.addresses) != set(to.canonical.addresses)
+    if leader_in(health) == server.id and changes_quorum_address:
         return Reason(
-            Rule.ASK_EVERY_SERVER,
-            what,
-            ("the others would need an election (measured: 0.3 to 0.6 s without a leader)",),
+            rule=Rule.ASK_EVERY_SERVER,
+            what=f"{name} is the leader, and would lose its followers",
+            evidence=("the others would need an election (measured: 0.3 to 0.6 s without a leader)",),
         )
-    rest = voters_in_sync(health) - {server.id}
-    if server.votes and Rule.SPARE_VOTER not in options.overrides and not live.quorums.contains_quorum(rest):
-        state = f"{quorum_size(live)}; in sync without {name}: {listed(rest, names)}"
-        return Reason(Rule.SPARE_VOTER, f"if {name} cannot be reached at its new address, there is no quorum", (state,))
+
+    others = voters_in_sync(health) - {server.id}
+    if server.votes and Rule.SPARE_VOTER not in options.overrides and not live.quorums.contains_quorum(others):
+        return Reason(
+            rule=Rule.SPARE_VOTER,
+            what=f"if {name} cannot be reached at its new address, there is no quorum",
+            evidence=(f"{quorum_size(live)}; in sync without {name}: {listed(others, names)}",),
+        )
     return None
+
+
+def _refuse_for_now(health: Health, live: Members, moved: Moved, request: SetAddressRequest) -> Refusal | None:
+    """The refusal for what `why_not_now` finds."""
+    reason = why_not_now(health, live, moved.server, moved.to, request.options)
+    if reason is None:
+        return None
+
+    if reason.rule == Rule.SPARE_VOTER:
+        missing = live.voters - voters_in_sync(health)
+        override = Suggestion(
+            f"{request.command} --override R4 --reason …", "if it cannot be reached there, writes stop"
+        )
+        suggestions = (*bring_back(missing, names_in(health.topology), request.command), override)
+    else:
+        suggestions = _how_to_hand_over(moved, request.command)
+    return msgspec.structs.replace(refusal_for(reason, request.command), next=suggestions)
+
+
+def _how_to_hand_over(moved: Moved, command: str) -> Suggestions:
+    hand_over = Suggestion(f"zkprov restart --only {moved.host}", "hands over leadership first")
+    if _new_client_endpoint(moved) is None:
+        return (hand_over, Suggestion(command, AFTER_THAT))
+
+    # `restart` looks for the server only where the inventory has it
+    former = former_variables(moved.server, moved.to)
+    return (
+        manual_step(f"for now, write its former address into the inventory again: {former}"),
+        hand_over,
+        manual_step("write its new address into the inventory, then:"),
+        Suggestion(command),
+    )
 
 
 def former_variables(former: Server, to: Server) -> str:
@@ -137,179 +359,75 @@ def former_variables(former: Server, to: Server) -> str:
 
 
 def _variables(server: Server, host: str) -> dict[str, str | int | None]:
-    """`host`: of several addresses, the one for `zkprov_address`, if the server has it."""
+    """The inventory variables for a line. `host`: of several addresses, the one for `zkprov_address`, if the server has it."""
     line = server.canonical
-    at = line.address_at(printed(host))
-    client = line.client
-    found: dict[str, str | int | None] = {
-        "zkprov_address": at.host,
-        "zkprov_quorum_port": at.quorum_port,
-        "zkprov_election_port": at.election_port,
-        "zkprov_further_addresses": f"[{', '.join(repr(str(a)) for a in line.addresses if a != at)}]",
+    main = line.address_at(printed(host))
+    further = [str(address) for address in line.addresses if address != main]
+    variables: dict[str, str | int | None] = {
+        "zkprov_address": main.host,
+        "zkprov_quorum_port": main.quorum_port,
+        "zkprov_election_port": main.election_port,
+        "zkprov_further_addresses": str(further),
     }
-    return found | ({"zkprov_client_port": client.port, "zkprov_client_host": client.host} if client else {})
+    if line.client:
+        variables["zkprov_client_port"] = line.client.port
+        variables["zkprov_client_host"] = line.client.host
+    return variables
 
 
-def _between_servers(server: Server) -> frozenset[object]:
-    return frozenset(server.canonical.addresses)
+# A member that is down
 
 
-def _has_host(server: Server, host: str) -> bool:
-    return any(address.host == host for address in server.addresses)
-
-
-def _cannot(
-    health: Health, live: Members, server: Server, inventory: Inventory, request: SetAddressRequest
-) -> Refusal | None:
-    to = request.to
-    host = inventory.host(request.host)
-    is_known = host is not None and (host.further_addresses is not None or _has_host(server, host.address))
-    if len(server.addresses) > 1 and not is_known:
-        evidence = (server.line, f"in the inventory: only {to.address}")
-        name_all = ("", f"name its other addresses in zkprov_further_addresses of {request.host}; [] drops them")
-        what = f"cannot determine which address of {request.host} changes."
-        return Refusal(
-            Rule.ASK_EVERY_SERVER, what, evidence, (name_all, Suggestion(request.command, AGAIN)), ExitCode.NOT_HEALTHY
-        )
-    if refusal := refuse_several_addresses(request.host, to, health.topology):
-        return refusal
-    if to.client is not None and (port := _static_client_port(server, health.topology.survey.disk(request.host))):
-        evidence = (f"in zoo.cfg: clientPort={port}", f"in the inventory: {to.client.port}")
-        edit = ("", f"then change clientPort in zoo.cfg on {request.host}, and restart that server manually")
-        keep = ("", f"for now, set zkprov_client_port of {request.host} back to {port}")
-        what = f"the client port of {request.host} is in its zoo.cfg, and changes only at a restart."
-        return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            what,
-            evidence,
-            (keep, Suggestion(f"zkprov ok-to-stop {request.host}", ""), edit),
-            ExitCode.NOT_HEALTHY,
-        )
-    if (server.client is None) is not (to.client is None):
-        evidence = (f"now: {server.line}", f"in the inventory: {to.line}")
-        leave = (("", "set zkprov_posture back: this command does not change whether clients use TLS"),)
-        return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            f"{request.host} would start or stop serving clients without TLS.",
-            evidence,
-            leave,
-            ExitCode.NOT_HEALTHY,
-        )
-    up = member_named(health.topology, request.host).up
-    if up and _is_open_already(server, to):
-        evidence = (f"now: {server.line}", f"in the inventory: {to.line}")
-        way = ("", f"give {request.host} another zkprov_client_port as well")
-        what = f"ZooKeeper cannot change the client address of {request.host} and keep its port."
-        return Refusal(
-            Rule.ASK_EVERY_SERVER, what, evidence, (way, Suggestion(request.command, AGAIN)), ExitCode.NOT_HEALTHY
-        )
-    if up and host is not None and (why := _known_by_place(host.at(server), host.at(to))):
-        evidence = (f"clients reach it at {host.at(server).client} now, and then at {host.at(to).client}", why)
-        ways = (
-            ("", f"keep the host name and the client port of {request.host}"),
-            Suggestion(f"zkprov replace-node {request.host} NEW", "puts a new server in its place"),
-        )
-        return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            f"zkprov could not reach {request.host} during the change.",
-            evidence,
-            ways,
-            ExitCode.NOT_HEALTHY,
-        )
-    if taken := _lines_in_the_way(live, to):
-        way = ("", f"give {request.host} its own ports or host name in the inventory")
-        return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            f"another member already uses the new address of {request.host}.",
-            taken,
-            (way,),
-            ExitCode.NOT_HEALTHY,
-        )
-    if (reason := why_not_now(health, live, server, to, request.options)) is None:
+def _refuse_start(topology: Topology, moved: Moved, host: InventoryHost | None, command: str) -> Refusal | None:
+    """Refuse a member that is down, if it may still run elsewhere, or cannot be started with its files."""
+    if moved.up:
         return None
-    if reason.rule == Rule.ASK_EVERY_SERVER:
-        over = Suggestion(f"zkprov restart --only {request.host}", "hands over leadership first")
-        if client_of(to) is None or client_of(to) in server.client_endpoints:
-            return Refusal(
-                Rule.ASK_EVERY_SERVER,
-                f"{reason.what}.",
-                reason.evidence,
-                (over, (request.command, "again, after that")),
-                ExitCode.NOT_HEALTHY,
-            )
-        # `restart` looks for the server only where the inventory has it
-        back = f"for now, write its former address into the inventory again: {former_variables(server, to)}"
-        again = (("", "write its new address into the inventory, then:"), (request.command, ""))
-        return Refusal(
-            Rule.ASK_EVERY_SERVER, f"{reason.what}.", reason.evidence, (("", back), over, *again), ExitCode.NOT_HEALTHY
-        )
-    missing = live.voters - voters_in_sync(health)
-    forced = (f"{request.command} --override R4 --reason …", "if it cannot be reached there, writes stop")
-    following = (*bring_back(missing, names_in(health.topology), request.command), forced)
-    return Refusal(Rule.SPARE_VOTER, f"{reason.what}.", reason.evidence, following)
+    name = moved.host
+    disk = topology.survey.disk(name)
+    if why := why_may_be_up(topology, member_named(topology, name)):
+        return refuse_maybe_running(name, why, command)
+    if disk is not None and disk.active:
+        return refuse_maybe_running(name, "a server runs on its files", command)
 
-
-def _why_not_start(
-    health: Health, member: Leaver, inventory: Inventory, request: SetAddressRequest, *, moved: bool
-) -> Refusal | None:
-    """Refuse a member that may still run elsewhere, or that cannot be started with its files.
-
-    `moved`: whether it gets another address
-    """
-    name = request.host
-    again = Suggestion(request.command, AGAIN)
-    disk = health.topology.survey.disk(name)
-    host = inventory.host(name)
-    runs = "a server runs on its files" if disk is not None and disk.active else ""
-    if why := why_may_be_up(health.topology, member) or runs:
-        ways = (("", f"make sure that {name} is stopped, or that it answers"), again)
-        return Refusal(
-            Rule.ASK_EVERY_SERVER, f"cannot determine whether {name} is down.", (why,), ways, ExitCode.NOT_HEALTHY
-        )
-    own = disk.acting.members.get(request.to.id) if disk is not None and disk.acting is not None else None
     if disk is not None and not disk.has_data:
-        back = [Suggestion(f"zkprov replace-node {name} --same-host", "starts it on its new, empty disk")]
-        if moved:
-            # that command keeps the address in the configuration
-            role = f" --role {request.to.role}" if host is not None and host.role is not request.to.role else ""
-            add = Suggestion(f"zkprov add-node {name}{role}", "then adds it at its new address")
-            back = [Suggestion(f"zkprov remove-node {name}", "first"), add]
-        return Refusal(Rule.EMPTY_JOINER, f"{name} is down and has no data.", ("its data is gone",), tuple(back))
-    why = why_not_start(disk, own or request.to)
-    file = disk.settings.get(POINTER, "") if disk is not None else ""
-    if not why and (host is None or posixpath.dirname(file) not in host.dynamic_file_dirs):
-        why = f"its configuration is in {file or 'zoo.cfg'}, not in a dynamic file beside zoo.cfg"
-    if not why:
+        return Refusal(
+            rule=Rule.EMPTY_JOINER,
+            headline=f"{name} is down and has no data.",
+            evidence=("its data is gone",),
+            next=_suggestions_without_data(moved, host),
+        )
+    if why := _why_files_unfit(disk, moved, host):
+        remove = Suggestion(f"zkprov remove-node {name}", "removes it; add-node then adds it as a new server")
+        return Refusal(
+            rule=Rule.EMPTY_JOINER,
+            headline=f"{name} is down and cannot be started safely.",
+            evidence=(f"{name}: {why}",),
+            next=(Suggestion(command, AGAIN), remove),
+        )
+    return None
+
+
+def _suggestions_without_data(moved: Moved, host: InventoryHost | None) -> Suggestions:
+    if not _changes_line(moved):
+        return (Suggestion(f"zkprov replace-node {moved.host} --same-host", "starts it on its new, empty disk"),)
+    # `--same-host` would keep the address in the configuration
+    has_other_role = host is not None and host.role is not moved.to.role
+    return remove_and_add(moved.host, moved.to.role if has_other_role else None, "then adds it at its new address")
+
+
+def _why_files_unfit(disk: Disk | None, moved: Moved, host: InventoryHost | None) -> str:
+    """Why zkprov cannot write the new address into the member's files and start it; empty if it can."""
+    if why := why_not_start(disk, line_on_disk(disk, moved.to.id) or moved.to):
+        return why
+    dynamic_file = disk.settings.get(POINTER, "") if disk is not None else ""
+    if host is not None and posixpath.dirname(dynamic_file) in host.dynamic_file_dirs:
+        return ""
+    file = dynamic_file or "zoo.cfg"
+    return f"its configuration is in {file}, not in a dynamic file beside zoo.cfg"
+
+
+def line_on_disk(disk: Disk | None, server_id: int) -> Server | None:
+    """The server's line in the configuration that it would start with; None if there is none, or if that is unknown."""
+    if disk is None or disk.acting is None:
         return None
-    new = Suggestion(f"zkprov remove-node {name}", "removes it; add-node then adds it as a new server")
-    return Refusal(
-        Rule.EMPTY_JOINER, f"{name} is down and cannot be started safely.", (f"{name}: {why}",), (again, new)
-    )
-
-
-def _is_open_already(server: Server, to: Server) -> bool:
-    """Whether the new client address overlaps the present one.
-
-    ZooKeeper opens the new one before it closes the other, fails, and then serves no clients (measured with 3.9.5).
-    """
-    here = server.client
-    there = to.client
-    if here is None or there is None or here.port != there.port:
-        return False
-    return (here.host is None or here.host in WILDCARDS) is not (there.host is None or there.host in WILDCARDS)
-
-
-def _known_by_place(here: InventoryHost, there: InventoryHost) -> str:
-    """Why zkprov can reach a server at only one of two addresses; empty if it can at both."""
-    where = "only to the address in the inventory"
-    if here.posture.clients and here.client != there.client:
-        return f"zkprov connects with TLS {where}"
-    if here.client_sasl and here.client != there.client:
-        return f"zkprov sends SASL credentials {where}"
-    return f"an SSH tunnel leads {where}" if set(here.tunnels) != set(there.tunnels) else ""
-
-
-def _lines_in_the_way(live: Members, to: Server) -> tuple[str, ...]:
-    """The lines of other members with the same address. ZooKeeper accepts that on loopback (measured with 3.9.5)."""
-    ours = to.canonical.listens_at
-    return tuple(s.line for s in live.servers if s.id != to.id and s.canonical.listens_at & ours)
+    return disk.acting.members.get(server_id)

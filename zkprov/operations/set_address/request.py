@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.verdict import first_stop
+from zkprov.checks.verdict import GateResult, first_stop
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.operator import new_provenance
@@ -15,15 +16,18 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
 from zkprov.operations.add_node.request import check_resolves, named_host
 from zkprov.operations.remove_node.request import live_members
-from zkprov.operations.set_address.plan import SetAddressRequest, plan_address, wanted_line
+from zkprov.operations.set_address.plan import SetAddressRequest, line_on_disk, plan_address, wanted_line
 from zkprov.plan.plan import Options, Plan, Refusal
-from zkprov.plan.refusals import AGAIN, as_command
+from zkprov.plan.refusals import (
+    AGAIN,
+    SHOW_MEMBERS,
+)
 
 
 def request_set_address(ensemble: Ensemble, name: str, options: Options, made_by: str | None = None) -> Plan | Refusal:
@@ -31,58 +35,83 @@ def request_set_address(ensemble: Ensemble, name: str, options: Options, made_by
 
     Raises `BadInput` for an unknown host, or one without a member's disk, `NotHealthyError` if its disk cannot be read.
     """
-    by_id = next((h for h in ensemble.inventory.hosts if str(h.id) == name), None)
-    host = ensemble.inventory.host(name) or by_id or named_host(ensemble.inventory, name)
+    host = _host_by_name_or_id(ensemble.inventory, name)
     check_resolves(ensemble, host)
     survey = look_where_they_are(ensemble, ensemble.survey())
     live = live_members(topology_of(survey))
-    server = _on_disk(survey, host, ensemble.inventory.hosts, live)
-    ensemble.places[host.name] = server
+    server = _member_on_disk(survey, host, live)
+    _check_inventory_agrees(server, host, ensemble.inventory.hosts)
+    ensemble.hosts.places[host.name] = server
     # that survey has asked at both addresses, and shows a server that answers at both as two
-    ensemble.forget_survey()
+    ensemble.surveys.forget_recent()
+
     to = wanted_line(server, host, survey.disk(host.name))
-    request = SetAddressRequest(new_provenance(ensemble, made_by), options, host.name, to)
+    request = SetAddressRequest(provenance=new_provenance(ensemble, made_by), options=options, host=host.name, to=to)
     facts = survey.by_name(host.name)
-    health = steady_health(ensemble, frozenset() if facts is not None and facts.up else frozenset({server.id}))
-    made = plan_address(health, ensemble.inventory, request)
-    if isinstance(made, Refusal) or not made.steps:
-        return made
-    stop = first_stop(run_preflight(ensemble, health.topology, host.name, live, to))
-    if stop is None:
-        return made
-    evidence = tuple(str(e) for e in stop.evidence)
-    headline = f"{host.name} and the members cannot use its new address yet."
+    is_up = facts is not None and facts.up
+    health = steady_health(ensemble, frozenset() if is_up else frozenset({server.id}))
+    plan = plan_address(health, ensemble.inventory, request)
+    if isinstance(plan, Refusal) or not plan.steps:
+        return plan
+
+    if failed := first_stop(run_preflight(ensemble, health.topology, host.name, live, to)):
+        return _refuse_not_ready(failed, request)
+    return plan
+
+
+def _host_by_name_or_id(inventory: Inventory, name: str) -> InventoryHost:
+    with_id = [host for host in inventory.hosts if str(host.id) == name]
+    if with_id and inventory.host(name) is None:
+        return with_id[0]
+    return named_host(inventory, name)
+
+
+def _refuse_not_ready(failed: GateResult, request: SetAddressRequest) -> Refusal:
     return Refusal(
-        Rule.ASK_EVERY_SERVER,
-        headline,
-        evidence,
-        (as_command(stop.remedy), Suggestion(request.command, AGAIN)),
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"{request.host} and the members cannot use its new address yet.",
+        evidence=tuple(map(str, failed.evidence)),
+        next=(*failed.next, Suggestion(request.command, AGAIN)),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _on_disk(survey: Survey, host: InventoryHost, hosts: Sequence[InventoryHost], live: Members) -> Server:
+def _member_on_disk(survey: Survey, host: InventoryHost, live: Members) -> Server:
     """The member whose disk is on the host, as in the configuration. An id alone does not prove that it is the same server."""
     facts = survey.by_name(host.name)
-    disk = facts.disk.value if facts is not None else None
-    if facts is None or disk is None:
-        why = facts.disk.detail if facts is not None else "it was not read"
-        remedy = f"make its folders readable for zkprov (ansible_become), then: zkprov set-address {host.name}"
-        if facts is not None and facts.disk.outcome is Outcome.ABSENT:
-            remedy = f"if its disk is new, remove its old server (zkprov status shows the id), then: zkprov add-node {host.name}"
-        raise NotHealthyError(f"its disk could not be read: {why}", place=host.name, remedy=remedy)
-    server = live.get(disk.my_id) if disk.my_id is not None else None
-    own = disk.acting.members.get(disk.my_id) if disk.acting is not None and disk.my_id is not None else None
-    moved_already = server is not None and not facts.up and host.is_server(server)
-    if server is None or own is None or not (own.same_place(server) or moved_already):
-        what = f"the data on {host.name} does not belong to a member of {live}"
-        raise BadInput(what, place=survey.ensemble, remedy="zkprov status  shows the members")
-    other = next((h.name for h in hosts if h.name != host.name and h.is_server(server)), "")
-    if other:
-        what = f"the configuration has server {server.id} at {server.place}, which is {other}"
-        remedy = "use one host for each server in the inventory; zkprov status  shows the members"
-        raise BadInput(what, place=host.name, remedy=remedy)
+    if facts is None or facts.disk.value is None:
+        raise _unread_disk(host, facts)
+
+    disk = facts.disk.value
+    if disk.my_id is not None:
+        server = live.get(disk.my_id)
+        own_line = line_on_disk(disk, disk.my_id)
+        if server is not None and own_line is not None:
+            has_moved_already = not facts.up and host.is_server(server)
+            if own_line.same_place(server) or has_moved_already:
+                return server
+    problem = f"the data on {host.name} does not belong to a member of {live}"
+    raise BadInput(problem, place=survey.ensemble, remedy=NarrowSuggestion(*SHOW_MEMBERS))
+
+
+def _unread_disk(host: InventoryHost, facts: ServerFacts | None) -> NotHealthyError:
+    why = facts.disk.detail if facts is not None else "it was not read"
+    remedy = f"make its folders readable for zkprov (ansible_become), then: zkprov set-address {host.name}"
+    if facts is not None and facts.disk.outcome is Outcome.ABSENT:
+        add = f"zkprov add-node {host.name}"
+        remedy = f"if its disk is new, remove its old server (zkprov status shows the id), then: {add}"
+    return NotHealthyError(f"its disk could not be read: {why}", place=host.name, remedy=remedy)
+
+
+def _check_inventory_agrees(server: Server, host: InventoryHost, hosts: Sequence[InventoryHost]) -> None:
+    """Raises `BadInput` if the inventory has another host at the member's address, or another id for `host`."""
+    for other in hosts:
+        if other.name != host.name and other.is_server(server):
+            raise BadInput(
+                f"the configuration has server {server.id} at {server.place}, which is {other.name}",
+                place=host.name,
+                remedy=f"use one host for each server in the inventory; {NarrowSuggestion(*SHOW_MEMBERS)}",
+            )
     if host.id not in (None, server.id):
-        what = f"zkprov_id of {host.name} is {host.id}, but its server has the id {server.id}"
-        raise BadInput(what, place=host.name, remedy="correct zkprov_id")
-    return server
+        problem = f"zkprov_id of {host.name} is {host.id}, but its server has the id {server.id}"
+        raise BadInput(problem, place=host.name, remedy="correct zkprov_id")

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Iterable
 
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import prove_move
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import failed_gate
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
@@ -21,15 +23,18 @@ from zkprov.engine.steps.reconfiguration import agreement, live_of, send_reconfi
 from zkprov.engine.steps.server_start import GLANCE_S, await_serving, log_of
 from zkprov.ensemble.hosts.reachability import listening_places
 from zkprov.ensemble.surveys.moved_members import look_where_it_is
+from zkprov.hosts.host import Host
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Server
+from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.config.zoo_cfg import POINTER
-from zkprov.model.errors import StaleError, ZkprovError
+from zkprov.model.errors import ZkprovError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 from zkprov.operations.restart.steps import check_proofs
-from zkprov.operations.set_address.plan import former_variables, why_not_now
+from zkprov.operations.set_address.plan import former_variables, line_on_disk, why_not_now
 from zkprov.operations.set_address.undo import server_state, silent_places, undo_move
+from zkprov.operations.stale_members import members_changed
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Moved
@@ -46,29 +51,12 @@ def move(run: ActiveRun, step: Step) -> str:
     A member that is down is started there.
     """
     moved = run.plan.moved_server(step.server)
-    deadline = time_limit(run).deadline
-    samples = run.plan.options.samples
-    run.gates.leaving = excused_ids(run.plan, step.number)
-    look_where_it_is(run.ensemble, run.plan, run.ledger.live())
-    while True:
-        health = run.gates.wait_until_passed(samples=samples)
-        live = live_of(health)
-        samples = 1
-        if _present_address(live, step, moved) == moved.to.canonical:
-            break
-        _check_may_move(run, health, live, step, moved)
-        _check_ports_free(run, step, moved)
-        check_proofs(prove_move(health.topology, live, moved.to))
-        if still_fresh_after_intent(run, step, deadline, health):
-            send_reconfig(run, step, moved.to, live)
-            live = run.ledger.live()
-            look_where_it_is(run.ensemble, run.plan, live)
-            if moved.up and live.get(step.server) != moved.server:
-                _await_listening(run, step, moved.to)
+    health = _reconfigure(run, step, moved)
     if not moved.up:
-        start_there(run, step, health)
+        _start_at_new_address(run, step, health)
         run.gates.leaving = excused_ids(run.plan, step.number + 1)
     _await_listening(run, step, moved.to)
+
     health = run.gates.wait_until_passed(expect=step.after)
     live = live_of(health)
     run.record_intent(step)
@@ -76,41 +64,68 @@ def move(run: ActiveRun, step: Step) -> str:
     return f"serves at {moved.to.place}; {agreement(live)}"
 
 
-def _present_address(live: Members, step: Step, moved: Moved) -> Server:
-    """The member's line in the configuration. Raises `StaleError` if another client has changed any line."""
+def _reconfigure(run: ActiveRun, step: Step, moved: Moved) -> Health:
+    """Sends the `reconfig` until a survey shows the new line. Returns the health by that survey."""
+    deadline = time_limit(run).deadline
+    samples = run.plan.options.samples
+    run.gates.leaving = excused_ids(run.plan, step.number)
+    look_where_it_is(run.ensemble, run.plan, run.ledger.live())
+    while True:
+        health = run.gates.wait_until_passed(samples=samples)
+        samples = 1
+        live = live_of(health)
+        if _has_new_line(live, step, moved):
+            return health
+
+        _check_may_move(run, health, live, step, moved)
+        _check_ports_free(run, step, moved)
+        check_proofs(prove_move(health.topology, live, moved.to))
+        if not still_fresh_after_intent(run, step, deadline, health):
+            continue
+
+        send_reconfig(run, step, moved.to, live)
+        live = run.ledger.live()
+        look_where_it_is(run.ensemble, run.plan, live)
+        if moved.up and live.get(step.server) != moved.server:
+            _await_listening(run, step, moved.to)
+
+
+def _has_new_line(live: Members, step: Step, moved: Moved) -> bool:
+    """Whether the configuration has the member's new line. Raises `StaleError` if another client has changed any line."""
     present = live.get(step.server)
-    known = present is not None and present.canonical in (moved.server.canonical, moved.to.canonical)
-    if present is None or not known or not live.with_server(moved.server).same_list(step.before):
-        raise StaleError(
-            f"the members are {live} instead of {step.before}: another client changed them",
-            remedy="zkprov abort  then plan the change again",
-        )
-    return present.canonical
+    if present is None or present.canonical not in (moved.server.canonical, moved.to.canonical):
+        raise members_changed(step, live)
+    if not live.with_server(moved.server).same_list(step.before):
+        raise members_changed(step, live)
+    return present.canonical == moved.to.canonical
 
 
 def _check_may_move(run: ActiveRun, health: Health, live: Members, step: Step, moved: Moved) -> None:
-    if (reason := why_not_now(health, live, moved.server, moved.to, run.plan.options)) is None:
+    """Check the plan's rules again by the latest survey. Raises `GateFailed`."""
+    reason = why_not_now(health, live, moved.server, moved.to, run.plan.options)
+    if reason is None:
         return
-    remedy = "zkprov status"
-    if reason.rule == Rule.ASK_EVERY_SERVER:
-        remedy = f"zkprov restart --only {step.host}  hands over leadership"
-        if client_of(moved.server) != client_of(moved.to):
-            # `restart` looks for the server only where the inventory has it
-            former = former_variables(moved.server, moved.to)
-            remedy = (
-                f"write its former address into the inventory again ({former}), then: zkprov restart --only {step.host}"
-            )
+    remedy = STATUS if reason.rule == Rule.SPARE_VOTER else _suggest_hand_over(step, moved)
     summary = "; ".join((reason.what, *reason.evidence))
-    raise GateFailed(GateResult(f"{reason.rule} place", Verdict.FAIL, summary, remedy=remedy))
+    raise GateFailed(failed_gate(Gate.PLACE, summary, rule=Rule(reason.rule), remedy=remedy))
+
+
+def _suggest_hand_over(step: Step, moved: Moved) -> Suggestion:
+    command = f"zkprov restart --only {step.host}"
+    if client_of(moved.server) == client_of(moved.to):
+        return NarrowSuggestion(command, "hands over leadership")
+    # `restart` looks for the server only where the inventory has it
+    former = former_variables(moved.server, moved.to)
+    return manual_step(f"write its former address into the inventory again ({former}), then: {command}")
 
 
 def _check_ports_free(run: ActiveRun, step: Step, moved: Moved) -> None:
     """Raises `GateFailed` if something listens at the new ports. ZooKeeper reports such a conflict only in its log."""
     taken = listening_places(run.ensemble, step.host, moved.to.listens_at - moved.server.listens_at)
     if taken:
-        what = f"{step.host}: something listens at {', '.join(map(str, sorted(taken)))} already"
+        summary = f"{step.host}: something listens at {_describe_endpoints(taken)} already"
         remedy = "free the port, or set another one in the inventory, then plan again"
-        raise GateFailed(GateResult(Gate.PLACE, Verdict.FAIL, what, remedy=remedy))
+        raise GateFailed(failed_gate(Gate.PLACE, summary, remedy=remedy))
 
 
 def _await_listening(run: ActiveRun, step: Step, to: Server) -> None:
@@ -118,43 +133,55 @@ def _await_listening(run: ActiveRun, step: Step, to: Server) -> None:
 
     ZooKeeper tries to listen three times, and then exits (3.9.5: after 3 s).
     """
-    deadline = run.clock.monotonic() + run.gates.patience_s(LISTENS_S)
-    while missing := silent_places(run, step, to):
-        if run.clock.monotonic() > deadline:
-            what = f"{step.host} does not listen at {', '.join(map(str, sorted(missing)))}"
-            gate = GateResult(Gate.PLACE, Verdict.FAIL, what, remedy=log_of(run.ensemble.inventory_host(step.host)))
-            raise GateFailed(gate)
-        run.gates.pause(GLANCE_S)
+    for _ in run.attempts(timeout_s=run.gates.patience_s(LISTENS_S), every_s=GLANCE_S):
+        silent = silent_places(run, step, to)
+        if not silent:
+            return
+    summary = f"{step.host} does not listen at {_describe_endpoints(silent)}"
+    raise GateFailed(failed_gate(Gate.PLACE, summary, remedy=log_of(run.ensemble.inventory_host(step.host))))
 
 
-def start_there(run: ActiveRun, step: Step, health: Health) -> None:
-    """Write the live configuration to the member's disk, and start it. Returns when it serves."""
+def _describe_endpoints(endpoints: Iterable[HostPort]) -> str:
+    return ", ".join(map(str, sorted(endpoints)))
+
+
+def _start_at_new_address(run: ActiveRun, step: Step, health: Health) -> None:
+    """Start the member, unless an earlier attempt has done that. Returns when it serves."""
     host = run.ensemble.host(step.host)
     take_fence(run, host, step)
     if not host.service.is_active():
-        disk = health.topology.survey.disk(step.host)
-        if disk is None or POINTER not in disk.settings:
-            what = f"the files of {step.host} could not be read"
-            raise GateFailed(GateResult(Gate.FILES, Verdict.FAIL, what, remedy="zkprov status"))
-        check_start(run, health.topology, PlannedStart(step.host), run.ensemble.next_start_of(step.host))
-        lines = "".join(f"{line}\n" for line in live_of(health).lines)
-        settings = _with_address(disk, step.server, run.plan.moved_server(step.server).to)
-        run.events.emit(Acting(what=f"{step.host}: write its new address to its files, start"))
-        host.files.rewrite_dynamic_file(disk.settings[POINTER], lines, run.holder)
-        if settings:
-            host.files.edit_zoo_cfg(settings, run.holder)
-        host.service.start()
+        _write_address_and_start(run, host, step, health)
     await_serving(run, host, step)
     host.files.drop_replaced(run.holder)
 
 
-def _with_address(disk: Disk, server_id: int, to: Server) -> dict[str, str]:
-    """The settings with the member's former address, such as `clientPortAddress`, with its new one."""
-    own = disk.acting.members.get(server_id) if disk.acting is not None else None
-    former = {a.host for a in own.addresses} if own is not None else set()
-    gone = former - {a.host for a in to.addresses}
-    new = next((a.host for a in to.addresses if a.host not in former), to.address.host)
-    return {key: new for key, value in disk.real_settings.items() if value in gone}
+def _write_address_and_start(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
+    """Write the live configuration to the member's disk, and start it."""
+    disk = health.topology.survey.disk(step.host)
+    if disk is None or POINTER not in disk.settings:
+        raise GateFailed(failed_gate(Gate.FILES, f"the files of {step.host} could not be read", remedy=STATUS))
+    check_start(run, health.topology, PlannedStart(step.host), run.ensemble.hosts.read_next_start(step.host))
+
+    lines = "".join(f"{line}\n" for line in live_of(health).lines)
+    settings = _settings_with_new_address(disk, run.plan.moved_server(step.server).to)
+    run.events.emit(Acting(what=f"{step.host}: write its new address to its files, start"))
+    host.files.rewrite_dynamic_file(disk.settings[POINTER], lines, run.holder)
+    if settings:
+        host.files.edit_zoo_cfg(settings, run.holder)
+    host.service.start()
+
+
+def _settings_with_new_address(disk: Disk, to: Server) -> dict[str, str]:
+    """The new values of the settings that have the member's former address, such as `clientPortAddress`."""
+    former_line = line_on_disk(disk, to.id)
+    if former_line is None:
+        return {}
+    former = [address.host for address in former_line.addresses]
+    future = [address.host for address in to.addresses]
+    dropped = [name for name in former if name not in future]
+    added = [name for name in future if name not in former]
+    new_name = added[0] if added else to.address.host
+    return {key: new_name for key, value in disk.real_settings.items() if value in dropped}
 
 
 STEPS = {StepKind.MOVE: StepHandler(move, undo_move)}

@@ -6,6 +6,7 @@ from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.server_start import GLANCE_S, log_of
@@ -15,11 +16,13 @@ from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.errors import InterruptedRun
-from zkprov.operations.set_address.plan import former_variables
+from zkprov.model.suggestion import ABORT, Suggestion, manual_step
+from zkprov.operations.set_address.plan import former_variables, line_on_disk
 from zkprov.plan.plan import Moved
 from zkprov.plan.step import Step
 
 TRIES = 3
+"""How often the former address is requested."""
 
 
 def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
@@ -32,53 +35,66 @@ def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     if not moved.up:
         run.fence(step.number)
         present = run.ledger.live().get(step.server)
-        unchanged = present is not None and present.canonical == moved.server.canonical != moved.to.canonical
-        return NOTHING_CHANGED if unchanged else None
-    for tried in range(TRIES):
+        is_unchanged = _is_same_line(present, moved.server) and not _is_same_line(present, moved.to)
+        return NOTHING_CHANGED if is_unchanged else None
+
+    for requests in range(TRIES):
         # after this write, earlier requests of this session are decided
         run.fence(step.number)
         live = run.ledger.live()
         look_where_it_is(run.ensemble, run.plan, live)
         present = live.get(step.server)
-        if present is not None and present.canonical == moved.server.canonical:
-            if not _serves(run, step, moved.server):
+        if _is_same_line(present, moved.server):
+            if not _await_serving_at(run, step, moved.server):
                 return None
-            said = NOTHING_CHANGED if not tried else f"{step.host} is at {moved.server.place} again"
-            address = former_variables(moved.server, moved.to)
-            # zkprov looks for the member there
-            return f"{said}; until it moves, the inventory must have the former address of {moved.host}: {address}"
-        if present is None or present.canonical != moved.to.canonical or _exited_after_move(run, moved):
+            return _describe_undone(step, moved, was_moved_back=requests > 0)
+        if not _is_same_line(present, moved.to) or _exited_after_move(run, moved):
             return None
-        what = f"reconfig joining {moved.server.line} from config {live.version_hex}"
-        run.events.emit(Undoing(what=what, from_config=live.version_hex))
-        outcome = reconfig.join(run.client, moved.server, live, stop=run.stop, clock=run.clock)
-        run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
-        if run.stop.is_set():
-            raise InterruptedRun("stopped by a signal", remedy="zkprov abort\nzkprov resume    continues it instead")
+        _request_former_line(run, moved, live)
     return None
 
 
+def _is_same_line(line: Server | None, other: Server) -> bool:
+    return line is not None and line.canonical == other.canonical
+
+
+def _describe_undone(step: Step, moved: Moved, *, was_moved_back: bool) -> str:
+    undone = f"{step.host} is at {moved.server.place} again" if was_moved_back else NOTHING_CHANGED
+    variables = former_variables(moved.server, moved.to)
+    # zkprov looks for the member where the inventory has it
+    return f"{undone}; until it moves, the inventory must have the former address of {moved.host}: {variables}"
+
+
+def _request_former_line(run: ActiveRun, moved: Moved, live: Members) -> None:
+    request = f"reconfig joining {moved.server.line} from config {live.version_hex}"
+    run.events.emit(Undoing(what=request, from_config=live.version_hex))
+    outcome = reconfig.join(run.client, moved.server, live, stop=run.stop, clock=run.clock)
+    run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
+    if run.stop.is_set():
+        raise InterruptedRun("stopped by a signal", remedy=(ABORT, Suggestion("zkprov resume", "continues it instead")))
+
+
 def _exited_after_move(run: ActiveRun, moved: Moved) -> bool:
+    """Whether the server does not run, and has its new line on its disk."""
     if run.ensemble.host(moved.host).service.is_active():
         return False
     disk = run.ensemble.survey([moved.host], clients=False).disk(moved.host)
-    own = disk.acting.members.get(moved.server.id) if disk is not None and disk.acting is not None else None
-    return own is not None and own.canonical == moved.to.canonical
+    return _is_same_line(line_on_disk(disk, moved.server.id), moved.to)
 
 
-def _serves(run: ActiveRun, step: Step, at: Server) -> bool:
-    """Wait until the member serves and listens at its address `at`. False if it does not in time."""
-    deadline = time_limit(run).deadline
-    while not run.ensemble.quick_look(step.host).serving or silent_places(run, step, at):
-        if run.clock.monotonic() > deadline or not run.ensemble.host(step.host).service.is_active():
+def _await_serving_at(run: ActiveRun, step: Step, line: Server) -> bool:
+    """Wait until the member serves and listens at the addresses of `line`. False if it exits, or does not in time."""
+    limit = time_limit(run)
+    while not run.ensemble.probes.ask(step.host).serving or silent_places(run, step, line):
+        if limit.is_over or not run.ensemble.host(step.host).service.is_active():
             return False
-        run.gates.pause(GLANCE_S)
+        run.pause(GLANCE_S)
     return True
 
 
-def silent_places(run: ActiveRun, step: Step, at: Server) -> set[HostPort]:
+def silent_places(run: ActiveRun, step: Step, line: Server) -> set[HostPort]:
     """The member's endpoints at which nothing listens. Its quorum port is left out: only a leader listens there."""
-    wanted = at.listens_at - {HostPort(a.host, a.quorum_port) for a in at.addresses}
+    wanted = line.listens_at - {HostPort(address.host, address.quorum_port) for address in line.addresses}
     return set(wanted - listening_places(run.ensemble, step.host, wanted))
 
 
@@ -86,11 +102,14 @@ def server_state(run: ActiveRun, step: Step, live: Members) -> ServerState:
     """The state of a server that was not moved back, after its name, and the commands that it needs."""
     moved = run.plan.moved_server(step.server)
     present = live.get(step.server)
-    where = f"is at {present.place} in the configuration" if present else "is not a member"
-    if present is None or run.ensemble.quick_look(step.host).serving:
-        return ServerState(where)
-    again = f"zkprov restart --only {step.host}  with this address in the inventory"
-    if not moved.up:
-        again = f"zkprov set-address {step.host}"
-    log = log_of(run.ensemble.inventory_host(moved.host))
-    return ServerState(f"{where}, but does not serve there", needs=(log, again))
+    if present is None:
+        return ServerState("is not a member")
+    state = f"is at {present.place} in the configuration"
+    if run.ensemble.probes.ask(step.host).serving:
+        return ServerState(state)
+
+    start = Suggestion(f"zkprov set-address {step.host}")
+    if moved.up:
+        start = NarrowSuggestion(f"zkprov restart --only {step.host}", "with this address in the inventory")
+    read_log = manual_step(log_of(run.ensemble.inventory_host(moved.host)))
+    return ServerState(f"{state}, but does not serve there", needs=(read_log, start))

@@ -9,7 +9,7 @@ from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members, Seat
-from zkprov.model.cluster.server import Role, Server
+from zkprov.model.cluster.server import Role
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
@@ -17,13 +17,19 @@ from zkprov.operations.proved_steps import make_step, refuse_two_quorums, with_w
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.observer_masters import refuse_observers_without_follower
+from zkprov.plan.options import override_notes
 from zkprov.plan.plan import Joiner, Leaver, Plan, Refusal
 from zkprov.plan.promotion import Promotion, newcomers_form_quorum
 from zkprov.plan.provenance import Request, plan_of
-from zkprov.plan.quorum_groups import group_notes, refuse_early_vote, refuse_lone_quorum, seat_for
-from zkprov.plan.refusals import refusal_for, why_state_forbids
+from zkprov.plan.quorum_groups import SeatCandidate, group_notes, refuse_early_vote, refuse_lone_quorum, seat_for
+from zkprov.plan.refusals import (
+    AFTER_THAT,
+    refusal_for,
+    remove_and_add,
+    why_state_forbids,
+)
 from zkprov.plan.server_lines import refuse_id_with_ttl
-from zkprov.plan.step import StepKind
+from zkprov.plan.step import Step, StepKind
 
 
 class SetRoleRequest(Request, frozen=True):
@@ -40,61 +46,83 @@ class SetRoleRequest(Request, frozen=True):
 def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> Plan | Refusal:
     """Plan to change the role of a member. The plan has no steps if the member has the role already."""
     live = health.topology.live
-    asked = member_named(health.topology, request.name)
-    server = live.get(asked.id) if live is not None and asked.id is not None else None
+    member = member_named(health.topology, request.name)
+    server = live.get(member.id) if live is not None and member.id is not None else None
     if live is None or server is None:
         return refusal_for(configuration_unknown(health), request.command)
     if server.role is request.role:
         return plan_of(health, live, inventory, request, kind=PlanKind.SET_ROLE, steps=())
     if refusal := why_state_forbids(health, request.command):
         return refusal
-    after = server.with_role(request.role)
-    host = asked.name if inventory.host(asked.name) else ""
+
+    host = inventory.host(member.name)
+    changed = server.with_role(request.role)
     # the configuration keeps an observer's group, but its weight there is 0
-    was = live.seat(server.id)
-    like = Seat(was.group) if was is not None else None
-    seat = seat_for(inventory.host(asked.name), asked.name, live, request.command, votes=after.votes, like=like)
+    former_seat = live.seat(server.id)
+    default_seat = Seat(former_seat.group) if former_seat is not None else None
+    candidate = SeatCandidate(name=member.name, host=host, votes=changed.votes, default=default_seat)
+    seat = seat_for(candidate, live, request.command)
     if isinstance(seat, Refusal):
         return seat
-    joiner = Joiner(host, after, seat)
-    refusal = _vote_more(health, live, joiner, request) if after.votes else _vote_less(health, live, after, request)
-    if refusal:
-        return refusal
-    changed = live.with_server(after, joiner.seat if after.votes else None)
-    up = voters_in_sync(health)
-    if refusal := refuse_observers_without_follower(health.topology, changed):
-        return refusal
-    kind, up = (StepKind.PROMOTE, up | {after.id}) if after.votes else (StepKind.DEMOTE, up - {after.id})
-    proofs = prove_step(health.topology, live, changed, after)
-    undo = f"{host or after.id} keeps its role"
-    step = make_step(health, kind, after.id, host, live, changed, up, proofs, undo)
-    if refusal := refuse_two_quorums(step):
-        return refusal
+
+    target = Joiner(host=member.name if host else "", server=changed, seat=seat)
+    step = _plan_step(health, live, target, request)
+    if isinstance(step, Refusal):
+        return step
+
     steps = with_wait(step, request.options.settle_s)
     plan = plan_of(health, live, inventory, request, kind=PlanKind.SET_ROLE, steps=steps)
-    notes = tuple(f"override {rule}: {reason}" for rule, reason in sorted(request.options.overrides.items()))
-    young = tuple(n.id for n in health.newcomers)
-    if after.votes:
-        notes = (*group_notes([joiner], steps), *notes)
-        return msgspec.structs.replace(plan, joiners=(joiner,), unseasoned=young, notes=notes)
-    return msgspec.structs.replace(plan, leavers=(Leaver(host, server, up=True),), unseasoned=young, notes=notes)
+    plan = msgspec.structs.replace(plan, unseasoned=tuple(newcomer.id for newcomer in health.newcomers))
+    if changed.votes:
+        plan = msgspec.structs.replace(plan, joiners=(target,), notes=group_notes([target], steps))
+    else:
+        plan = msgspec.structs.replace(plan, leavers=(Leaver(target.host, server, up=True),))
+    return plan.with_notes(*override_notes(request.options))
 
 
-def _vote_more(health: Health, live: Members, joiner: Joiner, request: SetRoleRequest) -> Refusal | None:
-    voter = joiner.server
-    names = names_in(health.topology)
+def _plan_step(health: Health, live: Members, target: Joiner, request: SetRoleRequest) -> Step | Refusal:
+    """The step that changes the role, or why it is refused. `target`: the member with its new role."""
+    server = target.server
+    refuse_change = _refuse_promotion if server.votes else _refuse_demotion
+    if refusal := refuse_change(health, live, target, request):
+        return refusal
+
+    after = live.with_server(server, target.seat if server.votes else None)
+    if refusal := refuse_observers_without_follower(health.topology, after):
+        return refusal
+
+    in_sync = voters_in_sync(health)
+    step = make_step(
+        health=health,
+        kind=StepKind.PROMOTE if server.votes else StepKind.DEMOTE,
+        server=server.id,
+        host=target.host,
+        before=live,
+        after=after,
+        here=in_sync | {server.id} if server.votes else in_sync - {server.id},
+        proofs=prove_step(health.topology, live, after, server),
+        undo=f"{target.host or server.id} keeps its role",
+    )
+    return refuse_two_quorums(step) or step
+
+
+def _refuse_promotion(health: Health, live: Members, target: Joiner, request: SetRoleRequest) -> Refusal | None:
     if len(live.voters) == 1:
-        evidence = (f"members {live}", "ZooKeeper does not count an observer towards the new quorum (error -13)")
-        ways = (
-            Suggestion(f"zkprov remove-node {request.name}", "first"),
-            Suggestion(f"zkprov add-node {request.name} --role participant", "then adds it as a voter at once"),
+        return Refusal(
+            rule=Rule.SPARE_VOTER,
+            headline="an observer cannot become the second voter.",
+            evidence=(f"members {live}", "ZooKeeper does not count an observer towards the new quorum (error -13)"),
+            next=remove_and_add(request.name, Role.PARTICIPANT, "then adds it as a voter at once"),
         )
-        return Refusal(Rule.SPARE_VOTER, "an observer cannot become the second voter.", evidence, ways)
-    after = live.with_server(voter, joiner.seat)
+
+    voter = target.server
+    after = live.with_server(voter, target.seat)
     if refusal := refuse_id_with_ttl(request.name, voter, health.topology):
         return refusal
     if refusal := refuse_lone_quorum(after, voter.id, request.name):
         return refusal
+
+    names = names_in(health.topology)
     promotion = Promotion(
         server_id=voter.id,
         before=live,
@@ -102,22 +130,30 @@ def _vote_more(health: Health, live: Members, joiner: Joiner, request: SetRoleRe
         in_sync=serving_voters(health.topology),
         newcomers={newcomer.id for newcomer in health.newcomers},
     )
-    if violated := newcomers_form_quorum(promotion):
-        evidence = (
-            f"with {request.name} {quorum_size(after)}",
-            f"{len(violated.unseasoned)} of them are newcomers: {listed(violated.unseasoned, names)}",
+    if majority := newcomers_form_quorum(promotion):
+        show_newcomers = Suggestion("zkprov status", "shows how long they remain newcomers")
+        return Refusal(
+            rule=Rule.NEWCOMERS,
+            headline="the newest voters could elect a leader on their own.",
+            evidence=(
+                f"with {request.name} {quorum_size(after)}",
+                f"{len(majority.unseasoned)} of them are newcomers: {listed(majority.unseasoned, names)}",
+            ),
+            next=(show_newcomers, Suggestion(request.command, AFTER_THAT)),
         )
-        waits = Suggestion("zkprov status", "shows how long they remain newcomers")
-        again = (request.command, "again, after that")
-        return Refusal(Rule.NEWCOMERS, "the newest voters could elect a leader on their own.", evidence, (waits, again))
-    return refuse_early_vote(promotion, request.options, {**names, voter.id: joiner.host}, request.command)
+    return refuse_early_vote(promotion, request.options, {**names, voter.id: target.host}, request.command)
 
 
-def _vote_less(health: Health, live: Members, observer: Server, request: SetRoleRequest) -> Refusal | None:
-    here = voters_in_sync(health)
-    young = {n.id for n in health.newcomers}
-    after = live.with_server(observer)
-    overrides = set(request.options.overrides)
-    name = health.topology.name_of(observer.id)
-    reasons = why_vote_must_stay(live, after, here, young, observer.id, up=True, overrides=overrides, name=name)
+def _refuse_demotion(health: Health, live: Members, target: Joiner, request: SetRoleRequest) -> Refusal | None:
+    observer = target.server
+    reasons = why_vote_must_stay(
+        before=live,
+        after=live.with_server(observer),
+        in_sync=voters_in_sync(health),
+        newcomers={newcomer.id for newcomer in health.newcomers},
+        server_id=observer.id,
+        up=True,
+        overrides=set(request.options.overrides),
+        name=health.topology.name_of(observer.id),
+    )
     return refusal_for(reasons[0], request.command) if reasons else None

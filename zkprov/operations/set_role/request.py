@@ -16,5 +16,5 @@ def request_set_role(
 ) -> Plan | Refusal:
     """Plan to give this role to `server` (a name or an id). Raises `BadInput` if it is not a member."""
     (name,) = present_members(ensemble, (server,))
-    request = SetRoleRequest(new_provenance(ensemble, made_by), options, name, role)
+    request = SetRoleRequest(provenance=new_provenance(ensemble, made_by), options=options, name=name, role=role)
     return plan_role(steady_health(ensemble), ensemble.inventory, request)

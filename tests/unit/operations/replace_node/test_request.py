@@ -6,12 +6,13 @@ from tests.support.plans import PROVENANCE
 from tests.support.surveys import healthy, host, inventory
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import Role
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.registry import HANDLERS
 from zkprov.operations.replace_node.plan import ReplaceRequest, plan_replace
 from zkprov.plan.plan import Options, Plan
 
 
-def test_what_is_left_after_a_replacement_that_failed() -> None:
+def test_a_failed_replacement_suggests_the_command_for_what_remains() -> None:
     """The old server is still a member; only after its removal is there just one to add."""
     made = healthy(3, observers=(7,)).spare("zk4")
     health = made.health(Purpose.CHANGE)
@@ -20,6 +21,8 @@ def test_what_is_left_after_a_replacement_that_failed() -> None:
     watching = Options(role=Role.OBSERVER)
     observer = plan_replace(health, inventory(), ReplaceRequest(PROVENANCE, watching, (host(4),), "zk7"))
     assert isinstance(voter, Plan) and isinstance(observer, Plan)
-    assert handler.left_to_do(voter, voter.base) == ("zkprov replace-node zk1 zk4",)
-    assert handler.left_to_do(voter, voter.base.without(1)) == ("zkprov add-node zk4",)
-    assert handler.left_to_do(observer, observer.base.without(7)) == ("zkprov add-node zk4 --role observer",)
+    assert handler.left_to_do(voter, voter.base) == (Suggestion("zkprov replace-node zk1 zk4"),)
+    assert handler.left_to_do(voter, voter.base.without(1)) == (Suggestion("zkprov add-node zk4"),)
+    assert handler.left_to_do(observer, observer.base.without(7)) == (
+        Suggestion("zkprov add-node zk4 --role observer"),
+    )

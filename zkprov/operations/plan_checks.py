@@ -1,0 +1,59 @@
+"""What happens to the plan of every change after its planner has made it: the shared checks, then the notes."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.hosts.host_files import read_jvms
+from zkprov.ensemble.surveys.brokers import check_brokers
+from zkprov.operations.capacity import check_capacity
+from zkprov.operations.clients import check_clients
+from zkprov.operations.hook_checks import check_hooks
+from zkprov.operations.local_archives import check_archives
+from zkprov.operations.registry import traits_of
+from zkprov.operations.start_checks import check_starts
+from zkprov.plan.host_changes import with_host_changes
+from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.release_notes import with_release_notes
+from zkprov.plan.server_settings import with_server_settings
+
+
+def check_plan(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+    """Passes a plan through each check in turn. A check may add to the plan, and the first refusal ends the checks."""
+    if not plan.steps:
+        return plan
+    for check in (check_archives, check_brokers, check_capacity, check_starts, _check_server_settings, check_clients):
+        checked = check(ensemble, plan)
+        if isinstance(checked, Refusal):
+            return checked
+        plan = checked
+    return plan
+
+
+def _check_server_settings(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+    survey = ensemble.surveys.last or ensemble.survey()
+    return with_server_settings(plan, topology_of(survey), traits_of(plan).command(plan))
+
+
+def annotate_plan(ensemble: Ensemble, plan: Plan, playbooks: Path | None) -> Plan:
+    """The plan with what it changes on the hosts, the notes about its releases, and the operator's hooks.
+
+    `playbooks`: the folder with the hooks. Raises `BadInput` if the run may need one that cannot be run.
+    """
+    without_unit = _joiners_without_unit(ensemble, plan)
+    plan = with_host_changes(plan, ensemble.inventory, ensemble.surveys.last, without_unit)
+    plan = with_release_notes(plan)
+    return check_hooks(playbooks, plan) if playbooks else plan
+
+
+def _joiners_without_unit(ensemble: Ensemble, plan: Plan) -> set[str]:
+    """The new hosts that are reached over SSH, and are known to have no systemd unit of the operator."""
+    hosts = (ensemble.inventory.host(joiner.host) for joiner in plan.joiners)
+    remote_names = [host.name for host in hosts if host is not None and not host.is_local]
+    if not remote_names:
+        return set()
+    jvms = read_jvms(ensemble, remote_names)
+    # a host that cannot be read reports no memory
+    return {name for name, jvm in jvms.items() if jvm.memory_kb and not jvm.own_unit}

@@ -1,6 +1,6 @@
 """Text cases: a comment, a command of one or more lines, `----`, and the whole of what is printed, up to a blank line.
 
-`ZKPROV_REWRITE=1 pytest tests/cases` writes what is printed now in place of what was; the difference is then read by a person.
+`ZKPROV_REWRITE=1 pytest tests/cases` replaces the expected output by the actual one. Review the difference afterwards.
 """
 
 from __future__ import annotations
@@ -35,18 +35,25 @@ def read(text: str) -> list[Case]:
         if line.strip():
             block.append((number, line.rstrip()))
         elif block:
-            lines = [x for _, x in block]
-            if all(x.startswith("#") for x in lines):  # the file's own heading
-                cases.append(Case("\n".join(lines), (), "", block[0][0]))
-            elif "----" not in lines:
-                raise ValueError(f"line {block[0][0]}: a case without ----")
-            else:
-                at = lines.index("----")
-                comment = [x for x in lines[:at] if x.startswith("#")]
-                command = [x for x in lines[:at] if not x.startswith("#")]
-                cases.append(Case("\n".join(comment), tuple(command), "\n".join(lines[at + 1 :]), block[0][0]))
+            cases.append(_read_block([text for _, text in block], first_line=block[0][0]))
             block = []
     return cases
+
+
+def _read_block(lines: list[str], first_line: int) -> Case:
+    if all(line.startswith("#") for line in lines):  # the file's own heading
+        return Case(comment="\n".join(lines), command=(), printed="", line=first_line)
+    if "----" not in lines:
+        raise ValueError(f"line {first_line}: a case without ----")
+
+    separator = lines.index("----")
+    head = lines[:separator]
+    return Case(
+        comment="\n".join(line for line in head if line.startswith("#")),
+        command=tuple(line for line in head if not line.startswith("#")),
+        printed="\n".join(lines[separator + 1 :]),
+        line=first_line,
+    )
 
 
 def check(file: Path, run: Callable[[tuple[str, ...]], str]) -> None:

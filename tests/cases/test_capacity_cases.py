@@ -93,5 +93,5 @@ def _start(seen: FakeSurvey, name: str, words: list[str], running: tuple[str, ..
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda f: f.stem)
-def test_judged_by_size(file: Path) -> None:
+def test_the_verdict_on_the_size_of_the_data_matches_the_case(file: Path) -> None:
     check(file, judged)

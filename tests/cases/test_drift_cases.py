@@ -1,4 +1,4 @@
-"""What `plan configure` shows, in full: as an operator would read it."""
+"""The complete output of `plan configure`, as an operator reads it."""
 
 from __future__ import annotations
 
@@ -132,7 +132,7 @@ def restarted(found: dict[str, tuple[str, ...]] | Refusal, remaining: tuple[str,
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda f: f.stem)
-def test_shown(file: Path) -> None:
+def test_the_shown_drift_matches_the_case(file: Path) -> None:
     check(file, compared)
 
 

@@ -1,4 +1,4 @@
-"""What a judged survey says, in full: the verdict, each gate that does not pass with its evidence, and what to do next."""
+"""The complete verdict on a survey: each gate that does not pass, its evidence, and what to do next."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def printed(health: Health) -> str:
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda f: f.stem)
-def test_judged(file: Path) -> None:
+def test_the_verdict_on_a_survey_matches_the_case(file: Path) -> None:
     check(file, judged)
 
 

@@ -117,7 +117,7 @@ def test_all_outputs_agree(case: str, monkeypatch: pytest.MonkeyPatch, tmp_path:
         ("healthy 3; looking 1 2 3; port 1 denied; port 2 denied; port 3 denied; unread zabstate", "unknown"),
     ],
 )
-def test_state_of_the_quorum(survey: str, quorum: str) -> None:
+def test_the_state_of_the_quorum_matches_the_survey(survey: str, quorum: str) -> None:
     assert health_of((*survey.split("; "), "look")).overall.quorum == quorum
 
 

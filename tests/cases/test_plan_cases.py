@@ -1,4 +1,4 @@
-"""What is planned, or refused and why, in full: as an operator would read it."""
+"""The complete text of plans and refusals, as an operator reads it."""
 
 from __future__ import annotations
 
@@ -382,7 +382,7 @@ def printed(made: Plan | Refusal | None) -> str:
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda f: f.stem)
-def test_planned(file: Path) -> None:
+def test_the_plan_or_refusal_matches_the_case(file: Path) -> None:
     check(file, planned)
 
 

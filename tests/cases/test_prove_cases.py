@@ -38,50 +38,67 @@ def lines_of(text: str) -> tuple[list[str], str | None]:
     return lines, found["version"]
 
 
-def write_server(root: Path, line: str) -> None:
-    name, *words = shlex.split(line)
-    folder = root / name
-    folder.mkdir()
-    settings = {"tickTime": "2000", "initLimit": "10", "syncLimit": "5", "dataDir": "/var/lib/zookeeper"}
-    lists = list[str]()
-    files = dict[str, str]()
-    gone = list[str]()
-    listed: list[str] = []
-    while words:
+class ServerFolder:
+    """The folder that one line of a case describes."""
+
+    def __init__(self, words: list[str]) -> None:
+        self.settings = {"tickTime": "2000", "initLimit": "10", "syncLimit": "5", "dataDir": "/var/lib/zookeeper"}
+        self.static_lines: list[str] = []
+        self.files: dict[str, str] = {}
+        self.omitted: list[str] = []
+        self.has_empty_data = False
+        while words:
+            self._read_next(words)
+
+    def _read_next(self, words: list[str]) -> None:
         word = words.pop(0)
         if word.isdecimal():
-            files["myid"] = word + "\n"
+            self.files["myid"] = word + "\n"
         elif word == "next":
-            following, version = lines_of(words.pop(0))
-            files["zoo.cfg.dynamic.next"] = "\n".join([*following, f"version={version}"]) + "\n"
+            lines, version = lines_of(words.pop(0))
+            self.files["zoo.cfg.dynamic.next"] = "\n".join([*lines, f"version={version}"]) + "\n"
         elif word == "empty":
-            (folder / "version-2").mkdir()
+            self.has_empty_data = True
         elif word == "initialize":
-            files["initialize"] = ""
+            self.files["initialize"] = ""
         elif word.startswith("{"):
-            listed, version = lines_of(word)
-            if version is not None:
-                settings["reconfigEnabled"] = "true"
-                settings["dynamicConfigFile"] = f"/etc/zookeeper/zoo.cfg.dynamic.{version}"
-                files[f"zoo.cfg.dynamic.{version}"] = "\n".join(listed) + "\n"
-            else:
-                lists = listed
+            self._set_configuration(word)
         elif word.startswith("-"):
-            gone.append(word[1:])
+            self.omitted.append(word[1:])
         elif ":" in word:
             file, _, text = word.partition(":")
-            files[file] = text.replace("\\n", "\n")
+            self.files[file] = text.replace("\\n", "\n")
         else:
             key, _, value = word.partition("=")
-            settings[key] = value
-    files.setdefault("zoo.cfg", "\n".join([*(f"{k}={v}" for k, v in settings.items()), *lists]) + "\n")
-    for file, text in files.items():
-        if file not in gone:
-            (folder / file).write_text(text)
+            self.settings[key] = value
+
+    def _set_configuration(self, word: str) -> None:
+        lines, version = lines_of(word)
+        if version is None:
+            self.static_lines = lines
+            return
+        self.settings["reconfigEnabled"] = "true"
+        self.settings["dynamicConfigFile"] = f"/etc/zookeeper/zoo.cfg.dynamic.{version}"
+        self.files[f"zoo.cfg.dynamic.{version}"] = "\n".join(lines) + "\n"
+
+    def write(self, folder: Path) -> None:
+        folder.mkdir()
+        if self.has_empty_data:
+            (folder / "version-2").mkdir()
+        settings = [f"{key}={value}" for key, value in self.settings.items()]
+        zoo_cfg = "\n".join([*settings, *self.static_lines]) + "\n"
+        for file, text in {"zoo.cfg": zoo_cfg, **self.files}.items():
+            if file not in self.omitted:
+                (folder / file).write_text(text)
+
+
+def write_server(root: Path, line: str) -> None:
+    name, *words = shlex.split(line)
+    ServerFolder(words).write(root / name)
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda f: f.stem)
-def test_printed(file: Path, tmp_path: Path) -> None:
+def test_the_output_of_prove_matches_the_case(file: Path, tmp_path: Path) -> None:
     number = 0
 
     def run(lines: tuple[str, ...]) -> str:

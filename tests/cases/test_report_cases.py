@@ -1,4 +1,4 @@
-"""What `report` says of a run, in full: as it stands on a terminal and in a ticket."""
+"""The complete output of `report` for a run, on a terminal and in a ticket."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def reported(lines: tuple[str, ...]) -> str:
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda f: f.stem)
-def test_shown(file: Path) -> None:
+def test_the_report_of_a_run_matches_the_case(file: Path) -> None:
     check(file, reported)
 
 

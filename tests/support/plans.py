@@ -9,7 +9,7 @@ from zkprov.plan.provenance import Provenance
 from zkprov.plan.step import Proof, Step, StepKind
 
 PROVENANCE = Provenance("4f1c", 0.0, "op@host", "0.1.0")
-"""Of each plan that a test makes from a request."""
+"""The provenance of each plan that a test makes from a request."""
 
 
 def server(number: int, role: Role = Role.PARTICIPANT) -> Server:

@@ -1,4 +1,4 @@
-"""Which id a new server may have: none that a disk or a list seen anywhere gives to another server (R5)."""
+"""A new server must be empty, and must not have an id that any disk or configuration gives to another server (R5)."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def stopped(made: FakeSurvey, name: str, disk: Disk) -> FakeSurvey:
     return made.spare(name).having(name, disk=disk)
 
 
-def test_a_host_where_a_server_runs_on_other_files_is_no_bare_one() -> None:
+def test_a_host_where_a_server_runs_on_other_files_is_not_empty() -> None:
     detail = "nothing in /etc/zookeeper, and a ZooKeeper server runs there on /srv/zk/zoo.cfg (zk.service)"
     made = healthy(3).spare("zk5").having("zk5", disk=Fact("disk@zk5", Outcome.ANOTHERS, detail=detail))
     plan = add(made, 5)
@@ -64,7 +64,7 @@ def test_a_host_where_a_server_runs_on_other_files_is_no_bare_one() -> None:
     )
 
 
-def test_each_folder_with_data_is_to_be_moved() -> None:
+def test_the_refusal_names_each_folder_that_must_be_moved() -> None:
     made = healthy(3).spare("zk5")
     there = host(5, data_log_dir="/srv/txn")
     made = made.having("zk5", disk=Disk(None, {}, has_data=True, active=False))
@@ -77,7 +77,7 @@ BEFORE = members((1, 2, 3), version=VERSION - 5)
 """A list of before, which names only members of now."""
 
 
-def test_an_id_on_a_stopped_disk_that_nobody_recorded_is_not_given_again() -> None:
+def test_an_unrecorded_id_on_a_stopped_disk_is_not_reused() -> None:
     """4 was removed by hand, its host zk9 stopped: no ledger knows it, its disk lies there."""
     disk = disk_of(4, BEFORE, active=False)
     made = stopped(healthy(3).spare("zk5"), "zk9", disk)
@@ -87,7 +87,7 @@ def test_an_id_on_a_stopped_disk_that_nobody_recorded_is_not_given_again() -> No
     assert "zk9: its myid is 4" in told
 
 
-def test_a_myid_alone_is_enough() -> None:
+def test_a_myid_file_alone_blocks_its_id() -> None:
     disk = Disk(4, {}, has_data=False)
     made = stopped(healthy(3).spare("zk5"), "zk9", disk)
     assert given_id(add(made, 5)) == 5
@@ -95,7 +95,7 @@ def test_a_myid_alone_is_enough() -> None:
 
 
 @pytest.mark.parametrize("waiting", [False, True])
-def test_a_voter_of_a_list_on_a_stopped_disk_is_not_given_again(waiting: bool) -> None:
+def test_the_id_of_a_voter_in_a_configuration_on_a_stopped_disk_is_not_reused(waiting: bool) -> None:
     """The disk of 4 itself was never seen: zk9, once 5, stopped when 4 voted, or was about to."""
     named = members((1, 2, 3, 4, 5), version=VERSION - 4)
     disk = disk_of(5, BEFORE if waiting else named, named if waiting else None, active=False)
@@ -107,7 +107,7 @@ def test_a_voter_of_a_list_on_a_stopped_disk_is_not_given_again(waiting: bool) -
     assert "has 4 as a voter" in told
 
 
-def test_a_voter_of_a_list_in_memory_is_not_given_again() -> None:
+def test_the_id_of_a_voter_in_a_configuration_in_memory_is_not_reused() -> None:
     """A server that was removed runs on, under a list of before; its disk cannot be read."""
     named = members((1, 2, 3, 5, 6), version=VERSION - 4)
     left = msgspec.structs.replace(serving(5, named, 3), disk=found("disk", Outcome.NOT_ASKED))
@@ -117,7 +117,7 @@ def test_a_voter_of_a_list_in_memory_is_not_given_again() -> None:
     assert "zk5: reports id 5" in refused(add(made, 4, 5))
 
 
-def test_what_is_no_obstacle() -> None:
+def test_empty_hosts_observers_and_other_ensembles_block_no_id() -> None:
     """Spares with nothing on them, lists of live members, observers, and the ensembles of others."""
     made = healthy(3).spare("zk4", "zk5", "zk6")
     assert given_id(add(made, 4, 4)) == 4
@@ -127,7 +127,7 @@ def test_what_is_no_obstacle() -> None:
     assert given_id(add(made.also(others), 5, 4)) == 4
 
 
-def test_the_host_of_a_joiner_that_was_undone_comes_in_again() -> None:
+def test_the_host_of_a_joiner_that_was_undone_may_join_again() -> None:
     """Its files were moved aside, so that nothing is seen there; nobody voted with its id."""
     made = healthy(3).spare("zk4")
     assert given_id(add(made, 4, 4)) == 4
@@ -135,14 +135,14 @@ def test_the_host_of_a_joiner_that_was_undone_comes_in_again() -> None:
     assert given_id(add(made.ledger((1, 2, 3), retired=(aside,)), 4, 4)) == 4
 
 
-def test_what_lies_on_the_host_itself_is_told_as_that() -> None:
+def test_files_on_the_new_host_itself_are_reported_as_not_empty() -> None:
     made = stopped(healthy(3), "zk4", disk_of(4, BEFORE, active=False, has_data=False))
     plan = add(made, 4, 4)
     assert isinstance(plan, Refusal)
     assert plan.headline == "zk4 is not empty."
 
 
-def test_an_attested_id_is_given_again_though_a_list_names_it_but_not_while_its_disk_is_seen() -> None:
+def test_an_attested_id_is_reused_unless_its_disk_is_seen() -> None:
     named = members((1, 2, 3, 4, 5), version=VERSION - 4)
     wiped = Retired(4, "zk4", None, 1, fate="wiped")
     made = stopped(healthy(3).spare("zk6"), "zk9", disk_of(5, named, active=False)).ledger((1, 2, 3), retired=(wiped,))
@@ -150,7 +150,7 @@ def test_an_attested_id_is_given_again_though_a_list_names_it_but_not_while_its_
     assert "zk8: its myid is 4" in refused(add(stopped(made, "zk8", disk_of(4, BEFORE, active=False)), 6, 4))
 
 
-def test_an_ensemble_that_is_unsafe_as_it_is_comes_first() -> None:
+def test_an_unsafe_ensemble_is_the_first_reason_for_a_refusal() -> None:
     """The stopped disks could elect a leader: that is the danger, and not the id."""
     old = members((4, 5), version=VERSION - 4)
     made = healthy(3).spare("zk6")
@@ -161,7 +161,7 @@ def test_an_ensemble_that_is_unsafe_as_it_is_comes_first() -> None:
     assert plan.rule == "R1"
 
 
-def test_a_server_that_seeks_a_leader_elsewhere_stops_the_plan_and_on_the_host_itself_is_named_as_that() -> None:
+def test_a_server_that_seeks_another_leader_stops_the_plan() -> None:
     words = dict.fromkeys((*WORDS, *SESSION), Outcome.NOT_SERVING)
     made = healthy(3).spare("zk4", "zk5").having("zk5", **words, disk=Outcome.NOT_ASKED)
     plan = add(made, 4)
@@ -179,7 +179,7 @@ def test_a_member_whose_line_has_its_name_is_no_new_server() -> None:
     assert isinstance(plan, Refusal) and plan.headline == "zk3 is already a member (server 3)."
 
 
-def test_a_joiner_of_another_release_is_refused_before_it_is_laid() -> None:
+def test_a_joiner_of_another_release_is_refused_before_it_is_installed() -> None:
     made = healthy(3).spare("zk4")
     hosts = {"zk4": host(4, release="3.8.6")}
     request = AddRequest(PROVENANCE, Options(role=Role.OBSERVER), tuple(hosts.values()))
@@ -210,7 +210,7 @@ def test_the_archive_of_another_release_is_not_installed_as_that_of_the_members(
     assert (taken.release, taken.source_of(taken.release)) == ("3.9.5", None)
 
 
-def test_a_host_on_which_nobody_can_tell_what_runs_is_not_taken_for_empty() -> None:
+def test_a_host_whose_processes_are_unknown_does_not_count_as_empty() -> None:
     """`/proc` may hide other users' processes, and there may be no unit to ask."""
     files = Disk(None, {"tickTime": "2000"}, None, None, active=None)
     plan = add(stopped(healthy(3), "zk5", files), 5)

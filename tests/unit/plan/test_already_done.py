@@ -1,4 +1,4 @@
-"""Whether a plan's end stands already: by the list, the servers and the ledger, and never where any of them says otherwise."""
+"""A plan is done already only if the configuration, the servers and the ledger all show its result."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def told(plan: Plan, made: FakeSurvey, ran: str = "") -> FinalList:
     return found
 
 
-def test_who_was_to_come_in_is_in() -> None:
+def test_a_plan_whose_joiner_is_a_member_is_done() -> None:
     assert told(adding(), added()).done
     assert told(adding(), added(), "4f1c").done
 
@@ -99,11 +99,11 @@ def test_who_was_to_come_in_is_in() -> None:
     ],
     ids=["before", "same version", "older", "half way", "further", "another"],
 )
-def test_another_list_is_not_the_plans_end(made: FakeSurvey) -> None:
+def test_another_configuration_is_not_the_result_of_the_plan(made: FakeSurvey) -> None:
     assert find_final_list(adding(), made.health(), "4f1c") is None
 
 
-def test_a_plan_that_leaves_the_list_as_it_is_is_done_by_the_ledger_s_word_alone() -> None:
+def test_only_the_ledger_shows_that_a_plan_without_a_reconfig_is_done() -> None:
     """Whether members were restarted for it, no server can tell."""
     before = known(healthy(3), 1, 2, 3)
     request = RestartRequest(PROVENANCE, OPTIONS, ("zk1", "zk2", "zk3"))
@@ -115,7 +115,7 @@ def test_a_plan_that_leaves_the_list_as_it_is_is_done_by_the_ledger_s_word_alone
         assert found is not None and found.done
 
 
-def test_who_came_in_by_another_hand_is_not_called_done() -> None:
+def test_a_joiner_that_another_client_added_does_not_count_as_done() -> None:
     """The ledger does not know since when it votes, so nobody counts it as a newcomer (R2)."""
     found = told(adding(), known(at(LATER, 1, 2, 3, 4), 1, 2, 3))
     assert not found.done and "since when zk4 votes (R2)" in found.lacks[0]
@@ -123,32 +123,32 @@ def test_who_came_in_by_another_hand_is_not_called_done() -> None:
     assert not without.done and "ledger" in without.lacks[0]
 
 
-def test_who_came_in_and_does_not_serve_is_not_called_done() -> None:
+def test_a_joiner_that_does_not_serve_does_not_count_as_done() -> None:
     found = told(adding(), added().down(4, disk=True))
     assert not found.done and found.weak == ("zk4 is a member, but does not serve",)
     behind = told(adding(), added().having(4, config=members((1, 2, 3), version=VERSION)))
     assert not behind.done
 
 
-def test_another_member_that_is_down_is_told_and_changes_nothing_of_it() -> None:
+def test_another_member_that_is_down_is_reported_and_the_plan_is_done() -> None:
     found = told(adding(), added().down(2, disk=True))
     assert found.done and "degraded" in found.said[0]
 
 
-def test_danger_comes_before_done() -> None:
+def test_a_plan_is_not_done_while_the_ensemble_is_unsafe() -> None:
     two = added().reading(3).having(1, identity=OTHERS)
     assert two.health().condition is Condition.UNSAFE
     found = told(adding(), two, "4f1c")
     assert not found.done and found.danger is not None and found.danger.gate == "same history"
 
 
-def test_what_cannot_be_told_is_not_called_done() -> None:
+def test_an_unknown_state_does_not_count_as_done() -> None:
     silent = added().paused(1, 2, 3)
     assert silent.health().condition is Condition.UNKNOWN
     assert not told(adding(), silent, "4f1c").done
 
 
-def test_it_is_the_same_ensemble_by_its_history_or_by_the_run() -> None:
+def test_the_ensemble_is_recognized_by_its_history_or_by_the_run() -> None:
     plan = msgspec.structs.replace(adding(), history="/app@5/6")
     found = told(plan, added())
     assert not found.done and "cannot determine" in found.lacks[0]
@@ -159,7 +159,7 @@ def test_it_is_the_same_ensemble_by_its_history_or_by_the_run() -> None:
     assert not why_other_history(adding(), added().survey) and not why_other_history(plan, added().survey)
 
 
-def test_who_was_to_leave_is_out_and_retired() -> None:
+def test_a_plan_whose_leaver_is_removed_and_retired_is_done() -> None:
     found = told(removing(), removed())
     assert found.done and found.said == ("zk2 was removed (set aside)",)
     assert told(removing(), removed(retired=(gone(LEFT_BEHIND),))).done
@@ -184,12 +184,12 @@ def test_who_was_to_leave_is_out_and_retired() -> None:
     ],
     ids=["unknown", "another", "earlier life", "still up", "not set aside"],
 )
-def test_leaving_that_is_not_complete_is_not_called_done(made: FakeSurvey, said: str) -> None:
+def test_an_incomplete_removal_does_not_count_as_done(made: FakeSurvey, said: str) -> None:
     found = told(removing(), made)
     assert not found.done and any(said in line for line in found.lacks), found
 
 
-def test_a_role_that_it_has() -> None:
+def test_a_change_of_role_is_done_when_the_member_has_the_role() -> None:
     def role(made: FakeSurvey, role: Role) -> Plan:
         request = SetRoleRequest(PROVENANCE, OPTIONS, "zk4", role)
         return made_plan(plan_role(made.health(Purpose.CHANGE), inventory(), request))

@@ -59,7 +59,7 @@ def test_the_time_limit_includes_the_delay_of_observers(delay_ms: str, limit_s: 
 
 
 @pytest.mark.parametrize(("settings", "seconds"), [({"minSessionTimeout": "90000"}, 90), ({"tickTime": "20000"}, 40)])
-def test_the_shortest_session(settings: dict[str, str], seconds: int) -> None:
+def test_the_shortest_session_timeout_follows_from_the_settings(settings: dict[str, str], seconds: int) -> None:
     made = with_settings(healthy(3), settings, [2]).having(2, conf=Outcome.CLOSED)
     assert shortest_session_s(made.survey) == seconds
 
@@ -90,7 +90,7 @@ def test_digests_that_will_never_come_are_not_promised(settings: dict[str, str],
         ({"admin.commandURL": "/commands/stat_reset?"}, AdminAccess()),
     ],
 )
-def test_access_to_an_adminserver(settings: dict[str, str], access: AdminAccess) -> None:
+def test_the_access_to_an_adminserver_follows_from_its_settings(settings: dict[str, str], access: AdminAccess) -> None:
     assert AdminAccess.of(settings) == access
 
 

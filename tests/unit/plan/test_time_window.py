@@ -28,22 +28,22 @@ ROLL = rolling(
 )
 
 
-def test_no_joiner_is_left_beside_the_list() -> None:
+def test_a_run_does_not_rest_while_a_joiner_is_half_added() -> None:
     assert [may_rest_before(ADD, s.number) for s in ADD.steps] == [True, False, False, True]
 
 
-def test_nobody_who_left_runs_on() -> None:
+def test_a_run_does_not_rest_while_a_removed_server_runs() -> None:
     leaving = rolling(
         (StepKind.HAND_OVER, 3), (StepKind.REMOVE, 3), (StepKind.RETIRE, 3), (StepKind.REMOVE, 2), (StepKind.RETIRE, 2)
     )
     assert [may_rest_before(leaving, s.number) for s in leaving.steps] == [True, False, False, True, False]
 
 
-def test_between_two_servers_and_before_a_wait() -> None:
+def test_a_run_may_rest_between_two_servers_and_before_a_wait() -> None:
     assert all(may_rest_before(ROLL, s.number) for s in ROLL.steps)
 
 
-def test_an_adoption_of_a_static_list_goes_through() -> None:
+def test_an_adoption_of_a_static_configuration_runs_to_its_end() -> None:
     """Who was not restarted yet cannot follow a leader that was: with one of three down, an election in the night leaves no quorum."""
     adopting = rolling(
         (StepKind.BACKUP, 2),
@@ -70,11 +70,13 @@ def test_an_adoption_of_a_static_list_goes_through() -> None:
         (ROLL.with_begun(2), 2, False, True),
     ],
 )
-def test_what_a_run_that_was_killed_may_not_leave_over_night(plan: Plan, number: int, begun: bool, amid: bool) -> None:
+def test_a_killed_run_knows_whether_it_left_a_server_half_done(
+    plan: Plan, number: int, begun: bool, amid: bool
+) -> None:
     assert leaves_server_unfinished(plan, number, begun=begun) is amid
 
 
-def test_what_is_needed_is_the_longest_of_each_kind_up_to_the_next_rest() -> None:
+def test_the_estimate_adds_the_longest_time_of_each_step_up_to_the_next_rest() -> None:
     assert [s.number for s in until_rest(ADD, 1)] == [1, 2, 3]
     assert (
         takes_s(ADD, 1, {"start": 5.0, "admit": 1.0}) == 5 + 1 + 60
@@ -99,11 +101,13 @@ def test_a_reboot_is_measured_by_reboots() -> None:
         (3, 61.0, {}, ""),
     ],
 )
-def test_too_late(number: int, left: float, measured: dict[str, float], told: str) -> None:
+def test_a_step_that_would_end_too_late_is_not_begun(
+    number: int, left: float, measured: dict[str, float], told: str
+) -> None:
     assert too_late(ROLL, number, now=1000.0, until=1000.0 + left, measured=measured) == told
 
 
-def test_what_is_begun_of_a_server_goes_on_however_late() -> None:
+def test_a_change_of_a_server_that_has_begun_continues_however_late() -> None:
     assert too_late(ADD, 1, now=0.0, until=-1.0, measured={}) != ""
     assert (
         too_late(ADD, 2, now=0.0, until=-1.0, measured={}) == too_late(ADD, 3, now=0.0, until=-1.0, measured={}) == ""

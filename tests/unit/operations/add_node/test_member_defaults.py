@@ -1,4 +1,4 @@
-"""What a new server takes from the members: what they have alike, and the inventory does not say."""
+"""A new server takes what all members have in common, unless the inventory sets it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def over_ssh(**more: Any) -> InventoryHost:
     return InventoryHost("zk4", "10.0.0.4", **more)
 
 
-def test_settings() -> None:
+def test_common_settings_are_taken_unless_the_inventory_sets_them() -> None:
     members = [MEMBER, MEMBER | {"initLimit": "20"}]
     found, taken = with_defaults(host(4), FILES, members, (), BIG)
     assert found.settings == {"maxClientCnxns": "500", "tickTime": "1000"}
@@ -35,7 +35,7 @@ def test_settings() -> None:
     assert with_defaults(host(4), FILES, [], (), BIG) == (host(4), ())
 
 
-def test_heap_and_flags() -> None:
+def test_the_common_heap_and_java_flags_are_taken() -> None:
     running = (Jvm(FLAGS), Jvm((*FLAGS, "-Xss1m")), Jvm())
     found, taken = with_defaults(over_ssh(), {}, [], running, BIG)
     assert found.heap == "2g"
@@ -56,14 +56,14 @@ def test_heap_and_flags() -> None:
         (over_ssh(), Jvm(memory_kb=8 << 20, own_unit=True), "", ()),
     ],
 )
-def test_what_the_inventory_or_the_host_decides(
+def test_the_inventory_and_the_host_limit_which_java_options_are_taken(
     entry: InventoryHost, own: Jvm, heap: str, flags: tuple[str, ...]
 ) -> None:
     found, _ = with_defaults(entry, {}, [], (Jvm(FLAGS),), own)
     assert (found.heap, found.jvm_flags) == (heap, flags)
 
 
-def test_what_must_be_equal() -> None:
+def test_a_difference_in_a_setting_that_must_be_equal_is_reported() -> None:
     members = [MEMBER, MEMBER]
     running = (Jvm(FLAGS), Jvm(FLAGS))
     entry = over_ssh(settings={"tickTime": "2000"}, jvm_flags=("-Djute.maxbuffer=9",))

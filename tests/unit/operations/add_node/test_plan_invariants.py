@@ -1,4 +1,4 @@
-"""What a plan of adding keeps, whatever the ensemble and its ledger: R2, R3, R4 and one change a step, against oracles of our own."""
+"""Every plan that adds servers keeps R2, R3 and R4, for any ensemble and ledger. The tests have their own oracles."""
 
 from __future__ import annotations
 
@@ -96,7 +96,7 @@ def ensembles(draw: st.DrawFn) -> tuple[FakeSurvey, dict[int, float]]:
 
 @FEWER
 @given(ensembles(), st.integers(1, 4), st.booleans())
-def test_newcomers_and_joiners_are_a_quorum_of_no_list(
+def test_newcomers_and_joiners_are_a_quorum_of_no_configuration(
     given_: tuple[FakeSurvey, dict[int, float]], more: int, wait: bool
 ) -> None:
     """R2. Ages advance by the waits for seasoning only, never by what the rest of the plan takes."""
@@ -165,7 +165,7 @@ def test_every_step_changes_one_server(count: int, more: int, role: Role, settle
 
 
 @given(st.integers(2, 9), st.sets(st.integers(1, 9)))
-def test_the_margin_of_each_promotion(count: int, down: set[int]) -> None:
+def test_a_promotion_needs_a_quorum_without_the_joiner(count: int, down: set[int]) -> None:
     """R4: without the joiner those in sync are a quorum of the longer list; with it as many may fail as before."""
     before = members(range(1, count + 1))
     up = set(before.voters) - down
@@ -187,7 +187,7 @@ def test_the_margin_of_each_promotion(count: int, down: set[int]) -> None:
 
 @FEWER
 @given(st.integers(1, 6), st.integers(1, 3))
-def test_as_many_may_fail_after_each_step_as_before(count: int, more: int) -> None:
+def test_no_step_reduces_the_tolerated_failures(count: int, more: int) -> None:
     new = list(range(count + 1, count + 1 + more))
     plan = planned(add(healthy(count).spare(*(f"zk{i}" for i in new)), *new))
     spares = [may_fail(frozenset(range(1, count + 1)), set(range(1, count + 1)))]
@@ -200,7 +200,7 @@ def test_as_many_may_fail_after_each_step_as_before(count: int, more: int) -> No
 
 @FEWER
 @given(st.integers(2, 6), st.sets(st.integers(1, 6), min_size=1))
-def test_a_server_down_is_refused_by_r4_or_by_the_gate(count: int, down: set[int]) -> None:
+def test_a_member_that_is_down_causes_a_refusal_by_r4_or_by_the_gate(count: int, down: set[int]) -> None:
     down &= set(range(1, count + 1))
     up = set(range(1, count + 1)) - down
     made = healthy(count, leader=max(up, default=1)).paused(*down).spare("zk9")
@@ -216,7 +216,7 @@ def test_a_server_down_is_refused_by_r4_or_by_the_gate(count: int, down: set[int
 
 
 class TestPlan:
-    def test_what_it_rests_on(self) -> None:
+    def test_a_plan_records_the_state_that_it_was_made_for(self) -> None:
         made = healthy(3).ledger((1, 2), young={3: 60.0})
         plan = planned(add(made.spare("zk4"), 4))
         assert (plan.base, plan.leader, plan.unseasoned) == (made.live, 3, (3,))
@@ -232,33 +232,33 @@ class TestPlan:
             if step.kind in (StepKind.ADMIT, StepKind.PROMOTE, StepKind.SETTLE):
                 assert gates <= set(step.asks)
 
-    def test_a_stranger_that_leads_is_not_the_plans_leader(self) -> None:
+    def test_an_unrelated_server_that_leads_is_not_the_leader_of_the_plan(self) -> None:
         stranger = facts(
             "zk0", HostPort("10.0.0.99", 2181), srvr=Srvr(Mode.STANDALONE, 5, "3.9.5", 0, 5), config=Outcome.ABSENT
         )
         assert planned(add(healthy(3).also(stranger).spare("zk4"), 4)).leader == 3
 
-    def test_a_season_is_waited_for_before_the_server_is_started(self) -> None:
+    def test_the_wait_for_a_newcomer_comes_before_the_start_of_the_joiner(self) -> None:
         """A started server that may not vote for a quarter of an hour is one more that can go wrong meanwhile."""
         made = healthy(3).spare("zk4", "zk5", "zk6", "zk7")
         kinds = [s.kind for s in planned(add(made, 4, 5, 6, 7, settle_s=0.0)).steps]
         assert kinds.index(StepKind.SEASON) == 9
         assert kinds[9:] == [StepKind.SEASON, StepKind.START, StepKind.ADMIT, StepKind.PROMOTE]
 
-    def test_no_list(self) -> None:
+    def test_without_a_known_configuration_the_plan_is_refused(self) -> None:
         assert refused(add(healthy(3).down(1, 2, 3), 4), "R8", 4).next
 
-    def test_observers_need_no_margin(self) -> None:
+    def test_an_observer_is_refused_by_the_gate_and_not_by_r4(self) -> None:
         made = healthy(3).paused(2).spare("zk4")
         refused(add(made, 4, role=Role.OBSERVER), "R8", 4)
 
-    def test_an_override_stands_in_the_notes(self) -> None:
+    def test_an_override_is_named_in_the_notes(self) -> None:
         plan = planned(add(healthy(3).spare("zk4"), 4, overrides={"R4": "a reason"}, reason="a reason"))
         assert plan.notes == ("override R4: a reason",)
 
 
 class TestSeason:
-    def test_shorter_outside_a_lab_needs_equal_digests(self) -> None:
+    def test_a_shorter_period_outside_a_lab_needs_equal_digests(self) -> None:
         made = healthy(3).spare("zk4")
         planned(add(made, 4, lab=False, season_s=120.0, reason="r"))
         blind = made.having(1, hash=Outcome.CLOSED).having(2, hash=Outcome.CLOSED)
@@ -267,7 +267,7 @@ class TestSeason:
         planned(add(blind, 4, lab=False))
 
     @pytest.mark.parametrize(("season", "fits"), [(59.0, False), (60.0, True), (900.0, True)])
-    def test_at_least_two_init_limits(self, season: float, fits: bool) -> None:
+    def test_the_period_is_at_least_two_init_limits_of_the_inventory(self, season: float, fits: bool) -> None:
         slow = inventory(4, zk3=host(3, settings={"initLimit": "15", "tickTime": "2000"}))
         assert least_season_s(slow) == 60.0
         options = Options(season_s=season, reason="r")
@@ -278,7 +278,7 @@ class TestSeason:
                 check_options(options, slow)
         assert check_options(options, msgspec.structs.replace(slow, lab=True)) == options
 
-    def test_at_least_two_init_limits_of_the_members_themselves(self) -> None:
+    def test_the_period_is_at_least_two_init_limits_of_the_members(self) -> None:
         """Whatever the inventory says: it is theirs by which a joiner may take so long."""
         told = Conf({"serverId": "2", "initLimit": "100", "tickTime": "3000"}, healthy(3).live)
         made = healthy(3).ledger((1, 2, 3)).having(2, conf=told).spare("zk4")
@@ -288,29 +288,29 @@ class TestSeason:
         planned(add(made, 4, lab=True, season_s=120.0, reason="r"))
 
     @pytest.mark.parametrize("value", ["x", "", "-5"])
-    def test_settings_that_are_nonsense(self, value: str) -> None:
+    def test_an_invalid_init_limit_counts_as_the_default(self, value: str) -> None:
         assert least_season_s(inventory(1, zk1=host(1, settings={"initLimit": value}))) == 40.0
 
     @pytest.mark.parametrize("reason", ["", "  "])
-    def test_a_reason_is_needed(self, reason: str) -> None:
+    def test_a_shorter_period_and_an_override_need_a_reason(self, reason: str) -> None:
         with pytest.raises(BadInput, match="needs a reason"):
             check_options(Options(season_s=60.0, reason=reason), inventory())
         with pytest.raises(BadInput, match="needs a reason"):
             check_options(Options(overrides={"R4": ""}, reason=reason), inventory())
 
     @pytest.mark.parametrize("rule", ["R1", "R2", "R6"])
-    def test_never_overridden(self, rule: str) -> None:
+    def test_a_rule_against_a_second_leader_cannot_be_overridden(self, rule: str) -> None:
         with pytest.raises(BadInput, match=f"{rule} .* cannot be overridden"):
             check_options(Options(overrides={rule: "r"}, reason="r"), inventory())
 
     @pytest.mark.parametrize("rule", ["R3", "R5", "R8", "R16", "", "r4"])
-    def test_no_such_override(self, rule: str) -> None:
+    def test_an_override_of_any_other_rule_is_bad_input(self, rule: str) -> None:
         with pytest.raises(BadInput, match="cannot be overridden"):
             check_options(Options(overrides={rule: "r"}, reason="r"), inventory())
 
 
 class TestEntry:
-    def test_ids(self) -> None:
+    def test_a_joiner_gets_the_lowest_unused_id(self) -> None:
         live = members((1, 2, 3))
         listed = inventory(4, zk4=host(4, id=4))
         ledger = LedgerEntries("6f1d", {i: LedgerMember(0) for i in (1, 2, 3, 6)})
@@ -318,7 +318,7 @@ class TestEntry:
         assert free_id(live, None, listed, set()) == 5
         assert free_id(live, ledger, listed, {5}) == 7
 
-    def test_no_id_is_left(self) -> None:
+    def test_a_joiner_is_refused_if_no_id_is_free(self) -> None:
         many = LedgerEntries("6f1d", {i: LedgerMember(0) for i in range(1, 256)})
         with pytest.raises(BadInput, match="no id from 1 to 255 is free"):
             free_id(members((1,)), many, inventory(), set())
@@ -340,7 +340,7 @@ class TestEntry:
         plan = add(healthy(3).spare("zk4").having(4, disk=how), 4)
         assert isinstance(plan, Plan) is (how is Outcome.ABSENT)
 
-    def test_a_second_host_of_a_plan_is_looked_at_before_the_first_is_touched(self) -> None:
+    def test_an_unfit_second_host_refuses_the_whole_plan(self) -> None:
         made = healthy(3).spare("zk4").also(serving(5, members((5,), version=5), 5, identity=Outcome.ABSENT))
         refused(add(made, 4, 5), "R6", 3)
 
@@ -349,5 +349,5 @@ class TestEntry:
     ("value", "text"),
     [(0, "0 s"), (0.5, "0.5 s"), (12.4, "12 s"), (99.0, "99 s"), (120, "2 min"), (899, "15 min"), (7200, "2 h 0 min")],
 )
-def test_durations(value: float, text: str) -> None:
+def test_durations_are_written_in_short_form(value: float, text: str) -> None:
     assert short_duration(value) == text

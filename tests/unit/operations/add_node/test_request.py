@@ -22,7 +22,9 @@ LINE = "{ansible_host: ADDRESS}"
         (4, healthy(3).down(1, 2, 3), "zk44", f"add zk44 to inventory.yml: zk44: {LINE}"),
     ],
 )
-def test_a_host_that_is_not_in_the_inventory(hosts: int, survey: FakeSurvey, name: str, remedy: str) -> None:
+def test_a_host_that_is_not_in_the_inventory_is_bad_input(
+    hosts: int, survey: FakeSurvey, name: str, remedy: str
+) -> None:
     """A member is never proposed, because it cannot be added."""
     world = fake_ensemble(inventory(hosts), survey.survey)
     with pytest.raises(BadInput, match=f"no host '{name}'") as unknown:

@@ -45,7 +45,7 @@ def removed(of: InventoryHost, **more: Any) -> Retired:
     return msgspec.structs.replace(Retired(1, "zk1", None, 0, f"{of.data_dir}.{LABEL}", SET_ASIDE), **more)
 
 
-def test_data_that_is_still_there(either: Host) -> None:
+def test_remaining_data_is_an_error_with_a_command_that_deletes_it(either: Host) -> None:
     """First both folders, then the logs alone, then nothing. The command that is shown deletes what was found."""
     data, logs = (f"{folder}.{LABEL}" for folder in (either.host.data_dir, either.host.data_log_dir))
     put(data, {"version-2/snapshot.0": ""})
@@ -59,7 +59,7 @@ def test_data_that_is_still_there(either: Host) -> None:
     assert _look_for_data(world(either), removed(either.host), AGAIN) == "zkprov found no data of server 1 on zk1"
 
 
-def test_it_says_that_it_believes_the_operator(either: Host) -> None:
+def test_a_disk_that_cannot_be_checked_is_reported_as_not_checked(either: Host) -> None:
     unlisted = _look_for_data(world(either), removed(either.host, host="zk9"), AGAIN)
     assert unlisted == "not checked: zk9 is not in the inventory, so zkprov believes you"
 
@@ -71,7 +71,7 @@ def test_it_says_that_it_believes_the_operator(either: Host) -> None:
     assert "its disk was not read" in _look_for_data(world(silent), left_behind, AGAIN)
 
 
-def test_data_where_a_server_would_start_with_it(either: Host) -> None:
+def test_data_that_a_server_could_start_with_is_an_error(either: Host) -> None:
     """The server was left behind, or its data was put back. Not so if a member uses the id again."""
     files = found("disk", disk_of(1, members([1, 2, 3]), has_data=True))
     gone = ensemble(members([2, 3, 4]), 2).also(facts("zk1", None, disk=files))

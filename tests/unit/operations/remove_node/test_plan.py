@@ -1,4 +1,4 @@
-"""What a plan of removing keeps, whatever the ensemble and its ledger: R2, R3, R4 and the order, against oracles of our own."""
+"""Every plan that removes servers keeps R2, R3, R4 and the order of removal. The tests have their own oracles."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def test_each_step_keeps_the_rules(data: st.DataObject) -> None:
 
 
 @pytest.mark.parametrize("another", ["down", "behind", "another list"])
-def test_only_who_leaves_is_excused(another: str) -> None:
+def test_only_the_leaving_server_may_be_unhealthy(another: str) -> None:
     made = healthy(5)
     made = {
         "down": lambda: made.down(2),
@@ -122,7 +122,7 @@ def test_only_who_leaves_is_excused(another: str) -> None:
         ("unasked", "4", "counts 4 servers in sync, of which only 3 answered"),
     ],
 )
-def test_who_may_be_up_all_the_same(what: str, counted: str | None, said: str) -> None:
+def test_a_server_that_does_not_answer_may_still_be_running(what: str, counted: str | None, said: str) -> None:
     """A silence is no death (R9): a leader that counts one more than was seen has it."""
     made = healthy(5)
     made = {"down": made.down, "paused": made.paused, "unasked": made.without}[what](2)
@@ -132,7 +132,7 @@ def test_who_may_be_up_all_the_same(what: str, counted: str | None, said: str) -
     assert said in why and bool(why) is bool(said), why
 
 
-def test_an_old_plan_without_those_that_leave_is_read() -> None:
+def test_an_old_plan_without_the_field_leavers_is_read() -> None:
     from tests.support.plans import plan
 
     document = msgspec.json.decode(msgspec.json.encode(plan()))

@@ -49,7 +49,7 @@ def planned(made: FakeSurvey | None = None) -> Plan:
         ({"has_data": False, "data_elsewhere": "dataDir is /other"}, "/other"),
     ],
 )
-def test_what_is_a_new_disk(disk: dict[str, Any], word: str) -> None:
+def test_only_a_disk_without_data_or_a_server_is_new(disk: dict[str, Any], word: str) -> None:
     made = lost(healthy(3), **disk)
     server = made.live.get(2)
     assert server is not None
@@ -58,7 +58,7 @@ def test_what_is_a_new_disk(disk: dict[str, Any], word: str) -> None:
     assert isinstance(renewal(made), Refusal if word else Plan)
 
 
-def test_somebody_else_s_files_are_no_new_disk() -> None:
+def test_the_files_of_another_server_are_no_new_disk() -> None:
     made = healthy(3)
     server = made.live.get(2)
     assert server is not None
@@ -72,7 +72,7 @@ def test_somebody_else_s_files_are_no_new_disk() -> None:
 
 
 @pytest.mark.parametrize("outcome", [Outcome.DENIED, Outcome.NOT_ASKED, Outcome.TIMEOUT, Outcome.ANOTHERS])
-def test_what_was_not_read_is_not_taken_for_new(outcome: Outcome) -> None:
+def test_a_disk_that_was_not_read_does_not_count_as_new(outcome: Outcome) -> None:
     made = healthy(3).down(2).having(2, disk=outcome)
     assert why_unread(made.topology.survey.by_name("zk2"))
     server = made.live.get(2)
@@ -86,7 +86,7 @@ def test_what_was_not_read_is_not_taken_for_new(outcome: Outcome) -> None:
     assert why_unread(active.having(2, disk=blind).topology.survey.by_name("zk2"))
 
 
-def test_it_is_given_the_release_that_the_others_run() -> None:
+def test_the_member_must_get_the_release_that_the_others_run() -> None:
     """One of another release could vote while it is empty, whatever zoo.cfg says."""
     made = lost(healthy(3).ledger((1, 2, 3)))
     refused = renewal(made, release="3.5.10")
@@ -94,7 +94,7 @@ def test_it_is_given_the_release_that_the_others_run() -> None:
     assert isinstance(renewal(made, release="3.9.5"), Plan)
 
 
-def test_the_plan() -> None:
+def test_the_plan_has_one_step_and_keeps_the_configuration() -> None:
     plan = planned()
     assert [s.kind for s in plan.steps] == [StepKind.RETURN] and plan.final.same_list(plan.base)
     assert excused_ids(plan, 1) == {2} and excused_ids(plan, 2) == frozenset() and plan.hosts == ("zk2",)

@@ -1,4 +1,4 @@
-"""A member's move: what is proved of it, what is refused for how zkprov gets through, and whether anything listens at a place."""
+"""A change of address: its proof, the refusal if zkprov would lose access, and the probe for open ports."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_a_move_is_proved_and_the_proof_can_fail() -> None:
         ({"connection": "ssh", "tunnel": True}, "tunnel leads only to the address in the inventory"),
     ],
 )
-def test_who_is_got_through_to_by_his_place_keeps_it(more: dict[str, object], why: str) -> None:
+def test_a_member_that_zkprov_reaches_at_one_address_only_must_keep_it(more: dict[str, object], why: str) -> None:
     at = msgspec.structs.replace(host(1), **more)
     moved = msgspec.structs.replace(to(1), addresses=(ServerAddress("zk1.example.com", 2888, 3888),))
     made = planned(healthy(3), moved, at)
@@ -71,7 +71,7 @@ def test_who_is_got_through_to_by_his_place_keeps_it(more: dict[str, object], wh
     assert isinstance(ports, Plan) and ports.steps, "what is between servers is no matter of it"
 
 
-def test_whether_anything_listens_is_tried() -> None:
+def test_only_open_ports_are_reported_as_listening() -> None:
     world = Ensemble(inventory_of(host(1)), servers=FixedServers())
     with socket.create_server(("127.0.0.1", 0)) as open_, socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))

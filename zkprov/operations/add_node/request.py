@@ -93,7 +93,7 @@ def with_preflight(ensemble: Ensemble, plan: Plan, health: Health, command: str)
     release = release_of(health.topology)
     servers = []
     for joiner in plan.joiners:
-        render = partial(render_joiner, ensemble, joiner.host, server=joiner.server, live=plan.base, release=release)
+        render = partial(render_joiner, ensemble, joiner.host, joiner.server, plan.base, release)
         servers.append(NewServer(joiner.host, joiner.server, render))
     return check_ready(ensemble, plan, health, servers, command)
 

@@ -63,7 +63,7 @@ PLAYS_AT_ONCE = 4
 def at_once(ensemble: Ensemble, hosts: Mapping[str, Host]) -> int:
     if all(host.host.connection == "local" for host in hosts.values()):
         return len(hosts)
-    if any(ensemble.has_hook(f"{when}-backup") for when in ("before", "after")):
+    if any(ensemble.hosts.has_hook(f"{when}-backup") for when in ("before", "after")):
         return 1  # the operator's hooks may expect one host after another
     return min(PLAYS_AT_ONCE, len(hosts))
 

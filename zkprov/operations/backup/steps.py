@@ -105,7 +105,7 @@ def make_backup(
     hosts = {n: ensemble.host(n) for n in members if n not in missing}
     hooked = [n for n in hosts if run and hosts[n].host.connection == "local"]
     for host in hooked:
-        ensemble.hooks("before", "backup", host, run)
+        ensemble.hosts.run_hooks("before", "backup", host, run)
     data_of = source.name if source is not None else ""
     copies = {n: _HostCopy(host, name) for n, host in hosts.items()}
     try:
@@ -137,7 +137,7 @@ def make_backup(
         if len(sealed) < len(hosts):
             _check_stop(ensemble.stop, run)
         for host in hooked:
-            ensemble.hooks("after", "backup", host, run)
+            ensemble.hosts.run_hooks("after", "backup", host, run)
     except ZkprovError as problem:
         left = _remove_unsealed(ensemble, copies, name)
         if left or isinstance(problem, InterruptedRun):

@@ -47,10 +47,10 @@ JUST_STARTED_S = 10.0
 
 def await_first_leader(run: BaseRun, name: str) -> None:
     """Wait until the host's server leads. Raises NotHealthyError if it does not, InterruptedRun after a signal."""
-    limit = TimeLimit(run.clock, FOUNDER_S, run.ensemble.size)
+    limit = TimeLimit(run.clock, FOUNDER_S, run.ensemble.surveys.data_size())
     watch = StartWatch(run, run.ensemble.host(name), limit, run.clock.monotonic() - JUST_STARTED_S)
     while True:
-        facts = run.ensemble.quick_look(name)
+        facts = run.ensemble.probes.ask(name)
         if facts.srvr.value is not None and facts.srvr.value.mode is Mode.LEADER:
             return
         run.checkpoint()
@@ -74,7 +74,7 @@ def first_ledger(run: BaseRun, name: str, founder: Server) -> Iterator[tuple[Top
     live = topology.live
     if live is None or not live.same_list(alone):
         raise NotHealthyError(f"the members are {live} instead of {alone}", place=name, remedy="zkprov status")
-    client = run.ensemble.connect((run.ensemble.inventory_host(name).client,), run.stop)
+    client = run.ensemble.clients.connect((run.ensemble.inventory_host(name).client,), run.stop)
     try:
         yield topology, live, Ledger.of(run.ensemble, client, run.stop)
     finally:

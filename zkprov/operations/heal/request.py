@@ -55,7 +55,7 @@ def look_at_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Hea
     suspected = check_health(first).suspected
     for _ in range(SURVEYS):
         ensemble.clock.wait(ensemble.stop, APART_S)
-        survey = ensemble.whole_survey()
+        survey = ensemble.surveys.take_patiently()
         # a leader that opens no session becomes an incident only after a while
         since = since if suspected else ensemble.clock.monotonic()
         health = check_health(survey, earlier=first, shut_s=ensemble.clock.monotonic() - since)

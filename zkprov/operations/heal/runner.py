@@ -143,7 +143,7 @@ class HealRun(HealSteps):
         return emit_run_ended(self, result, step=self.events.step)
 
     def _check_not_paused(self) -> None:
-        survey = self.ensemble.last or self.ensemble.survey(clients=False)
+        survey = self.ensemble.surveys.last or self.ensemble.survey(clients=False)
         kept = {x.name for x in self.split.kept.servers}
         reasons = (f.ledger.value.paused for f in survey.servers if f.name in kept and f.ledger.value)
         if reason := next(filter(None, reasons), ""):
@@ -162,13 +162,13 @@ def confirm(run: ActiveRun, step: Step) -> str:
         health = run.gates.wait_until_passed(expect=step.after)
     live = live_of(health)
     served = [(f.name, f.client) for f in health.topology.members if f.serving and f.client is not None]
-    keyring = run.ensemble.acting_keyring()
+    keyring = run.ensemble.credentials.for_changes()
     unlisted = [name for name, address in served if keyring.withholds_from(address)]
     served = [(name, address) for name, address in served if name not in unlisted]
     for name, address in served:
         run.checkpoint()
         try:
-            client = run.ensemble.connect((address,), run.stop)
+            client = run.ensemble.clients.connect((address,), run.stop)
             try:
                 Ledger.of(run.ensemble, client, run.stop).now_ms()
             finally:

@@ -244,7 +244,7 @@ class HealSteps(QuorumlessRun):
         if step.files:
             self._correct_configuration(step)
         limit = time_limit(self)
-        election_s = min(ELECTION_S, self.plan.options.step_timeout_s / 2) + time_for_data_s(self.ensemble.size)
+        election_s = min(ELECTION_S, self.plan.options.step_timeout_s / 2) + time_for_data_s(self.ensemble.surveys.data_size())
         limit_s = limit.seconds
         patience = self.clock.monotonic() + election_s
         reported = ""
@@ -289,7 +289,7 @@ class HealSteps(QuorumlessRun):
         for host in hosts.values():
             take_fence(self, host, step)
         for name in step.hosts if wrong else ():
-            check_start(self, topology, PlannedStart(name), self.ensemble.next_start_of(name))
+            check_start(self, topology, PlannedStart(name), self.ensemble.hosts.read_next_start(name))
         corrected = self._corrected_zoo_cfgs({n: hosts[n] for n in wrong})
         for host in (hosts[n] for n in step.hosts) if wrong else ():
             self.events.emit(Acting(what=f"{host.name}: stop, until all have the configuration {self.members}"))
@@ -335,7 +335,7 @@ class HealSteps(QuorumlessRun):
     def _unchanged(self) -> Survey:
         """A new survey. Raises StaleError if it shows other sides than the plan."""
         # whether a broker is on a side is certain only with the clients of each server
-        survey = self.ensemble.survey(clients=bool(self.ensemble.dependents))
+        survey = self.ensemble.survey(clients=bool(self.ensemble.surveys.dependents))
         self.plan = with_brokers(self.plan, survey)
         health = check_health(survey)
         topology = health.topology

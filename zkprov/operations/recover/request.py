@@ -87,7 +87,7 @@ def has_data_aside(host: Host, label: str) -> bool:
 
 def release_on(ensemble: Ensemble, name: str) -> str:
     """The release that the host would start now, otherwise the one that zkprov switched it to last; empty if unknown."""
-    start = ensemble.next_start_of(name).value
+    start = ensemble.hosts.read_next_start(name).value
     if start is not None and len(start.jars) == 1 and start.jars[0].release:
         return start.jars[0].release
     if ensemble.inventory_host(name).why_no_switch:

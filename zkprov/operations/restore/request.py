@@ -36,7 +36,7 @@ def look(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Refusal:
     Raises BadInput; BusyError if the ensemble is paused or has an unfinished run; NotHealthyError if zkprov could not
     add the members again.
     """
-    survey = ensemble.whole_survey()
+    survey = ensemble.surveys.take_patiently()
     earlier = asked.replaces.recovery if asked.replaces else None
     health = health_without_unrelated(earlier, survey) if earlier else check_health(survey)
     if asked.replaces:
@@ -59,7 +59,7 @@ def look(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Refusal:
             refuse_fenced(holder, name, ensemble.host(name).fence.path, request.command)
     made = with_release(made, request.releases, ensemble.inventory_host(made.host).release or "")
     made = complete_first_host(ensemble, health.topology, made)
-    if serves(health) or ensemble.has_credentials:
+    if serves(health) or ensemble.credentials.are_configured:
         return made
     note = "the inventory has no super user; without one, zkprov may be unable to add the other members"
     return msgspec.structs.replace(made, notes=(*made.notes, note))

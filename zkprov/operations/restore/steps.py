@@ -90,7 +90,7 @@ class RestoreRun(RecoverRun):
 
     def _current_health(self) -> Health:
         """A fresh look. Ends the restore and raises StaleError if the ensemble is no longer the one in the plan."""
-        survey = self.ensemble.whole_survey()
+        survey = self.ensemble.surveys.take_patiently()
         health = health_without_unrelated(self.recovery, survey)
         fences = read_fences(self.ensemble, self.recovery, survey)
         if why := why_outdated(self.begun, health, fences):

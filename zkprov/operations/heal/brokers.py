@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from zkprov.system.waiting import Deadline
+from zkprov.system.waiting import attempts
+from collections.abc import Iterable
 from collections.abc import Mapping
 
 import msgspec
@@ -15,49 +18,62 @@ from zkprov.model.survey.facts import Survey
 from zkprov.operations.heal.plan import split_of
 from zkprov.plan.plan import Plan
 
-BACK_S = 10.0
+REGISTER_S = 10.0
 """How long a broker may take to register on the kept side by itself."""
-LOOK_S = 0.5
+SURVEY_EVERY_S = 0.5
 
 
 def with_brokers(plan: Plan, survey: Survey) -> Plan:
-    """The plan with the brokers that the survey shows on the other sides. It keeps those that it has."""
+    """The plan with the brokers that the survey shows on the other sides, in addition to those that it has."""
     split = split_of(plan)
-    known = {broker.path: broker for broker in split.brokers}
+    brokers = _by_path(split.brokers)
     for side in split.lost:
-        known |= {broker.path: broker for broker in brokers_on(survey, [server.name for server in side.servers])}
-    if len(known) == len(split.brokers):
+        names = [server.name for server in side.servers]
+        brokers |= _by_path(brokers_on(survey, names))
+
+    if len(brokers) == len(split.brokers):
         return plan
-    return msgspec.structs.replace(plan, split=msgspec.structs.replace(split, brokers=tuple(known.values())))
+    split = msgspec.structs.replace(split, brokers=tuple(brokers.values()))
+    return msgspec.structs.replace(plan, split=split)
 
 
-def keep_brokers(run: ActiveRun) -> None:
+def record_brokers_to_restart(run: ActiveRun) -> None:
     """Record in the ledger which brokers must restart.
 
     The entry is younger than the znode of a broker that has registered by itself, and older than that of one that restarts.
     """
-    brokers = {broker.path: broker for broker in split_of(run.plan).brokers}
+    brokers = _by_path(split_of(run.plan).brokers)
     if not brokers:
         return
     watch_kafka(run.ensemble, {broker.chroot for broker in brokers.values()})
-    limit_s = run.gates.patience_s(BACK_S)
-    deadline = run.clock.monotonic() + limit_s
+
+    limit_s = run.gates.patience_s(REGISTER_S)
+    deadline = Deadline(limit_s, run.clock)
     run.meters.start("waiting for the Kafka brokers to register", limit_s=limit_s)
-    while True:
+    for _ in attempts(deadline, every_s=SURVEY_EVERY_S, pause=run.pause):
         survey = run.ensemble.survey(clients=False)
-        if brokers.keys() <= _back(survey, brokers) or run.clock.monotonic() > deadline:
+        if brokers.keys() <= _registered_again(survey, brokers):
             break
-        run.pause(LOOK_S)
-    earlier = {broker.path: broker for broker in brokers_to_restart(topology_of(survey))}
+
+    earlier = _by_path(brokers_to_restart(topology_of(survey)))
     run.ledger.keep_brokers(tuple((earlier | brokers).values()))
 
 
-def _back(survey: Survey, brokers: Mapping[str, RegisteredBroker]) -> set[str]:
+def _by_path(brokers: Iterable[RegisteredBroker]) -> dict[str, RegisteredBroker]:
+    return {broker.path: broker for broker in brokers}
+
+
+def _registered_again(survey: Survey, brokers: Mapping[str, RegisteredBroker]) -> set[str]:
     """The znodes of these brokers that were created since the brokers were on another side."""
-    return {
-        broker.path
-        for facts in survey.servers
-        for dependent, state in zip(survey.dependents, facts.dependents.value or (), strict=False)
-        for path, (_, czxid, _) in state.registered.items()
-        if (broker := brokers.get(dependent.chroot + path)) is not None and czxid != broker.czxid
-    }
+    paths = set()
+    for facts in survey.servers:
+        for dependent, state in zip(survey.dependents, facts.dependents.value or (), strict=False):
+            for path, (_session, czxid, _created_ms) in state.registered.items():
+                broker = brokers.get(dependent.chroot + path)
+                if broker is not None and czxid != broker.czxid:
+                    paths.add(broker.path)
+    return paths
+
+
+
+

@@ -7,6 +7,8 @@ older data than that side, so it cannot lead.
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import manual_step
+from typing import NamedTuple
 from collections.abc import Iterator, Sequence, Set
 from itertools import chain
 
@@ -31,7 +33,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
 from zkprov.model.text.shell import shell_command
-from zkprov.operations.heal.proposal import identity_text, in_words
+from zkprov.operations.heal.proposal import describe_identity, identity_text
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.plan import Refusal, Restarted
 from zkprov.plan.provenance import Request
@@ -39,6 +41,7 @@ from zkprov.plan.refusals import AGAIN
 from zkprov.proof.prove import Proof, prove
 
 ABSENT: Fact[Disk] = Fact("disk", Outcome.ABSENT, detail="fenced")
+SHOW_PROOF = Suggestion("zkprov prove", "shows which servers could elect a leader")
 
 
 class HealRequest(Request, frozen=True):
@@ -57,257 +60,409 @@ class HealRequest(Request, frozen=True):
         return f"zkprov heal --keep {self.keep or 'SIDE'}"
 
 
+class SideToKeep(NamedTuple):
+    """The side that is kept, and its configuration."""
+
+    side: Side
+    members: Members
+
+
 class Fencing:
     """The fenced and returning servers of one split.
 
+    `losers`: the servers of the sides that are not kept
+    `returning`: the members of the kept configuration that come back empty
+    `seeds`: those of them that may vote without data
     `refusal`: why the repair is not safe; None if it is
     """
 
     def __init__(
-        self,
-        health: Health,
-        sides: Sequence[Side],
-        kept: Side,
-        members: Members,
-        inventory: Inventory,
-        request: HealRequest,
+        self, health: Health, sides: Sequence[Side], keep: SideToKeep, inventory: Inventory, request: HealRequest
     ) -> None:
         self.health = health
-        self.kept = kept
-        self.members = members
+        self.kept = keep.side
+        self.members = keep.members
         self.inventory = inventory
         self.request = request
         self.survey = health.topology.survey
-        self.on_sides = frozenset(name for s in sides for name in s.servers)
-        self.unled: set[str] = set()  # servers with the configuration of a side that do not report its leader
-        self.sides = tuple(self._seen(side) for side in sides)
-        self.losers = tuple(x for s in self.sides if s.name != kept.name for x in s.servers)
-        self.back = self._coming_back()
-        self.seeds = self._seeds()
-        self.alone = one_quorum(self.without_losers(), Purpose.CHANGE)
-        self.refusal = next(chain(self._fencing_obstacles(), self._quorum_obstacles()), None)
 
-    # -- who is who
+        self._assigned = {name for side in sides for name in side.servers}  # no server is on two sides
+        self.sides = tuple(self._describe_side(side) for side in sides)
+        lost_sides = [side for side in self.sides if side.name != self.kept.name]
+        self.losers = tuple(server for side in lost_sides for server in side.servers)
+        self.returning = self._find_returning()
+        self.seeds = self._choose_seeds()
+        self.refusal = self._why_cannot_fence() or self._why_unsafe_afterwards()
 
-    def _seen(self, side: Side) -> SideSeen:
-        names = list(side.servers)
-        servers = [self._server(side, f) for f in self.survey.servers if f.name in names]
+    # The servers of each side
+
+    def _describe_side(self, side: Side) -> SideSeen:
+        servers = [self._describe_server(side, facts) for facts in self.survey.servers if facts.name in side.servers]
         if side.name != self.kept.name and side.members is not None:
-            servers += self._others_of(side, side.members)
-        znode = in_words(side.identity, unread=side.identity is None and not side.leader)
-        identity = identity_text(side.identity)
-        return SideSeen(side.name, tuple(servers), side.leader, side.epoch, side.zxid, side.members, znode, identity)
+            servers += self._claim_idle_members(side, side.members)
+        is_unread = side.identity is None and not side.leader
+        return SideSeen(
+            name=side.name,
+            servers=tuple(servers),
+            leader=side.leader,
+            epoch=side.epoch,
+            zxid=side.zxid,
+            members=side.members,
+            history=describe_identity(side.identity, unread=is_unread),
+            identity=identity_text(side.identity),
+        )
 
-    def _server(self, side: Side, facts: ServerFacts) -> SideServer:
+    def _describe_server(self, side: Side, facts: ServerFacts) -> SideServer:
         name = facts.name
         state = facts.srvr.value or facts.zabstate.value
-        host = name if self.inventory.host(name) is not None else ""
-        clients = tuple(f"{address} {session}" for on, address, session in side.clients if on == name and session)
-        gone = self.request.attested.get(name, "")
-        return SideServer(name, host, facts.id, facts.up, state.zxid if state else 0, clients, gone)
+        clients = [f"{address} {session}" for server, address, session in side.clients if server == name and session]
+        return SideServer(
+            name=name,
+            host=name if self.inventory.host(name) is not None else "",
+            id=facts.id,
+            up=facts.up,
+            zxid=state.zxid if state else 0,
+            clients=tuple(clients),
+            gone=self.request.attested.get(name, ""),
+        )
 
-    def _others_of(self, side: Side, members: Members) -> list[SideServer]:
-        """Servers with that side's configuration that do not serve now, or were not checked."""
-        found = []
+    def _describe_unseen(self, server: Server) -> SideServer:
+        name = f"{server.address.host}:{server.address.quorum_port}"
+        return SideServer(name=name, host="", id=server.id, up=False, gone=self.request.attested.get(name, ""))
+
+    def _claim_idle_members(self, side: Side, members: Members) -> list[SideServer]:
+        """Assign to the side the servers with its configuration that do not serve now, or were not checked."""
+        claimed = []
         for server in members.servers:
-            host = next((h for h in self.inventory.hosts if h.is_server(server)), None)
-            facts = self.survey.by_name(host.name) if host else self._facts_of(server)
-            theirs = facts is not None and _on_disk(facts, members) and not members.same_servers(self.members)
-            if _same_place(self.members.get(server.id), server) and not theirs:
-                continue  # a member of the kept side that is down, because its files do not show this side
-            if facts is not None and facts.name in self.on_sides:
+            facts = self._facts_of(server)
+            if self._belongs_to_kept_side(server, facts, members):
                 continue
-            if facts is None:
-                name = f"{server.address.host}:{server.address.quorum_port}"
-                if name not in self.on_sides | self.unled:
-                    self.unled.add(name)
-                    found.append(SideServer(name, "", server.id, False, gone=self.request.attested.get(name, "")))
-            elif not _bare(facts) and facts.name not in self.unled:
-                self.unled.add(facts.name)
-                found.append(self._server(side, facts))
-        return found
+            if facts is not None and _is_empty_host(facts):
+                continue
+            idle = self._describe_unseen(server) if facts is None else self._describe_server(side, facts)
+            if idle.name not in self._assigned:
+                self._assigned.add(idle.name)
+                claimed.append(idle)
+        return claimed
+
+    def _belongs_to_kept_side(self, server: Server, facts: ServerFacts | None, other: Members) -> bool:
+        """Whether the server is a member of the kept side, and its files do not show the `other` configuration."""
+        if not _shares_address(self.members.get(server.id), server):
+            return False
+        has_other_on_disk = facts is not None and _has_on_disk(facts, other)
+        return not has_other_on_disk or other.same_servers(self.members)
 
     def _facts_of(self, server: Server) -> ServerFacts | None:
-        return next((f for f in self.survey.servers if member_at(Members.of(server), f)), None)
-
-    def _coming_back(self) -> tuple[Restarted, ...]:
-        """The fenced members of the kept configuration, observers last."""
-        found = []
-        for loser in self.losers:
-            facts = self.survey.by_name(loser.name)
-            host = self.inventory.host(loser.host) if loser.host else None
-            server = next((s for s in self.members.servers if host is not None and host.is_server(s)), None)
-            server = server or (member_at(self.members, facts) if facts is not None else None)
-            if server is not None and loser.host and not loser.gone:
-                found.append(Restarted(loser.host, server, up=False))
-        # and members that an earlier repair has fenced, whose hosts are empty now
-        taken = {x.host for x in found} | {x.name for x in self.losers} | set(self.kept.servers)
-        for server in self.members.servers:
-            host = next((h for h in self.inventory.hosts if h.is_server(server) and h.name not in taken), None)
-            facts = self.survey.by_name(host.name) if host is not None else None
-            if host is not None and facts is not None and _bare(facts):
-                found.append(Restarted(host.name, server, up=False))
-        return tuple(sorted(found, key=lambda x: (not x.server.votes, x.server.id)))
+        for host in self.inventory.hosts:
+            if host.is_server(server):
+                return self.survey.by_name(host.name)
+        return next((facts for facts in self.survey.servers if member_at(Members.of(server), facts)), None)
 
     @property
-    def here(self) -> frozenset[int]:
+    def _kept_facts(self) -> list[ServerFacts]:
+        return [facts for facts in self.survey.servers if facts.name in self.kept.servers]
+
+    @property
+    def kept_voters(self) -> frozenset[int]:
         """The voters of the kept configuration that are on the kept side."""
-        kept = [f for f in self.survey.servers if f.name in self.kept.servers]
-        ids = {f.id for f in kept if f.id is not None}
-        return frozenset(ids) & self.members.voters
-
-    def _seeds(self) -> tuple[Restarted, ...]:
-        """The empty servers that may vote: as few as the kept side needs for a quorum."""
-        seeds: list[Restarted] = []
-        for one in self.back:
-            if self.members.quorums.contains_quorum(self.here | {x.server.id for x in seeds}):
-                break
-            if one.server.votes:
-                seeds.append(one)
-        return tuple(seeds)
-
-    # -- whether it may be
-
-    def _fencing_obstacles(self) -> Iterator[Refusal]:
-        """zkprov must be able to stop every server of the other sides, or the operator must confirm that it is off."""
-        names = {x.name for x in self.losers}
-        if stranger := next((n for n in self.request.attested if n not in names), None):
-            to_fence = f"servers to fence: {', '.join(sorted(names))}"
-            rest = (self._command(without=stranger), f"leaves {stranger} out")
-            yield Refusal(
-                Rule.NONE, f"{stranger} is not a server to fence.", (to_fence,), (rest,), exit_code=ExitCode.WRONG_USAGE
-            )
-        if up := next((x for x in self.losers if x.gone and x.up), None):
-            answers = "it answers, although --fenced confirms that it is off"
-            ways = [("", f"stop {up.name} first, then:"), (self._command(), "")]
-            if up.host:
-                ways.append((self._command(without=up.name), f"or let zkprov stop {up.name}"))
-            yield Refusal(Rule.ONE_QUORUM, f"{up.name} is still running.", (answers,), tuple(ways))
-        if lacking := [(x, why) for x in self.losers if not x.gone and (why := self._why_not_fenced(x))]:
-            evidence = tuple(f"{x.name}: {why}" for x, why in lacking)
-            reach = ("", "add these servers to the inventory and make them reachable; or, if all of them are off:")
-            confirm = (self._command(*(x.name for x, _ in lacking)), "confirms that; the plan shows your reason")
-            headline = "zkprov cannot fence a server of the other side."
-            yield Refusal(Rule.ONE_QUORUM, headline, evidence, (reach, confirm), exit_code=ExitCode.NOT_HEALTHY)
-        kept = [f for f in self.survey.servers if f.name in self.kept.servers]
-        if unread := [f for f in kept if self.inventory.host(f.name) is not None and f.disk.value is None]:
-            evidence = tuple(f"{f.name}: {f.disk}" for f in unread)
-            read = ("", "make them readable: every disk is copied before a server is stopped")
-            headline = "a disk of the side to keep cannot be copied."
-            yield Refusal(
-                Rule.ASK_EVERY_SERVER,
-                headline,
-                evidence,
-                (read, Suggestion(self._command(), AGAIN)),
-                exit_code=ExitCode.NOT_HEALTHY,
-            )
-
-    def _why_not_fenced(self, server: SideServer) -> str:
-        if not server.host:
-            return f"it is not in the group {self.inventory.ensemble} in {self.inventory.path}"
-        facts = self.survey.by_name(server.name)
-        return "" if facts is None or facts.disk.value is not None else f"its disk cannot be read ({facts.disk})"
-
-    def _quorum_obstacles(self) -> Iterator[Refusal]:
-        """The kept side must be the only quorum, with the servers that come back."""
-        seeds = {x.server.id for x in self.seeds}
-        names = names_in(self.health.topology)
-        again = Suggestion(self._command(), AGAIN)
-        prove_it = Suggestion("zkprov prove", "shows which servers could elect a leader")
-        evidence: tuple[str, ...]
-        if not self.members.quorums.contains_quorum(self.here | seeds):
-            present = f"{quorum_size(self.members)}; on side {self.kept.name}: {listed(self.here, names)}"
-            gone = f"zkprov cannot bring back {listed(self.members.voters - self.here - seeds, names)}"
-            headline = f"side {self.kept.name} is not a quorum of its configuration."
-            back = ("", "bring one of them back with its old disk, or keep another side")
-            yield Refusal(Rule.SPARE_VOTER, headline, (present, gone), (back, again))
-        if seeds and (violated := newcomers_rule(self.members, seeds)):
-            back = ("", "bring one of them back with its old disk")
-            yield Refusal(Rule.NEWCOMERS, "servers without data would be a quorum.", (str(violated),), (back, again))
-        if self.alone.verdict is not Verdict.PASS:
-            unsafe = self.alone.verdict is Verdict.FAIL
-            evidence = (self.alone.summary, *(str(e) for e in self.alone.evidence))
-            missing = () if unsafe or not self.alone.remedy else (("", self.alone.remedy),)
-            headline = "a second quorum could exist even after the repair."
-            yield Refusal(
-                Rule.ONE_QUORUM,
-                headline,
-                evidence,
-                (*missing, prove_it, again),
-                ExitCode.UNSAFE if unsafe else ExitCode.NOT_HEALTHY,
-            )
-        # the run can correct a static configuration, but only ZooKeeper may change a dynamic one (R10)
-        if committed := {name: m for name, m in self.other_list.items() if m.version}:
-            evidence = tuple(f"{name}: {m.version_hex} {m}" for name, m in committed.items())
-            headline = "a server of the side to keep has another dynamic configuration."
-            yield Refusal(
-                Rule.LIVE_CONFIG, headline, evidence, (Suggestion("zkprov prove", "shows where it comes from"), again)
-            )
-        for before in list(self.other_list.values())[:1]:
-            proved = prove_new_lists(self.without_losers(), before, self.members, {x.id for x in self.losers})
-            if not proved.safe:
-                evidence = tuple(proved.witness.lines()) if proved.witness else (proved.reason,)
-                headline = f"two quorums could exist while side {self.kept.name} gets one configuration."
-                stop = ("", "stop the server that is on no side, and move its zoo.cfg aside")
-                yield Refusal(Rule.ONE_QUORUM, headline, evidence, (prove_it, stop, again))
-        # servers that come back empty must not vote (R5)
-        releases = running_releases(topology_of(self.survey, self.members))
-        if self.back and (old := sorted(i for i, r in releases.items() if not r.has_autocreate)):
-            running = (f"{listed([i], names)} runs {releases[i]}" for i in old)
-            evidence = (*running, "only 3.6 and newer keep an empty server from voting (db.autocreate=false)")
-            way = ("", "bring these servers back manually, one at a time, while the others are a quorum in sync")
-            yield Refusal(Rule.EMPTY_JOINER, "a server that comes back could vote without data.", evidence, (way,))
+        ids = frozenset(facts.id for facts in self._kept_facts if facts.id is not None)
+        return ids & self.members.voters
 
     @property
-    def other_list(self) -> dict[str, Members]:
+    def other_configurations(self) -> dict[str, Members]:
         """Host → its configuration on disk, if the kept side has no leader and this one differs from the kept one (`epoch-loop`)."""
-        found = {}
-        for facts in self.survey.servers if not self.kept.leader else ():
-            acting = facts.disk.value.acting if facts.name in self.kept.servers and facts.disk.value else None
+        if self.kept.leader:
+            return {}
+        configurations = {}
+        for facts in self._kept_facts:
+            acting = facts.disk.value.acting if facts.disk.value else None
             if acting is not None and not acting.members.same_servers(self.members):
-                found[facts.name] = acting.members
-        return found
+                configurations[facts.name] = acting.members
+        return configurations
 
     def without_losers(self) -> Topology:
         """The topology after the fencing: the hosts of fenced servers are empty."""
-        names = {x.name for x in self.losers}
-        fenced = [f for f in self.survey.servers if f.name in names]
-        rest = [f for f in self.survey.servers if f.name not in names]
-        empty = [
-            ServerFacts(f.name, f.client, f.known_as, f.expected_id, f.admin, f.address, disk=ABSENT) for f in fenced
-        ]
-        return topology_of(msgspec.structs.replace(self.survey, servers=(*rest, *empty)), self.members)
+        fenced = {loser.name for loser in self.losers}
+        remaining = [facts for facts in self.survey.servers if facts.name not in fenced]
+        emptied = [_as_emptied(facts) for facts in self.survey.servers if facts.name in fenced]
+        survey = msgspec.structs.replace(self.survey, servers=(*remaining, *emptied))
+        return topology_of(survey, self.members)
 
-    def _command(self, *off: str, without: str = "") -> str:
-        """The same request. `off`: other servers that the operator may confirm as off; `without`: one not to confirm."""
-        fenced = [name for name in dict.fromkeys((*self.request.attested, *off)) if name != without]
+    # The servers that come back
+
+    def _find_returning(self) -> tuple[Restarted, ...]:
+        """The fenced members of the kept configuration, observers last."""
+        returning = []
+        for loser in self.losers:
+            server = self._member_of(loser)
+            if server is not None and loser.host and not loser.gone:
+                returning.append(Restarted(loser.host, server, up=False))
+
+        handled = {one.host for one in returning} | {loser.name for loser in self.losers} | set(self.kept.servers)
+        returning += self._fenced_earlier(handled)
+        return tuple(sorted(returning, key=lambda one: (not one.server.votes, one.server.id)))
+
+    def _member_of(self, loser: SideServer) -> Server | None:
+        """The line that the kept configuration has for this server."""
+        host = self.inventory.host(loser.host) if loser.host else None
+        for server in self.members.servers:
+            if host is not None and host.is_server(server):
+                return server
+        facts = self.survey.by_name(loser.name)
+        return None if facts is None else member_at(self.members, facts)
+
+    def _fenced_earlier(self, handled: Set[str]) -> Iterator[Restarted]:
+        """The members that an earlier repair has fenced, whose hosts are empty now."""
+        hosts = [host for host in self.inventory.hosts if host.name not in handled]
+        for server in self.members.servers:
+            name = next((host.name for host in hosts if host.is_server(server)), None)
+            if name is None:
+                continue
+            facts = self.survey.by_name(name)
+            if facts is not None and _is_empty_host(facts):
+                yield Restarted(name, server, up=False)
+
+    def _choose_seeds(self) -> tuple[Restarted, ...]:
+        """The empty servers that may vote: as few as the kept side needs for a quorum."""
+        seeds = []
+        voters = self.kept_voters
+        for one in self.returning:
+            if self.members.quorums.contains_quorum(voters):
+                break
+            if one.server.votes:
+                seeds.append(one)
+                voters |= {one.server.id}
+        return tuple(seeds)
+
+    # Refusals
+
+    def _why_cannot_fence(self) -> Refusal | None:
+        """zkprov must be able to stop every server of the other sides, or the operator must confirm that it is off."""
+        return (
+            self._refuse_wrong_confirmation()
+            or self._refuse_confirmed_but_running()
+            or self._refuse_unreachable_losers()
+            or self._refuse_unread_kept_disks()
+        )
+
+    def _refuse_wrong_confirmation(self) -> Refusal | None:
+        to_fence = {loser.name for loser in self.losers}
+        name = next((name for name in self.request.attested if name not in to_fence), None)
+        if not name:
+            return None
+        return Refusal(
+            Rule.NONE,
+            f"{name} is not a server to fence.",
+            evidence=(f"servers to fence: {', '.join(sorted(to_fence))}",),
+            next=(Suggestion(self._command(without=name), f"leaves {name} out"),),
+            exit_code=ExitCode.WRONG_USAGE,
+        )
+
+    def _refuse_confirmed_but_running(self) -> Refusal | None:
+        running = next((loser for loser in self.losers if loser.gone and loser.up), None)
+        if running is None:
+            return None
+        suggestions = [manual_step(f"stop {running.name} first, then:"), Suggestion(self._command())]
+        if running.host:
+            suggestions.append(Suggestion(self._command(without=running.name), f"or let zkprov stop {running.name}"))
+        return Refusal(
+            Rule.ONE_QUORUM,
+            f"{running.name} is still running.",
+            evidence=("it answers, although --fenced confirms that it is off",),
+            next=tuple(suggestions),
+        )
+
+    def _refuse_unreachable_losers(self) -> Refusal | None:
+        names = []
+        evidence = []
+        for loser in self.losers:
+            if not loser.gone and (reason := self._why_unreachable(loser)):
+                names.append(loser.name)
+                evidence.append(f"{loser.name}: {reason}")
+        if not names:
+            return None
+        return Refusal(
+            Rule.ONE_QUORUM,
+            "zkprov cannot fence a server of the other side.",
+            evidence=tuple(evidence),
+            next=(
+                manual_step("add these servers to the inventory and make them reachable; or, if all of them are off:"),
+                Suggestion(self._command(also_off=names), "confirms that; the plan shows your reason"),
+            ),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
+
+    def _why_unreachable(self, server: SideServer) -> str:
+        if not server.host:
+            return f"it is not in the group {self.inventory.ensemble} in {self.inventory.path}"
+        facts = self.survey.by_name(server.name)
+        if facts is not None and facts.disk.value is None:
+            return f"its disk cannot be read ({facts.disk})"
+        return ""
+
+    def _refuse_unread_kept_disks(self) -> Refusal | None:
+        in_inventory = [facts for facts in self._kept_facts if self.inventory.host(facts.name) is not None]
+        unread = [facts for facts in in_inventory if facts.disk.value is None]
+        if not unread:
+            return None
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "a disk of the side to keep cannot be copied.",
+            evidence=tuple(f"{facts.name}: {facts.disk}" for facts in unread),
+            next=(manual_step("make them readable: every disk is copied before a server is stopped"), self._again),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
+
+    def _why_unsafe_afterwards(self) -> Refusal | None:
+        """The kept side must be the only quorum, with the servers that come back."""
+        return (
+            self._refuse_without_quorum()
+            or self._refuse_quorum_of_seeds()
+            or self._refuse_second_quorum()
+            or self._refuse_other_dynamic_configuration()
+            or self._refuse_unsafe_correction()
+            or self._refuse_old_releases()
+        )
+
+    def _refuse_without_quorum(self) -> Refusal | None:
+        voters = self.kept_voters | {seed.server.id for seed in self.seeds}
+        if self.members.quorums.contains_quorum(voters):
+            return None
+        names = names_in(self.health.topology)
+        return Refusal(
+            Rule.SPARE_VOTER,
+            f"side {self.kept.name} is not a quorum of its configuration.",
+            evidence=(
+                f"{quorum_size(self.members)}; on side {self.kept.name}: {listed(self.kept_voters, names)}",
+                f"zkprov cannot bring back {listed(self.members.voters - voters, names)}",
+            ),
+            next=(manual_step("bring one of them back with its old disk, or keep another side"), self._again),
+        )
+
+    def _refuse_quorum_of_seeds(self) -> Refusal | None:
+        seed_ids = {seed.server.id for seed in self.seeds}
+        violation = newcomers_rule(self.members, seed_ids) if seed_ids else None
+        if not violation:
+            return None
+        return Refusal(
+            Rule.NEWCOMERS,
+            "servers without data would be a quorum.",
+            evidence=(str(violation),),
+            next=(manual_step("bring one of them back with its old disk"), self._again),
+        )
+
+    def _refuse_second_quorum(self) -> Refusal | None:
+        gate = one_quorum(self.without_losers(), Purpose.CHANGE)
+        if gate.verdict is Verdict.PASS:
+            return None
+        is_unsafe = gate.verdict is Verdict.FAIL
+        suggestions = [SHOW_PROOF, self._again]
+        if not is_unsafe and gate.remedy:
+            suggestions.insert(0, manual_step(gate.remedy))
+        return Refusal(
+            Rule.ONE_QUORUM,
+            "a second quorum could exist even after the repair.",
+            evidence=(gate.summary, *map(str, gate.evidence)),
+            next=tuple(suggestions),
+            exit_code=ExitCode.UNSAFE if is_unsafe else ExitCode.NOT_HEALTHY,
+        )
+
+    def _refuse_other_dynamic_configuration(self) -> Refusal | None:
+        """The run can correct a static configuration, but only ZooKeeper may change a dynamic one (R10)."""
+        dynamic = {name: members for name, members in self.other_configurations.items() if members.version}
+        if not dynamic:
+            return None
+        return Refusal(
+            Rule.LIVE_CONFIG,
+            "a server of the side to keep has another dynamic configuration.",
+            evidence=tuple(f"{name}: {members.version_hex} {members}" for name, members in dynamic.items()),
+            next=(Suggestion("zkprov prove", "shows where it comes from"), self._again),
+        )
+
+    def _refuse_unsafe_correction(self) -> Refusal | None:
+        before = next(iter(self.other_configurations.values()), None)
+        if before is None:
+            return None
+        proof = prove_correction(self.without_losers(), before, self.members, {loser.id for loser in self.losers})
+        if proof.safe:
+            return None
+        stop = manual_step("stop the server that is on no side, and move its zoo.cfg aside")
+        return Refusal(
+            Rule.ONE_QUORUM,
+            f"two quorums could exist while side {self.kept.name} gets one configuration.",
+            evidence=tuple(proof.witness.lines()) if proof.witness else (proof.reason,),
+            next=(SHOW_PROOF, stop, self._again),
+        )
+
+    def _refuse_old_releases(self) -> Refusal | None:
+        """Servers that come back empty must not vote (R5)."""
+        releases = running_releases(topology_of(self.survey, self.members))
+        too_old = sorted(server_id for server_id, release in releases.items() if not release.has_autocreate)
+        if not self.returning or not too_old:
+            return None
+        names = names_in(self.health.topology)
+        running = [f"{listed([server_id], names)} runs {releases[server_id]}" for server_id in too_old]
+        manually = "bring these servers back manually, one at a time, while the others are a quorum in sync"
+        return Refusal(
+            Rule.EMPTY_JOINER,
+            "a server that comes back could vote without data.",
+            evidence=(*running, "only 3.6 and newer keep an empty server from voting (db.autocreate=false)"),
+            next=(manual_step(manually),),
+        )
+
+    @property
+    def _again(self) -> Suggestion:
+        return Suggestion(self._command(), AGAIN)
+
+    def _command(self, also_off: Sequence[str] = (), without: str = "") -> str:
+        """The same request. `also_off`: other servers to confirm as off; `without`: one not to confirm."""
+        fenced = [name for name in dict.fromkeys((*self.request.attested, *also_off)) if name != without]
+        if not fenced:
+            return shell_command("zkprov heal --keep {}", self.kept.name)
         return shell_command(
-            "zkprov heal --keep {}" + " --fenced {}" * len(fenced) + " --reason …" * bool(fenced),
-            self.kept.name,
-            *fenced,
+            "zkprov heal --keep {}" + " --fenced {}" * len(fenced) + " --reason …", self.kept.name, *fenced
         )
 
 
-def _same_place(one: Server | None, other: Server) -> bool:
+def _shares_address(one: Server | None, other: Server) -> bool:
     return one is not None and bool(set(one.addresses) & set(other.addresses))
 
 
-def _on_disk(facts: ServerFacts, members: Members) -> bool:
+def _has_on_disk(facts: ServerFacts, members: Members) -> bool:
     disk = facts.disk.value
     return disk is not None and disk.acting is not None and disk.acting.members.same_servers(members)
 
 
-def _bare(facts: ServerFacts) -> bool:
+def _is_empty_host(facts: ServerFacts) -> bool:
     """Whether no server runs there, and there is no configuration or data."""
+    if facts.up:
+        return False
+    if facts.disk.outcome is Outcome.ABSENT:
+        return True
     disk = facts.disk.value
-    nothing = facts.disk.outcome is Outcome.ABSENT or (disk is not None and not disk.has_data and disk.acting is None)
-    return nothing and not facts.up
+    return disk is not None and not disk.has_data and disk.acting is None
 
 
-def prove_new_lists(topology: Topology, before: Members, after: Members, gone: Set[int | None]) -> Proof:
-    """R1 while the servers of the kept side get the configuration `after` instead of `before`, one after the other.
+def _as_emptied(facts: ServerFacts) -> ServerFacts:
+    """What a survey would find on this host after the fencing."""
+    return ServerFacts(
+        name=facts.name,
+        client=facts.client,
+        known_as=facts.known_as,
+        expected_id=facts.expected_id,
+        admin=facts.admin,
+        address=facts.address,
+        disk=ABSENT,
+    )
 
-    `gone`: the ids of fenced servers
-    """
-    servers = tuple(s for s in servers_of(topology) if s.seen or s.id not in gone)
+
+
+
+
+
+
+
+def prove_correction(topology: Topology, before: Members, after: Members, fenced_ids: Set[int | None]) -> Proof:
+    """R1 while the servers of the kept side get the configuration `after` instead of `before`, one after the other."""
+    servers = tuple(server for server in servers_of(topology) if server.seen or server.id not in fenced_ids)
     return prove(state_within_step(servers, before, after))

@@ -7,6 +7,10 @@ Nothing is merged or deleted.
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import manual_step
+from collections.abc import Iterator
+from zkprov.model.cluster.members import Members
+from zkprov.model.repair.split_brain import SideSeen
 from collections.abc import Sequence, Set
 
 import msgspec
@@ -25,7 +29,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.heal.fencing import Fencing, HealRequest
+from zkprov.operations.heal.fencing import Fencing, HealRequest, SideToKeep
 from zkprov.operations.heal.proposal import Proposal, histories_differ, identity_text
 from zkprov.plan.brokers import CLIENT_NOTE, brokers_elsewhere
 from zkprov.plan.kinds import PlanKind
@@ -43,53 +47,73 @@ def split_of(plan: Plan) -> Split:
 def plan_heal(
     health: Health, sides: Sequence[Side], proposal: Proposal, inventory: Inventory, request: HealRequest
 ) -> Plan | Refusal:
-    """Plan the repair. `health` must be checked for looking, by the same survey as `sides`."""
-    kept = _side_to_keep(health.topology.survey, sides, proposal, request)
+    """Plan the repair. `health` must be checked for `Purpose.LOOK`, by the same survey as `sides`."""
+    kept = _choose_side(health.topology.survey, sides, proposal, request)
     if isinstance(kept, Refusal):
         return kept
-    members = kept.members
-    if members is None or not members.servers:
-        evidence = f"no server on side {kept.name} has a readable configuration, in memory or on disk"
-        headline = "the configuration of the side to keep is unknown."
-        others = [s for s in sides if s.members is not None and s.members.servers]
-        ways = (("", "make the files of its servers readable, or keep another side:"), *map(_way_to_keep, others))
-        return Refusal(Rule.ASK_EVERY_SERVER, headline, (evidence,), ways, exit_code=ExitCode.NOT_HEALTHY)
-    planner = _HealPlanner(health, sides, kept, members, inventory, request)
+    if kept.members is None or not kept.members.servers:
+        return _refuse_unknown_configuration(kept, sides)
+
+    planner = _HealPlanner(health, sides, SideToKeep(kept, kept.members), inventory, request)
     return planner.refusal or planner.plan(proposal)
 
 
-def _side_to_keep(survey: Survey, sides: Sequence[Side], proposal: Proposal, request: HealRequest) -> Side | Refusal:
-    """The side that the request names, or else the proposed one. Without a side in the request, the plan is only shown."""
-    if not request.keep:
-        return next((s for s in sides if s.name == proposal.side), None) or refuse_without_side(sides, proposal, survey)
-    if found := next((s for s in sides if request.keep.upper() == s.name or request.keep in s.servers), None):
-        return found
+def _refuse_unknown_configuration(kept: Side, sides: Sequence[Side]) -> Refusal:
+    readable = [side for side in sides if side.members is not None and side.members.servers]
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "the configuration of the side to keep is unknown.",
+        evidence=(f"no server on side {kept.name} has a readable configuration, in memory or on disk",),
+        next=(
+            manual_step("make the files of its servers readable, or keep another side:"),
+            *map(_suggest_keeping, readable),
+        ),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
-    names = ", ".join(f"{s.name} ({', '.join(s.servers)})" for s in sides)
-    all_sides = f"the sides are {names}"
-    ways = tuple(map(_way_to_keep, sides))
-    facts = survey.by_name(request.keep)
+
+def _choose_side(survey: Survey, sides: Sequence[Side], proposal: Proposal, request: HealRequest) -> Side | Refusal:
+    """The side that the request names, or else the proposed one. Without a side in the request, the plan is only shown."""
+    if request.keep:
+        return _find_named_side(request.keep, sides, survey)
+    proposed = next((side for side in sides if side.name == proposal.side), None)
+    return proposed or refuse_without_side(sides, proposal, survey)
+
+
+def _find_named_side(name: str, sides: Sequence[Side], survey: Survey) -> Side | Refusal:
+    """`name`: the letter of a side, or a server."""
+    for side in sides:
+        if name.upper() == side.name or name in side.servers:
+            return side
+
+    described = [f"{side.name} ({', '.join(side.servers)})" for side in sides]
+    all_sides = f"the sides are {', '.join(described)}"
+    suggestions = tuple(map(_suggest_keeping, sides))
+    facts = survey.by_name(name)
     if facts is None:
-        return Refusal(
-            Rule.NONE, f"there is no side {request.keep}.", (all_sides,), ways, exit_code=ExitCode.WRONG_USAGE
-        )
+        headline = f"there is no side {name}."
+        return Refusal(Rule.NONE, headline, evidence=(all_sides,), next=suggestions, exit_code=ExitCode.WRONG_USAGE)
+
     possible = () if facts.serving else possible_sides(facts, sides)
     if len(possible) == 1:
         return possible[0]
     return Refusal(
         Rule.NONE,
         f"{facts.name} is on no side.",
-        (_why_on_no_side(facts, possible), all_sides),
-        ways,
+        evidence=(_why_on_no_side(facts, possible), all_sides),
+        next=suggestions,
         exit_code=ExitCode.WRONG_USAGE,
     )
+
+
 
 
 def _why_on_no_side(facts: ServerFacts, possible: Sequence[Side]) -> str:
     if facts.serving:
         return "it serves, but neither its leader nor its data shows its side"
     if possible:
-        return f"it does not serve, and its data may be that of side {' or '.join(s.name for s in possible)}"
+        letters = " or ".join(side.name for side in possible)
+        return f"it does not serve, and its data may be that of side {letters}"
     if facts.disk.outcome is Outcome.ABSENT:
         return "it does not serve, and its host has no configuration"
     if facts.disk.value is None or own_list(facts) is None:
@@ -97,173 +121,263 @@ def _why_on_no_side(facts: ServerFacts, possible: Sequence[Side]) -> str:
     return "it does not serve, and its configuration and epoch fit no side"
 
 
-def _way_to_keep(side: Side) -> tuple[str, str]:
-    return Suggestion(f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}")
+def _suggest_keeping(side: Side, remark: str = "") -> Suggestion:
+    return Suggestion(f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}{remark}")
 
 
 def refuse_without_side(sides: Sequence[Side], proposal: Proposal, survey: Survey | None = None) -> Refusal:
     """Refuse because the operator has not chosen a side. zkprov never chooses one silently."""
-    ways = []
-    for side in sorted(sides, key=lambda s: s.name != proposal.side):
-        why = f"; supported by: {proposal.by}" * (side.name == proposal.side)
-        ways.append(Suggestion(f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}{why}"))
+    suggestions = []
     if not proposal.side and survey is not None:
         on_sides = {name for side in sides for name in side.servers}
-        if away := [f.name for f in topology_of(survey).members if not f.serving and f.name not in on_sides]:
-            ways.insert(0, ("", f"if possible, bring {', '.join(away)} back first: that may break the tie"))
-    evidence = []
-    for row in proposal.evidence:
-        each = "; ".join(f"{name}: {text}" for name, text in row.each.items())
-        evidence.append(f"{row.what}: {each}" + (f" (favours {row.favours})" if row.favours else ""))
-    headline = "choose which side to keep." if proposal.side else "the evidence is a tie, so choose which side to keep."
-    return Refusal(Rule.NONE, headline, tuple(evidence), tuple(ways), exit_code=ExitCode.WRONG_USAGE)
+        down = [facts.name for facts in topology_of(survey).members if not facts.serving and facts.name not in on_sides]
+        if down:
+            suggestions.append(manual_step(f"if possible, bring {', '.join(down)} back first: that may break the tie"))
+    remark = f"; supported by: {proposal.by}"
+    suggestions += [_suggest_keeping(side, remark) for side in sides if side.name == proposal.side]
+    suggestions += [_suggest_keeping(side) for side in sides if side.name != proposal.side]
+
+    return Refusal(
+        Rule.NONE,
+        "choose which side to keep." if proposal.side else "the evidence is a tie, so choose which side to keep.",
+        evidence=tuple(map(_evidence_line, proposal.evidence)),
+        next=tuple(suggestions),
+        exit_code=ExitCode.WRONG_USAGE,
+    )
+
+
+def _evidence_line(row: Weighed) -> str:
+    by_side = "; ".join(f"{name}: {text}" for name, text in row.each.items())
+    line = f"{row.what}: {by_side}"
+    return f"{line} (favours {row.favours})" if row.favours else line
+
+
+class _StepList:
+    """Numbers the steps of a repair. None of them changes the configuration.
+
+    `up`: the voters that serve after the steps so far
+    `default_server`: the server of a step that is about no single one
+    """
+
+    def __init__(self, members: Members, up: Set[int], default_server: int) -> None:
+        self.members = members
+        self.up = up
+        self.default_server = default_server
+        self.steps: list[Step] = []
+
+    def add(self, kind: StepKind, server: int | None = None, host: str = "", **details: object) -> None:
+        """`details`: other fields of the step."""
+        unversioned = self.members.at_version(0)
+        step = Step(
+            number=len(self.steps) + 1,
+            kind=kind,
+            server=self.default_server if server is None else server,
+            host=host,
+            before=unversioned,
+            after=unversioned,
+            spare_after=tolerated_failures(self.members.quorums, self.up),
+        )
+        self.steps.append(msgspec.structs.replace(step, **details))
 
 
 class _HealPlanner(Fencing):
-    """Makes the steps and notes. Only used in this module."""
+    """Makes the steps and notes."""
 
     def plan(self, proposal: Proposal) -> Plan:
         topology = topology_of(self.survey, self.members)
         health = msgspec.structs.replace(self.health, topology=topology)
-        label = f"heal-{self.request.provenance.plan_id}"
-        evidence = (*proposal.evidence, *self._data())
-        split = Split(self.sides, self.kept.name, proposal.side, evidence, label, self.request.told_by)
-        known = {*self.kept.servers, *(x.host for x in self.back)}
-        down = tuple(
-            Restarted(f.name, s, up=False)
-            for f in topology.members
-            if not f.serving and f.name not in known and (s := member_at(self.members, f)) is not None
+        split = Split(
+            sides=self.sides,
+            keep=self.kept.name,
+            proposed=proposal.side,
+            evidence=(*proposal.evidence, *self._data_evidence()),
+            label=f"heal-{self.request.provenance.plan_id}",
+            told_by=self.request.told_by,
         )
-        made = plan_of(health, self.members, self.inventory, self.request, kind=PlanKind.HEAL, steps=self._steps(split))
-        leader = next((f.id for f in self.survey.servers if f.name == self.kept.leader), None)
+        steps = self._steps(split, topology)
+        down = self._members_left_down(topology)
+        leader = next((facts.id for facts in self.survey.servers if facts.name == self.kept.leader), None)
+
+        plan = plan_of(health, self.members, self.inventory, self.request, kind=PlanKind.HEAL, steps=steps)
         return msgspec.structs.replace(
-            made,
+            plan,
             format=3,
             split=split,
             leader=-1 if leader is None else leader,
-            restarted=(*self.back, *down),
-            notes=tuple(self._notes(split, down)),
+            restarted=(*self.returning, *down),
+            notes=self._notes(split, steps, down),
         )
 
-    def _steps(self, split: Split) -> tuple[Step, ...]:
-        same = self.members.at_version(0)
-        head = min(self.here, default=0)
-        up: Set[int] = serving_voters(topology_of(self.survey, self.members)) & self.here
-        found: list[Step] = []
+    def _members_left_down(self, topology: Topology) -> list[Restarted]:
+        """The members that do not serve, and that the repair does not start."""
+        handled = {*self.kept.servers, *(one.host for one in self.returning)}
+        down = []
+        for facts in topology.members:
+            server = member_at(self.members, facts)
+            if server is not None and not facts.serving and facts.name not in handled:
+                down.append(Restarted(facts.name, server, up=False))
+        return down
 
-        def step(
-            kind: StepKind, server: int = head, host: str = "", wait_s: float = 0.0, hosts: tuple[str, ...] = ()
-        ) -> None:
-            spare = tolerated_failures(self.members.quorums, up)
-            found.append(Step(len(found) + 1, kind, server, host, same, same, spare, wait_s=wait_s, hosts=hosts))
+    def _data_evidence(self) -> tuple[Weighed, ...]:
+        """How much data each side has. `zkprov salvage` compares the znodes."""
+        texts = {}
+        for side in self.sides:
+            surveyed = [self.survey.by_name(server.name) for server in side.servers]
+            counts = sorted({facts.srvr.value.znodes for facts in surveyed if facts and facts.srvr.value})
+            if counts:
+                znodes = " or ".join(map(str, counts))
+                texts[side.name] = f"{znodes} znodes, up to {side.zxid:#x}"
+        return (Weighed("data", texts),) if texts else ()
 
-        step(StepKind.FREEZE, hosts=split.hosts)
+    # Steps
+
+    def _steps(self, split: Split, topology: Topology) -> tuple[Step, ...]:
+        serving = serving_voters(topology) & self.kept_voters
+        steps = _StepList(self.members, up=serving, default_server=min(self.kept_voters, default=0))
+        self._add_fencing(steps, split)
+        self._add_election(steps)
+        self._add_returns(steps)
+        if self.request.options.settle_s > 0:
+            steps.add(StepKind.SETTLE, wait_s=self.request.options.settle_s)
+        steps.add(StepKind.CONFIRM)
+        return tuple(steps.steps)
+
+    def _add_fencing(self, steps: _StepList, split: Split) -> None:
+        steps.add(StepKind.FREEZE, hosts=split.hosts)
         for loser in split.losers:
             if not loser.gone:
-                step(StepKind.FENCE, -1 if loser.id is None else loser.id, loser.host)
-        step(StepKind.ALONE)
-        found[-1] = msgspec.structs.replace(found[-1], proofs=(Proof("after", "safe"),))
-        up = self.here
-        young = set[int]()
+                steps.add(StepKind.FENCE, -1 if loser.id is None else loser.id, loser.host)
+        steps.add(StepKind.ALONE, proofs=(Proof("after", "safe"),))
+
+    def _add_election(self, steps: _StepList) -> None:
+        steps.up = self.kept_voters
         for seed in self.seeds:
-            up |= {seed.server.id}
-            young.add(seed.server.id)
-            step(StepKind.SEED, seed.server.id, seed.host)
-        step(StepKind.ELECT, hosts=tuple(n for n in self.kept.servers if self.inventory.host(n)))
-        found[-1] = msgspec.structs.replace(found[-1], files=("zoo.cfg",) * bool(self.other_list))
-        later = [x for x in self.back if x not in self.seeds]
-        for number, one in enumerate(later):
-            # a voter that is not back yet counts as a newcomer, because its disk is unknown
-            absent = {x.server.id for x in later[number:] if x.server.votes}
-            if one.server.votes and young and newcomers_rule(self.members, young | absent):
-                step(StepKind.SEASON, max(young), wait_s=self.request.options.season_s)
-                young.clear()
-            up |= {one.server.id} & self.members.voters
-            young |= {one.server.id} & self.members.voters
-            step(StepKind.RETURN, one.server.id, one.host)
-        if self.request.options.settle_s > 0:
-            step(StepKind.SETTLE, wait_s=self.request.options.settle_s)
-        step(StepKind.CONFIRM)
-        return tuple(found)
+            steps.up |= {seed.server.id}
+            steps.add(StepKind.SEED, seed.server.id, seed.host)
 
-    def _notes(self, split: Split, down: Sequence[Restarted]) -> list[str]:
-        notes = [f"{x.name} stays off, as you confirmed: {x.gone}" for x in split.losers if x.gone]
-        ahead = max((s.zxid for s in split.lost), default=0) > split.kept.zxid
-        for loser in split.losers:
-            for client in loser.clients:
-                address, session = client.split()[:2]
-                why = "; it has seen newer data, so it cannot connect to the kept side" * ahead
-                notes.append(
-                    f"{CLIENT_NOTE} at {address} after the repair: it was connected to {loser.name} (session {session}){why}"
-                )
-        if self.seeds:
-            seeds = ", ".join(x.host for x in self.seeds)
-            notes.append(f"side {split.keep} alone is no quorum, so a server without data votes: {seeds}")
-            notes.append("writes that only the other servers had stay on their disks, which are moved aside")
+        hosts = tuple(name for name in self.kept.servers if self.inventory.host(name))
+        files = ("zoo.cfg",) if self.other_configurations else ()
+        steps.add(StepKind.ELECT, hosts=hosts, files=files)
+
+    def _add_returns(self, steps: _StepList) -> None:
+        """Bring the other servers back one at a time. Wait whenever newcomers would be a quorum (R2)."""
+        newcomers = {seed.server.id for seed in self.seeds}
+        later = [one for one in self.returning if one not in self.seeds]
+        for position, one in enumerate(later):
+            if one.server.votes:
+                # a voter that is not back yet counts as a newcomer, because its disk is unknown
+                absent = {other.server.id for other in later[position:] if other.server.votes}
+                if newcomers and newcomers_rule(self.members, newcomers | absent):
+                    steps.add(StepKind.SEASON, max(newcomers), wait_s=self.request.options.season_s)
+                    newcomers.clear()
+            if one.server.id in self.members.voters:
+                steps.up |= {one.server.id}
+                newcomers.add(one.server.id)
+            steps.add(StepKind.RETURN, one.server.id, one.host)
+
+    # Notes
+
+    def _notes(self, split: Split, steps: Sequence[Step], down: Sequence[Restarted]) -> tuple[str, ...]:
+        options = self.request.options
+        confirmed_off = [loser for loser in split.losers if loser.gone]
+        unlisted = [server.name for side in self.sides for server in side.servers if not server.host]
+
+        notes = [f"{loser.name} stays off, as you confirmed: {loser.gone}" for loser in confirmed_off]
+        notes += _client_notes(split)
+        notes += self._seed_notes()
         notes += brokers_elsewhere(split, self.survey)
-        if self.other_list:
-            notes += [f"{name} has the configuration {m} now" for name, m in self.other_list.items()]
-            notes.append(f"these servers get the configuration {self.members}, and start together")
-        back = {x.host for x in self.back}
-        free = [
-            x.host
-            for x in sorted(split.losers, key=lambda x: x.id or 0)
-            if x.host and not x.gone and x.host not in back
-        ]
-        if free:
-            adopted = "" if self.members.version else "zkprov adopt, then "
-            notes.append(
-                f"{', '.join(free)} stay stopped; to make them members afterwards: {adopted}zkprov add-node {' '.join(free)}"
-            )
-        for one in down:
-            if one.host == self.request.keep:
-                notes.append(f"{one.host} does not serve, but belongs to side {split.keep}; it stays as it is")
-            else:
-                notes.append(f"{one.host} is down and on no side; it stays as it is")
-        absent = (x.name for s in self.sides for x in s.servers if not x.host)
-        notes += [f"no backup of {name}: it is not in the inventory" for name in absent]
-        if split.told_by == "leaders" and self.back and not self.members.version:
+        notes += self._correction_notes()
+        notes += self._non_member_notes(split)
+        notes += [self._down_note(one.host) for one in down]
+        notes += [f"no backup of {name}: it is not in the inventory" for name in unlisted]
+        if split.told_by == "leaders" and self.returning and not self.members.version:
             notes.append("R12: the configuration is static; servers that come back have it in zoo.cfg, like the others")
-        if self.request.options.reason and any(x.gone for x in split.losers):
-            notes.append(f"by {self.request.provenance.made_by}: {self.request.options.reason}")
-        season = any(s.kind is StepKind.SEASON for s in self._steps(split))
-        notes += [f"newcomer period: {short_duration(self.request.options.season_s)} (R2)"] if season else []
-        return notes
+        if options.reason and confirmed_off:
+            notes.append(f"by {self.request.provenance.made_by}: {options.reason}")
+        if any(step.kind is StepKind.SEASON for step in steps):
+            notes.append(f"newcomer period: {short_duration(options.season_s)} (R2)")
+        return tuple(notes)
 
-    def _data(self) -> tuple[Weighed, ...]:
-        """How much data each side has. `zkprov salvage` compares the znodes."""
-        each = {}
-        for side in self.sides:
-            facts = [f for s in side.servers if (f := self.survey.by_name(s.name))]
-            if counts := sorted({f.srvr.value.znodes for f in facts if f.srvr.value}):
-                each[side.name] = f"{' or '.join(map(str, counts))} znodes, up to {side.zxid:#x}"
-        return (Weighed("data", each),) if each else ()
+    def _seed_notes(self) -> Iterator[str]:
+        if self.seeds:
+            seeds = ", ".join(seed.host for seed in self.seeds)
+            yield f"side {self.kept.name} alone is no quorum, so a server without data votes: {seeds}"
+            yield "writes that only the other servers had stay on their disks, which are moved aside"
+
+    def _correction_notes(self) -> Iterator[str]:
+        for name, members in self.other_configurations.items():
+            yield f"{name} has the configuration {members} now"
+        if self.other_configurations:
+            yield f"these servers get the configuration {self.members}, and start together"
+
+    def _non_member_notes(self, split: Split) -> Iterator[str]:
+        """How to add the fenced servers that are no members of the kept side."""
+        returning = {one.host for one in self.returning}
+        losers = sorted(split.losers, key=lambda loser: loser.id or 0)
+        stopped = [loser.host for loser in losers if loser.host and not loser.gone and loser.host not in returning]
+        if not stopped:
+            return
+        commands = f"zkprov add-node {' '.join(stopped)}"
+        if not self.members.version:
+            commands = f"zkprov adopt, then {commands}"
+        yield f"{', '.join(stopped)} stay stopped; to make them members afterwards: {commands}"
+
+    def _down_note(self, host: str) -> str:
+        if host == self.request.keep:
+            return f"{host} does not serve, but belongs to side {self.kept.name}; it stays as it is"
+        return f"{host} is down and on no side; it stays as it is"
 
 
-def other_sides(split: Split, sides: Sequence[Side], topology: Topology, *, begun: bool = False) -> str:
+def _client_notes(split: Split) -> Iterator[str]:
+    """A note for each client of a server that is fenced."""
+    has_newer_data = max((side.zxid for side in split.lost), default=0) > split.kept.zxid
+    for loser in split.losers:
+        for client in loser.clients:
+            address, session = client.split()[:2]
+            note = f"{CLIENT_NOTE} at {address} after the repair: it was connected to {loser.name} (session {session})"
+            if has_newer_data:
+                note += "; it has seen newer data, so it cannot connect to the kept side"
+            yield note
+
+
+def why_sides_differ(split: Split, sides: Sequence[Side], topology: Topology, *, begun: bool = False) -> str:
     """Why the sides differ from those of the plan; empty if they do not. Servers may have stopped since.
 
     `begun`: whether a server is fenced already. Then others may have lost their leader and follow the
         kept side. They are fenced nevertheless
     """
-    known = {x.name: side.name for side in split.sides for x in side.servers}
+    return _why_regrouped(split, sides, begun=begun) or _why_kept_side_changed(split.kept, topology.survey)
+
+
+def _why_regrouped(split: Split, sides: Sequence[Side], *, begun: bool) -> str:
+    planned_side = {server.name: side.name for side in split.sides for server in side.servers}
     for side in sides:
-        if begun and known.get(side.leader) == split.keep:
+        if begun and planned_side.get(side.leader) == split.keep:
             continue
-        of = {known.get(name, "") for name in side.servers}
-        unknown = [name for name in side.servers if name not in known]
-        if unknown:
+        if unknown := [name for name in side.servers if name not in planned_side]:
             return f"{', '.join(unknown)} joined a side after this was planned"
-        if len(of) > 1 and split.told_by == "leaders" and side.leader:
-            return f"{', '.join(side.servers)} now follow {side.leader}, but were on the sides {', '.join(sorted(of))}"
-    kept = [x.name for x in split.kept.servers]
-    for name in kept:
-        facts = topology.survey.by_name(name)
-        # the plan may correct the configuration of a server that does not serve
-        own = own_list(facts) if facts is not None and facts.serving else None
-        if own is not None and split.kept.members is not None and not own.same_servers(split.kept.members):
-            return f"{name} now uses the configuration {own}, not {split.kept.members}"
-        identity = identity_text(facts.identity.value) if facts is not None else ""
-        if histories_differ(identity, split.kept.identity):
-            return f"{name} now has another history: {identity}"
+        former = sorted({planned_side[name] for name in side.servers})
+        if len(former) > 1 and split.told_by == "leaders" and side.leader:
+            return f"{', '.join(side.servers)} now follow {side.leader}, but were on the sides {', '.join(former)}"
     return ""
+
+
+def _why_kept_side_changed(kept: SideSeen, survey: Survey) -> str:
+    for server in kept.servers:
+        facts = survey.by_name(server.name)
+        if facts is None:
+            continue
+        # the plan may correct the configuration of a server that does not serve
+        own = own_list(facts) if facts.serving else None
+        if own is not None and kept.members is not None and not own.same_servers(kept.members):
+            return f"{server.name} now uses the configuration {own}, not {kept.members}"
+        identity = identity_text(facts.identity.value)
+        if histories_differ(identity, kept.identity):
+            return f"{server.name} now has another history: {identity}"
+    return ""
+
+
+
+
+
+

@@ -7,6 +7,7 @@ they are sent. So does an epoch, which grows with each election.
 
 from __future__ import annotations
 
+from zkprov.model.cluster.members import Members
 from collections.abc import Mapping, Sequence, Set
 
 import msgspec
@@ -17,11 +18,13 @@ from zkprov.model.repair.split_brain import Weighed
 from zkprov.model.survey.facts import LASTING, Identity
 from zkprov.model.text.durations import utc
 
-NOBODY = 2**62
+NEVER_MS = 2**62
 """The start of a side's history if it has no permanent znode: later than all others."""
-
-
-FIRST = 0xFFFFFFFF
+KNOWN_RANK = len(LASTING) + 1
+"""The rank of a history that an earlier run knew: above that of any other permanent znode."""
+UNKNOWN = -1
+"""Instead of a number that a side does not report."""
+COUNTER_BITS = 0xFFFFFFFF
 """These bits of a configuration's version are 0 until the first `reconfig`: the version is the zxid of the change."""
 
 
@@ -56,18 +59,20 @@ def propose(
     `by_data`: whether one leader leads all sides, and their data differs. Then a majority counts more
         than clients
     """
-    history = _history(sides, unread)
-    rows = [
-        _identity(sides, unread, remembered),
-        _chain(sides, history.favours),
-        history,
-        *([_servers(sides)] if by_data else []),
-        _highest("clients", {s.name: len({c[2] for c in s.clients if c[2]}) for s in sides}),
-        _highest("epoch", {s.name: -1 if s.epoch is None else s.epoch for s in sides}),
-    ]
+    identity = _weigh_identity(sides, unread, remembered)
+    history = _weigh_history(sides, unread)
+    configuration = _weigh_configuration(sides, older_side=history.favours)
+    evidence = [identity, configuration, history]
+    if by_data:
+        evidence.append(_weigh_quorum(sides))
+    evidence += [_weigh_clients(sides), _weigh_epoch(sides)]
+
     # as long as the data of a side is unknown, clients on the other side prove nothing
-    deciding = next((row for row in rows if row.favours and (not unread or row.what in ("identity", "config"))), None)
-    return Proposal(deciding.favours if deciding else "", deciding.what if deciding else "", tuple(rows))
+    may_decide = [identity, configuration] if unread else evidence
+    for row in may_decide:
+        if row.favours:
+            return Proposal(side=row.favours, by=row.what, evidence=tuple(evidence))
+    return Proposal(side="", by="", evidence=tuple(evidence))
 
 
 def identity_text(identity: Identity | None) -> str:
@@ -77,70 +82,123 @@ def identity_text(identity: Identity | None) -> str:
 
 def histories_differ(one: str, other: str) -> bool:
     """Whether two texts of `identity_text` name one znode that was created twice, so that the histories differ."""
-    return bool(one and other) and one.partition("@")[0] == other.partition("@")[0] and one != other
+    if not one or not other:
+        return False
+    is_same_znode = one.partition("@")[0] == other.partition("@")[0]
+    return is_same_znode and one != other
 
 
-def in_words(identity: Identity | None, *, unread: bool = False) -> str:
+def describe_identity(identity: Identity | None, *, unread: bool = False) -> str:
     if identity is None:
         return "unknown: not read" if unread else "no permanent znode"
     return f"{identity.path}, created at zxid {identity.czxid:#x}"
 
 
-def _identity(sides: Sequence[Side], unread: Set[str], remembered: Set[str]) -> Weighed:
+def _weigh_identity(sides: Sequence[Side], unread: Set[str], remembered: Set[str]) -> Weighed:
     """A permanent znode that identifies the ensemble. One that an earlier run of zkprov knew is certain."""
     ranks = {}
-    each = {}
+    texts = {}
     for side in sides:
-        known = identity_text(side.identity) in remembered
-        path = side.identity.path if side.identity else ""
-        ranks[side.name] = len(LASTING) + 1 if known else len(LASTING) - LASTING.index(path) if path in LASTING else 0
-        each[side.name] = in_words(side.identity, unread=side.name in unread) + ", known from an earlier run" * known
-    best = _alone_at_top(ranks)
-    sure = best and (ranks[best] > len(LASTING) or not unread)
+        texts[side.name] = describe_identity(side.identity, unread=side.name in unread)
+        if identity_text(side.identity) in remembered:
+            ranks[side.name] = KNOWN_RANK
+            texts[side.name] += ", known from an earlier run"
+        else:
+            ranks[side.name] = _rank_of(side.identity)
+
     # equal znodes prove nothing, because restored disks have them too
-    return Weighed("identity", each, best if sure else "")
+    best = _only_highest(ranks)
+    if best and unread and ranks[best] != KNOWN_RANK:
+        best = ""
+    return Weighed("identity", texts, favours=best)
 
 
-def _chain(sides: Sequence[Side], older: str) -> Weighed:
+def _rank_of(identity: Identity | None) -> int:
+    """Higher for a znode that comes earlier in `LASTING`; 0 without a permanent znode."""
+    if identity is None or identity.path not in LASTING:
+        return 0
+    return len(LASTING) - LASTING.index(identity.path)
+
+
+def _weigh_configuration(sides: Sequence[Side], older_side: str) -> Weighed:
     """A configuration that `reconfig` has changed was committed by an ensemble. A static one was only written into a file.
 
-    A new server begins with a dynamic one too, so that one counts only if no side is `older`.
+    A new server begins with a dynamic one too, so an unchanged one counts only if there is no `older_side`.
     """
-    versions = {s.name: s.members.version if s.members else 0 for s in sides}
-    each = {
-        s.name: f"{f'{versions[s.name]:x}' if versions[s.name] else 'static'} {s.members}" if s.members else "unknown"
-        for s in sides
-    }
-    dynamic = [name for name, version in versions.items() if version]
-    changed = [name for name in dynamic if versions[name] & FIRST]
-    sure = len(dynamic) == 1 and (bool(changed) or not older)
-    return Weighed("config", each, dynamic[0] if sure else "")
+    texts = {side.name: _describe_configuration(side.members) for side in sides}
+    dynamic = {side.name: side.members.version for side in sides if side.members and side.members.version}
+    if len(dynamic) != 1:
+        return Weighed("config", texts)
+
+    name, version = dynamic.popitem()
+    was_changed = bool(version & COUNTER_BITS)
+    return Weighed("config", texts, favours=name if was_changed or not older_side else "")
 
 
-def _history(sides: Sequence[Side], unread: Set[str]) -> Weighed:
+def _describe_configuration(members: Members | None) -> str:
+    if not members:
+        return "unknown"
+    return f"{members.version:x} {members}" if members.version else f"static {members}"
+
+
+def _weigh_history(sides: Sequence[Side], unread: Set[str]) -> Weighed:
     """The older data is the original. The other side began later, without it."""
-    began = {s.name: s.identity.ctime_ms if s.identity else NOBODY for s in sides}
-    each = {}
+    ages = {}
+    texts = {}
     for side in sides:
-        since = f"since {utc(side.identity.ctime_ms)}" if side.identity else "no permanent znode"
-        each[side.name] = "unknown: not read" if side.name in unread else f"{since}, up to {side.zxid:#x}"
-    oldest = _alone_at_top({name: -at for name, at in began.items()})
-    return Weighed("history", each, "" if unread else oldest)
+        began_ms = side.identity.ctime_ms if side.identity else NEVER_MS
+        ages[side.name] = -began_ms
+        since = f"since {utc(began_ms)}" if side.identity else "no permanent znode"
+        texts[side.name] = "unknown: not read" if side.name in unread else f"{since}, up to {side.zxid:#x}"
+    return Weighed("history", texts, favours="" if unread else _only_highest(ages))
 
 
-def _servers(sides: Sequence[Side]) -> Weighed:
+def _weigh_quorum(sides: Sequence[Side]) -> Weighed:
     """The side with a quorum has all acknowledged writes."""
-    each = {s.name: f"{len(s.servers)} of {len(s.members.voters) if s.members else '?'} voters" for s in sides}
-    quorums = [s.name for s in sides if s.members is not None and s.members.quorums.contains_quorum(s.ids)]
-    return Weighed("servers", each, quorums[0] if len(quorums) == 1 else "")
+    texts = {}
+    with_quorum = []
+    for side in sides:
+        voters = str(len(side.members.voters)) if side.members else "?"
+        texts[side.name] = f"{len(side.servers)} of {voters} voters"
+        if side.members is not None and side.members.quorums.contains_quorum(side.ids):
+            with_quorum.append(side.name)
+    return Weighed("servers", texts, favours=with_quorum[0] if len(with_quorum) == 1 else "")
 
 
-def _highest(what: str, figures: Mapping[str, int]) -> Weighed:
-    each = {name: "unknown" if figure < 0 else str(figure) for name, figure in figures.items()}
-    return Weighed(what, each, _alone_at_top(figures))
+def _weigh_clients(sides: Sequence[Side]) -> Weighed:
+    counts = {}
+    for side in sides:
+        sessions = {session for _server, _address, session in side.clients if session}
+        counts[side.name] = len(sessions)
+    return _weigh_numbers("clients", counts)
 
 
-def _alone_at_top(figures: Mapping[str, int]) -> str:
-    top = max(figures.values(), default=0)
-    names = [name for name, figure in figures.items() if figure == top]
-    return names[0] if len(names) == 1 and len(figures) > 1 else ""
+def _weigh_epoch(sides: Sequence[Side]) -> Weighed:
+    epochs = {side.name: UNKNOWN if side.epoch is None else side.epoch for side in sides}
+    return _weigh_numbers("epoch", epochs)
+
+
+def _weigh_numbers(what: str, numbers: Mapping[str, int]) -> Weighed:
+    texts = {name: "unknown" if number < 0 else str(number) for name, number in numbers.items()}
+    return Weighed(what, texts, favours=_only_highest(numbers))
+
+
+def _only_highest(numbers: Mapping[str, int]) -> str:
+    """The side with the highest number; empty for a tie, or if there is no other side."""
+    highest = max(numbers.values(), default=0)
+    names = [name for name, number in numbers.items() if number == highest]
+    return names[0] if len(names) == 1 and len(numbers) > 1 else ""
+
+
+
+
+
+
+
+
+
+
+
+
+
+

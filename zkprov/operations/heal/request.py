@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import NARROW_GAP
+from zkprov.model.suggestion import STATUS
 import contextlib
 from collections.abc import Mapping, Sequence, Set
 
@@ -12,7 +16,6 @@ from zkprov.checks.cluster.server_reports import member_at, own_list
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import how_to_reach
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.digests import GATE as DIGESTS
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
 from zkprov.checks.health import Health, check_health
@@ -40,6 +43,7 @@ SURVEYS = 8
 """How often to repeat a survey that shows an incident, but only one side. Servers that cannot join come and go."""
 ONE_SIDED = frozenset({Shape.CANNOT_COMMIT, Shape.FULL_DISK})
 """Incidents without another side that could be fenced."""
+HEAL_AGAIN = Suggestion("zkprov heal")
 
 
 def look_at_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> HealSurvey | None:
@@ -49,83 +53,122 @@ def look_at_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Hea
 
     Raises NotHealthyError if this cannot be determined, or no server leads.
     """
-    since = ensemble.clock.monotonic()
-    first = ensemble.survey()
-    watch_brokers(ensemble, first)
-    suspected = check_health(first).suspected
+    suspected_since = ensemble.clock.monotonic()
+    earlier = ensemble.survey()
+    watch_brokers(ensemble, earlier)
+    suspected = check_health(earlier).suspected
     for _ in range(SURVEYS):
         ensemble.clock.wait(ensemble.stop, APART_S)
         survey = ensemble.surveys.take_patiently()
         # a leader that opens no session becomes an incident only after a while
-        since = since if suspected else ensemble.clock.monotonic()
-        health = check_health(survey, earlier=first, shut_s=ensemble.clock.monotonic() - since)
+        if not suspected:
+            suspected_since = ensemble.clock.monotonic()
+        health = check_health(survey, earlier=earlier, shut_s=ensemble.clock.monotonic() - suspected_since)
         suspected = health.suspected
-        if (found := _survey_split(ensemble, first, health, remembered)) is not None:
-            return found
-        alone = one_side(health)
+        split = _survey_split(ensemble, earlier, health, remembered)
+        if split is not None:
+            return split
+
+        is_one_side = has_no_incident(health)
         cause_digest(ensemble, health)
         # a server that has just stopped serving may be on another side without a leader; the next survey reads its disk
-        no_new_side = servers_without_leader(survey) <= servers_without_leader(first)
-        if alone and no_new_side and not awaits_digest(health.gates):
+        no_new_side = servers_without_leader(survey) <= servers_without_leader(earlier)
+        if is_one_side and no_new_side and not awaits_digest(health.gates):
             return None
-        first = survey
-    if alone and not awaits_digest(health.gates):
-        return None
-    if alone:
-        digests = health.gate(DIGESTS)
-        what = f"cannot determine whether all servers have the same data: {digests.summary}"
-        raise NotHealthyError(what, place="sides", remedy=digests.remedy)
-    what = f"there is an incident, but only one side is visible: {health.gate(Gate.NO_INCIDENT).summary}"
-    raise NotHealthyError(what, place="sides", remedy="zkprov status\nzkprov heal")
+        earlier = survey
+
+    if not is_one_side:
+        problem = f"there is an incident, but only one side is visible: {health.gate(Gate.NO_INCIDENT).summary}"
+        raise NotHealthyError(problem, place="sides", remedy=(STATUS, HEAL_AGAIN))
+    if awaits_digest(health.gates):
+        digests = health.gate(Gate.DIGESTS)
+        problem = f"cannot determine whether all servers have the same data: {digests.summary}"
+        raise NotHealthyError(problem, place="sides", remedy=digests.next)
+    return None
 
 
-def one_side(health: Health) -> bool:
-    """Whether there is no incident. Raises NotHealthyError for one that has no other side to fence."""
-    alone = next((i for i in health.incidents if i.shape in ONE_SIDED), None)
-    if alone is not None:
-        steps = "\n".join(alone.next)
-        raise NotHealthyError(f"{alone}; there is no other side to fence", place="sides", remedy=steps)
+def has_no_incident(health: Health) -> bool:
+    """Raises NotHealthyError for an incident that has no other side to fence."""
+    _check_no_one_sided_incident(health)
     return health.gate(Gate.NO_INCIDENT).verdict is Verdict.PASS
 
 
-def _survey_split(ensemble: Ensemble, first: Survey, health: Health, remembered: Set[str]) -> HealSurvey | None:
-    """The sides in the surveys `first` and that of `health`; None if there is only one."""
+def _check_no_one_sided_incident(health: Health) -> None:
+    for incident in health.incidents:
+        if incident.shape in ONE_SIDED:
+            problem = f"{incident}; there is no other side to fence"
+            raise NotHealthyError(problem, place="sides", remedy="\n".join(incident.next))
+
+
+def _survey_split(ensemble: Ensemble, earlier: Survey, health: Health, remembered: Set[str]) -> HealSurvey | None:
+    """The sides in the survey `earlier` and in that of `health`; None if there is only one."""
     topology = health.topology
-    survey = health.topology.survey
-    sides = sides_of(topology, first)
-    led = [s for s in sides if s.leader]
-    if not led:
-        one_side(health)
-        _check_leaders_answer({facts.name for facts in survey.servers}, survey)
-        remedy = "zkprov status  if members are lost for good: zkprov recover"
-        raise NotHealthyError("no server leads", place=survey.ensemble, remedy=remedy)
-    if len(led) > 1 and (gate := one_leader(topology, earlier=first)).verdict is Verdict.UNKNOWN:
-        raise NotHealthyError(gate.summary, place="one leader", remedy="try again: zkprov heal")
+    survey = topology.survey
+    sides = sides_of(topology, earlier)
+    _check_leaders_known(sides, health, earlier)
+
     # stopped servers do not count, because the proofs show that they cannot elect a leader
-    looking = servers_without_leader(survey) & servers_without_leader(first)
-    disks = _histories_on_disk(ensemble, looking)
+    looking = servers_without_leader(survey) & servers_without_leader(earlier)
+    disks = _read_histories(ensemble, looking)
     sides = with_disks(sides, topology, looking, disks)
     told_by = "leaders"
     if len(sides) < 2:
         # one side of a lost history may only be on the disk of a server that is down
-        several = (i.sides for i in health.incidents if len(i.sides) > 1 and i.shape not in (Shape.MERGED, *ONE_SIDED))
-        shown = next(several, sides)
-        disks |= _histories_on_disk(ensemble, {n for s in shown if not s.leader for n in s.servers} - disks.keys())
-        sides = tuple(s if s.leader else _with_history(s, disks) for s in shown)
+        sides = _sides_of_incident(health) or sides
+        disks |= _read_histories(ensemble, _on_sides_without_leader(sides) - disks.keys())
+        sides = tuple(side if side.leader else _with_history(side, disks) for side in sides)
     if len(sides) < 2:
-        serving = {f.name for f in survey.servers if f.serving}
-        sides = tuple(s for s in by_data(topology, first) if serving & set(s.servers))
+        sides = _sides_by_data(topology, earlier)
         told_by = BY_DATA
-        kept = next((s for s in sides if s.leader), None)
-        sides = tuple(msgspec.structs.replace(s, members=kept.members if kept else s.members) for s in sides)
     if len(sides) < 2:
         return None
-    _check_leaders_answer({name for side in sides if not side.leader for name in side.servers}, survey)
-    unread = frozenset(
-        s.name for s in sides if s.identity is None and not s.leader and not disks.keys() & set(s.servers)
-    )
+
+    _check_leaders_answer(_on_sides_without_leader(sides), survey)
+    unread = frozenset(side.name for side in sides if _is_unread(side, disks))
     proposal = propose(sides, unread=unread, remembered=remembered, by_data=told_by == BY_DATA)
-    return HealSurvey(health, sides, proposal, told_by)
+    return HealSurvey(health=health, sides=sides, proposal=proposal, told_by=told_by)
+
+
+def _check_leaders_known(sides: Sequence[Side], health: Health, earlier: Survey) -> None:
+    """Raises NotHealthyError if no server leads, or if it is unknown whether several lead at the same time."""
+    survey = health.topology.survey
+    leaders = [side.leader for side in sides if side.leader]
+    if not leaders:
+        _check_no_one_sided_incident(health)
+        _check_leaders_answer({facts.name for facts in survey.servers}, survey)
+        status = Suggestion("zkprov status", "if members are lost for good: zkprov recover")
+        raise NotHealthyError("no server leads", place=survey.ensemble, remedy=status.line(NARROW_GAP))
+    if len(leaders) > 1:
+        gate = one_leader(health.topology, earlier=earlier)
+        if gate.verdict is Verdict.UNKNOWN:
+            raise NotHealthyError(gate.summary, place="one leader", remedy="try again: zkprov heal")
+
+
+def _sides_of_incident(health: Health) -> tuple[Side, ...]:
+    """The sides of the first incident that has several to choose from; empty if there is none."""
+    for incident in health.incidents:
+        if len(incident.sides) > 1 and incident.shape not in (Shape.MERGED, *ONE_SIDED):
+            return incident.sides
+    return ()
+
+
+def _sides_by_data(topology: Topology, earlier: Survey) -> tuple[Side, ...]:
+    """The groups of serving servers with the same data. Each gets the configuration of the leader."""
+    serving = {facts.name for facts in topology.survey.servers if facts.serving}
+    sides = tuple(side for side in by_data(topology, earlier) if serving & set(side.servers))
+    leading = next((side for side in sides if side.leader), None)
+    if leading is None:
+        return sides
+    return tuple(msgspec.structs.replace(side, members=leading.members) for side in sides)
+
+
+def _on_sides_without_leader(sides: Sequence[Side]) -> set[str]:
+    return {name for side in sides if not side.leader for name in side.servers}
+
+
+def _is_unread(side: Side, disks: Mapping[str, DataHistory]) -> bool:
+    """Whether neither a session nor a disk has shown the permanent znodes of the side."""
+    return side.identity is None and not side.leader and disks.keys().isdisjoint(side.servers)
 
 
 def _check_leaders_answer(without_leader: Set[str], survey: Survey) -> None:
@@ -134,40 +177,53 @@ def _check_leaders_answer(without_leader: Set[str], survey: Survey) -> None:
     That leader, and other servers of its configuration, would be left out of the repair.
     """
     for facts in survey.servers:
-        if facts.serving and facts.name in without_leader and (leader := _silent_leader_of(facts, survey)):
-            what = f"{facts.name} follows {leader}, which does not answer, so their side cannot be judged"
-            remedy = "\n".join((*how_to_reach([leader]), "zkprov heal --plan"))
-            raise NotHealthyError(what, place="sides", remedy=remedy)
+        if not facts.serving or facts.name not in without_leader:
+            continue
+        if leader := _silent_leader_of(facts, survey):
+            problem = f"{facts.name} follows {leader}, which does not answer, so their side cannot be judged"
+            remedy = (*map(manual_step, how_to_reach([leader])), Suggestion("zkprov heal --plan"))
+            raise NotHealthyError(problem, place="sides", remedy=remedy)
 
 
 def _silent_leader_of(facts: ServerFacts, survey: Survey) -> str:
     """The name of the server's leader if that does not answer; otherwise empty. Two sides may use the same ids."""
     own = own_list(facts)
-    followed = leader_followed(facts, survey)
-    line = own.get(followed) if own is not None and followed is not None else None
-    if own is None or line is None:
+    leader_id = leader_followed(facts, survey)
+    if own is None or leader_id is None:
         return ""
-    if silent := next((other for other in survey.servers if not other.up and member_at(own, other) == line), None):
-        return silent.name
+    leader = own.get(leader_id)
+    if leader is None:
+        return ""
+
+    for other in survey.servers:
+        if not other.up and member_at(own, other) == leader:
+            return other.name
     # a static configuration has no client addresses, by which a silent server could be recognized
-    return "" if any(other.up and other.id == followed for other in survey.servers) else line.address.host
+    answers = any(other.up and other.id == leader_id for other in survey.servers)
+    return "" if answers else leader.address.host
 
 
 def servers_without_leader(survey: Survey) -> frozenset[str]:
     """The names of servers that run and have data, but do not serve."""
-    idle = [(f, f.disk.value) for f in survey.servers if not f.serving]
+    return frozenset(facts.name for facts in survey.servers if not facts.serving and _runs_with_data(facts))
+
+
+def _runs_with_data(facts: ServerFacts) -> bool:
+    disk = facts.disk.value
+    if disk is None or not disk.has_data:
+        return False
     # a server that a leader rejects does not always answer, so its process counts too
-    return frozenset(f.name for f, disk in idle if disk and disk.has_data and (f.up or disk.active is True))
+    return facts.up or disk.active is True
 
 
-def _histories_on_disk(ensemble: Ensemble, names: Set[str]) -> dict[str, DataHistory]:
+def _read_histories(ensemble: Ensemble, names: Set[str]) -> dict[str, DataHistory]:
     """Server → the history of its data, for servers that open no session. Unreadable disks are left out."""
-    found = {}
+    histories = {}
     for name in sorted(names):
         if ensemble.inventory.host(name) is not None:
             with contextlib.suppress(ZkprovError):
-                found[name] = backups.history(ensemble.host(name))
-    return found
+                histories[name] = backups.history(ensemble.host(name))
+    return histories
 
 
 def with_disks(
@@ -177,47 +233,81 @@ def with_disks(
 
     `disks`: server → the history of its data
     """
-    found = [s for s in sides if s.leader]
-    found += [_with_history(s, disks) for s in sides if not s.leader and looking & set(s.servers)]
-    taken = {name for s in found for name in s.servers}
-    apart: dict[Identity, list[str]] = {}
-    for name in sorted(looking - taken):
-        identity = _identity(disks.get(name))
-        led = [identity_text(s.identity) for s in found if s.leader]
-        if identity is not None and any(histories_differ(identity_text(identity), other) for other in led):
-            apart.setdefault(identity, []).append(name)
-    for identity, names in apart.items():
-        there = [f for n in names if (f := topology.survey.by_name(n)) is not None]
-        ids = frozenset(f.id for f in there if f.id is not None)
-        own = next((m for f in there if (m := own_list(f)) is not None), None)
-        for other in own.ids - ids if own is not None else ():
-            # the other members of that configuration have the other history
-            own = own.without(other) if own is not None else None
-        zxid = max(disks[n].zxid for n in names)
-        found.append(Side("", tuple(names), ids, members=own, epoch=zxid >> 32, zxid=zxid, identity=identity))
-    return tuple(msgspec.structs.replace(s, name=LETTERS[n]) for n, s in enumerate(found[: len(LETTERS)]))
+    led = [side for side in sides if side.leader]
+    electing = [_with_history(side, disks) for side in sides if not side.leader and looking & set(side.servers)]
+    on_sides = {name for side in (*led, *electing) for name in side.servers}
+
+    by_identity: dict[Identity, list[str]] = {}
+    for name in sorted(looking - on_sides):
+        identity = _identity_of(disks.get(name))
+        if identity is not None and _differs_from_any(identity, led):
+            by_identity.setdefault(identity, []).append(name)
+    on_disk = [_side_on_disks(identity, names, topology.survey, disks) for identity, names in by_identity.items()]
+
+    lettered = zip(LETTERS, (*led, *electing, *on_disk), strict=False)
+    return tuple(msgspec.structs.replace(side, name=letter) for letter, side in lettered)
+
+
+def _differs_from_any(identity: Identity, sides: Sequence[Side]) -> bool:
+    return any(histories_differ(identity_text(identity), identity_text(side.identity)) for side in sides)
+
+
+def _side_on_disks(identity: Identity, names: Sequence[str], survey: Survey, disks: Mapping[str, DataHistory]) -> Side:
+    """The unnamed side of these servers, whose disks have this history."""
+    surveyed = [facts for facts in map(survey.by_name, names) if facts is not None]
+    ids = frozenset(facts.id for facts in surveyed if facts.id is not None)
+    members = next((own for own in map(own_list, surveyed) if own is not None), None)
+    if members is not None:
+        # the other members of that configuration have the other history
+        for other_id in members.ids - ids:
+            members = members.without(other_id)
+
+    zxid = max(disks[name].zxid for name in names)
+    return Side(name="", servers=tuple(names), ids=ids, members=members, epoch=zxid >> 32, zxid=zxid, identity=identity)
 
 
 def _with_history(side: Side, disks: Mapping[str, DataHistory]) -> Side:
     """The side with the newest data on its disks."""
-    newest = max((disks[n] for n in side.servers if n in disks), key=lambda k: k.zxid, default=None)
-    if newest is None:
+    histories = [disks[name] for name in side.servers if name in disks]
+    if not histories:
         return side
-    return msgspec.structs.replace(side, identity=_identity(newest), zxid=newest.zxid, epoch=newest.zxid >> 32)
+    newest = max(histories, key=lambda history: history.zxid)
+    return msgspec.structs.replace(side, identity=_identity_of(newest), zxid=newest.zxid, epoch=newest.zxid >> 32)
 
 
-def _identity(known: DataHistory | None) -> Identity | None:
-    return Identity(known.path, known.czxid, known.ctime_ms) if known is not None and known.path else None
+def _identity_of(history: DataHistory | None) -> Identity | None:
+    if history is None or not history.path:
+        return None
+    return Identity(history.path, history.czxid, history.ctime_ms)
 
 
 def histories_known(journal: Journal, ensemble: str) -> frozenset[str]:
     """The histories (`path@czxid/ctime`) in the journal's runs; empty if the journal cannot be read."""
-    with contextlib.suppress(ZkprovError):
-        return frozenset(r.plan.history for r in journal.runs(ensemble) if r.plan.history)
-    return frozenset()
+    try:
+        return frozenset(run.plan.history for run in journal.runs(ensemble) if run.plan.history)
+    except ZkprovError:
+        return frozenset()
 
 
-def request_heal(
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+def request_heal(  # noqa: PLR0913, PLR0917 - the arguments of every `request_…`, and the two options of `heal`
     ensemble: Ensemble,
     survey: HealSurvey,
     keep: str,
@@ -226,5 +316,5 @@ def request_heal(
     made_by: str | None = None,
 ) -> Plan | Refusal:
     """Plan to repair the split. For `keep` and `attested`, see `HealRequest`."""
-    request = HealRequest(new_provenance(ensemble, made_by), options, keep, dict(attested), survey.told_by)
+    request = HealRequest(new_provenance(ensemble, made_by), options, keep=keep, attested=dict(attested), told_by=survey.told_by)
     return plan_heal(survey.health, survey.sides, survey.proposal, ensemble.inventory, request)

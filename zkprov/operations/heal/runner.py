@@ -2,6 +2,15 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import suggestion_lines
+from zkprov.model.suggestion import STATUS
+from zkprov.model.suggestion import RESUME
+from zkprov.model.suggestion import ABORT
+from zkprov.system.waiting import Deadline
+from zkprov.checks.verdict import failed_gate
+from collections.abc import Sequence
+from zkprov.model.cluster.server import HostPort
 import contextlib
 from functools import partial
 
@@ -25,13 +34,18 @@ from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.operations.heal.brokers import keep_brokers
-from zkprov.operations.heal.request import look_at_sides
+from zkprov.operations.heal.brokers import record_brokers_to_restart
+from zkprov.operations.heal.request import HEAL_AGAIN, look_at_sides
 from zkprov.operations.heal.set_aside_disks import nothing_to_heal, set_aside_by, with_disk_notes_at_end
 from zkprov.operations.heal.steps import HealSteps
 from zkprov.operations.replace_node.new_disk_steps import bring_back
 from zkprov.plan.run_state import State
 from zkprov.plan.step import SPLIT_STEPS, Step, StepKind
+
+DIGEST_S = 2.0
+"""How long the servers may take to record a digest."""
+DIGEST_POLL_S = 0.05
+WRITES_PER_CHECKPOINT = 32
 
 
 class HealRun(HealSteps):
@@ -54,38 +68,48 @@ class HealRun(HealSteps):
         self._check_not_paused()
 
     def unfinished_error(self, record: Run) -> BusyError:
-        remedy = "zkprov resume\nzkprov abort    ends it instead"
+        remedy = (RESUME, Suggestion("zkprov abort", "ends it instead"))
         return BusyError(f"run {record.id} is unfinished", place="the journal", remedy=remedy)
 
     def give_up(self, record: Run) -> Result:
         """End the run and release the hosts. A server that the run has stopped stays fenced, with its data aside."""
-        plan = self.plan
-        self.current_step = plan.steps[min(max(record.head, 1), len(plan.steps)) - 1]
+        number = min(max(record.head, 1), len(self.plan.steps))
+        self.current_step = self.plan.steps[number - 1]
         stays_in_ledger = self.current_step.kind not in SPLIT_STEPS and not self._end_in_ledger(record)
         with contextlib.suppress(ZkprovError):  # then `stands` says that the server may be disabled
             self.complete_fence()
-        left = self.release_hosts()
+        unreached = self.release_hosts()
         self.record_end(State.ABORTED)
-        stands = self.stands + "".join(f"; {name} could not be reached and still has this run's fence" for name in left)
-        evidence: tuple[str, ...] = ()
-        with contextlib.suppress(ZkprovError):  # the next heal names these disks too
-            evidence = tuple(f"data moved to {d}" for d in set_aside_by(record, self.ensemble, self.journal))
-        result = Result(
-            plan.id, State.ABORTED, ExitCode.NOT_HEALTHY, f"Aborted run {plan.id}.", evidence, stands=stands
-        )
+
+        result = self._aborted_result(record, unreached)
         if stays_in_ledger:
-            remains = "there is no quorum, so the ledger may still list this run as unfinished"
-            following: tuple[str, ...] = (
-                "zkprov status    shows the way to a quorum",
-                f"zkprov abort {plan.id} --ledger-only    when there is a quorum: ends the run in the ledger too",
-                "zkprov heal    afterwards",
-            )
-            return msgspec.structs.replace(result, evidence=(remains, *evidence), next=following)
+            return _with_ledger_advice(result)
         if self.touched:
             # `heal` needs a leader, and a member that was fenced may be all that is left to repair
-            following = ("zkprov status    shows what is left to repair", "zkprov heal    if there is still a split")
-            return msgspec.structs.replace(result, next=following)
+            suggestions = (
+                Suggestion("zkprov status", "shows what is left to repair"),
+                Suggestion("zkprov heal", "if there is still a split"),
+            )
+            return msgspec.structs.replace(result, next=suggestion_lines(suggestions))
         return msgspec.structs.replace(result, exit_code=ExitCode.DONE, undone="no server was stopped")
+
+    def _aborted_result(self, record: Run, unreached: Sequence[str]) -> Result:
+        state = self.stands
+        for name in unreached:
+            state += f"; {name} could not be reached and still has this run's fence"
+        try:
+            moved = set_aside_by(record, self.ensemble, self.journal)
+        except ZkprovError:
+            moved = []  # the next heal names these disks too
+        return Result(
+            run=self.plan.id,
+            state=State.ABORTED,
+            exit_code=ExitCode.NOT_HEALTHY,
+            headline=f"Aborted run {self.plan.id}.",
+            evidence=tuple(f"data moved to {disk}" for disk in moved),
+            stands=state,
+        )
+
 
     def _end_in_ledger(self, record: Run) -> bool:
         """Returns False without a quorum. The run must end even then, because it blocks the commands that restore one."""
@@ -96,108 +120,147 @@ class HealRun(HealSteps):
 
     def carry_out(self, first: int) -> Result:
         """Carry out the plan from step `first` on."""
-        plan = self.plan
-        rest = next(s.number for s in plan.steps if s.kind not in SPLIT_STEPS)
+        first_with_quorum = next(step.number for step in self.plan.steps if step.kind not in SPLIT_STEPS)
         try:
             with self.recording_crash():
                 self.announce_attempt(first)
-                self.take_steps(first, rest - 1)
+                self.take_steps(first, first_with_quorum - 1)
         except (GateFailed, ZkprovError) as error:
             return self._stopped_result(error)
+
+        plan = self.plan  # the steps may have found more brokers on the other sides
+        head = max(first, first_with_quorum)
+        complete = partial(with_disk_notes_at_end, plan, ensemble=self.ensemble, journal=self.journal)
         try:
-            plan = self.plan  # the steps may have found more brokers on the other sides
-            self.journal.advance(plan.id, max(first, rest), plan)
-            complete = partial(with_disk_notes_at_end, plan, ensemble=self.ensemble, journal=self.journal)
-            return self.runner.continue_with_quorum(plan, max(first, rest), self.attempt, complete)
+            self.journal.advance(plan.id, head, plan)
+            return self.runner.continue_with_quorum(plan, head, self.attempt, complete)
         except ZkprovError as error:
             return self._stopped_result(error, fenced=True)
 
-    def _stopped_result(self, wrong: GateFailed | ZkprovError, *, fenced: bool = False) -> Result:
+    def _stopped_result(self, error: GateFailed | ZkprovError, *, fenced: bool = False) -> Result:
         """The result of a failed run, which ends here if no server can have been stopped."""
-        plan = self.plan
         step = self.current_step
-        gate = wrong.gate if isinstance(wrong, GateFailed) else None
-        why = gate.summary if gate else str(wrong)
-        remedy, self.events.step = remedy_of(wrong), step.number
+        gate = error.gate if isinstance(error, GateFailed) else None
+        why = gate.summary if gate else str(error)
+        self.events.step = step.number
         self.events.try_emit(StepFailed(step=step.name, host=step.host, why=why, gate=gate.name if gate else ""))
-        headline, evidence = stop_text(plan, step, gate or why)
-        if isinstance(wrong, GateFailed) and wrong.limit is not None:
-            evidence = (*evidence, str(wrong.limit))
-        interrupted = isinstance(wrong, InterruptedRun) or self.stop.is_set()
-        state = State.STOPPED
-        code = 7
-        stands = self.stands
-        following = [remedy, "zkprov resume", "zkprov abort"]
-        if isinstance(wrong, StaleError):
-            # the sides are others now, so this plan cannot continue
-            following = ["zkprov abort", "zkprov heal"]
+
+        headline, evidence = stop_text(self.plan, step, gate or why)
+        if isinstance(error, GateFailed) and error.limit is not None:
+            evidence = (*evidence, str(error.limit))
+        result = Result(
+            run=self.plan.id,
+            state=State.STOPPED,
+            exit_code=ExitCode.INTERRUPTED,
+            headline=headline,
+            evidence=evidence,
+            stands=self.stands,
+            next=_how_to_continue(error),
+        )
+
+        interrupted = isinstance(error, InterruptedRun) or self.stop.is_set()
         if not (self.touched or fenced or interrupted):
             self.release_hosts()
-            state = State.ABORTED
-            stands = "no server was stopped"
-            following = [remedy]
-            code = 4 if isinstance(wrong, GateFailed) else wrong.exit_code
-        self.try_record_end(state)
-        steps = tuple(dict.fromkeys(line for text in following for line in text.splitlines()))
-        result = Result(plan.id, state, code, headline, evidence, stands=stands, next=steps)
+            result = msgspec.structs.replace(
+                result,
+                state=State.ABORTED,
+                exit_code=ExitCode.NOT_HEALTHY if isinstance(error, GateFailed) else error.exit_code,
+                stands="no server was stopped",
+                next=_remedy_lines(error),
+            )
+        self.try_record_end(result.state)
         return emit_run_ended(self, result, step=self.events.step)
 
     def _check_not_paused(self) -> None:
         survey = self.ensemble.surveys.last or self.ensemble.survey(clients=False)
-        kept = {x.name for x in self.split.kept.servers}
-        reasons = (f.ledger.value.paused for f in survey.servers if f.name in kept and f.ledger.value)
-        if reason := next(filter(None, reasons), ""):
-            raise paused(reason)
+        kept = {server.name for server in self.split.kept.servers}
+        for facts in survey.servers:
+            ledger = facts.ledger.value
+            if facts.name in kept and ledger and ledger.paused:
+                raise paused(ledger.paused)
 
 
-DIGEST_S = 2.0
-"""How long the servers may take to record a digest."""
+def _with_ledger_advice(aborted: Result) -> Result:
+    """The result of an abort that could not be recorded in the ledger."""
+    remains = "there is no quorum, so the ledger may still list this run as unfinished"
+    suggestions = (
+        Suggestion("zkprov status", "shows the way to a quorum"),
+        Suggestion(f"zkprov abort {aborted.run} --ledger-only", "when there is a quorum: ends the run in the ledger too"),
+        Suggestion("zkprov heal", "afterwards"),
+    )
+    return msgspec.structs.replace(aborted, evidence=(remains, *aborted.evidence), next=suggestion_lines(suggestions))
+
+
+def _how_to_continue(error: GateFailed | ZkprovError) -> tuple[str, ...]:
+    if isinstance(error, StaleError):
+        # the sides have changed, so this plan cannot continue
+        return suggestion_lines((ABORT, HEAL_AGAIN))
+    return _remedy_lines(error, RESUME, ABORT)
+
+
+def _remedy_lines(error: GateFailed | ZkprovError, *afterwards: Suggestion) -> tuple[str, ...]:
+    """The remedy of the error, and then `afterwards`. No line is repeated."""
+    lines = (*remedy_of(error).splitlines(), *suggestion_lines(afterwards))
+    return tuple(dict.fromkeys(lines))
+
+
 
 
 def confirm(run: ActiveRun, step: Step) -> str:
     """Confirm a repair: one leader, one history, equal digests, and a write through every server."""
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
-    if health.gate(Gate.DIGESTS).verdict is not Verdict.PASS and any(f.hash.value for f in health.topology.members):
+    reports_digests = any(facts.hash.value for facts in health.topology.members)
+    if health.gate(Gate.DIGESTS).verdict is not Verdict.PASS and reports_digests:
         _write_until_digest(run)
         health = run.gates.wait_until_passed(expect=step.after)
     live = live_of(health)
-    served = [(f.name, f.client) for f in health.topology.members if f.serving and f.client is not None]
+
+    serving = {facts.name: facts.client for facts in health.topology.members if facts.serving and facts.client}
     keyring = run.ensemble.credentials.for_changes()
-    unlisted = [name for name, address in served if keyring.withholds_from(address)]
-    served = [(name, address) for name, address in served if name not in unlisted]
-    for name, address in served:
+    unlisted = [name for name, address in serving.items() if keyring.withholds_from(address)]
+    tried = [name for name in serving if name not in unlisted]
+    for name in tried:
         run.checkpoint()
-        try:
-            client = run.ensemble.clients.connect((address,), run.stop)
-            try:
-                Ledger.of(run.ensemble, client, run.stop).now_ms()
-            finally:
-                run.ensemble.servers.disconnect(client)
-        except InterruptedRun:
-            raise
-        except ZkprovError as problem:
-            what = f"a write through {name} failed: {problem}"
-            raise GateFailed(GateResult(Gate.WRITE, Verdict.FAIL, what, remedy="zkprov status")) from None
-    keep_brokers(run)
+        _check_write_through(run, name, serving[name])
+
+    record_brokers_to_restart(run)
     run.record_intent(step)
     confirm_on_disks(run, health, live)
+
     digests = health.gate(Gate.DIGESTS)
     equal = "digests equal" if digests.verdict is Verdict.PASS else f"digests unknown ({digests.summary})"
-    result = f"one leader, one history, {equal}; a write through each of {len(served)} servers succeeded"
+    result = f"one leader, one history, {equal}; a write through each of {len(tried)} servers succeeded"
     if unlisted:
         result += f"; none was tried through {', '.join(unlisted)}, which the inventory does not list"
     return result
+
+
+def _check_write_through(run: ActiveRun, name: str, address: HostPort) -> None:
+    """Raises GateFailed if a session on this server cannot write."""
+    try:
+        client = run.ensemble.clients.connect((address,), run.stop)
+        try:
+            Ledger.of(run.ensemble, client, run.stop).now_ms()
+        finally:
+            run.ensemble.servers.disconnect(client)
+    except InterruptedRun:
+        raise
+    except ZkprovError as error:
+        raise GateFailed(failed_gate(Gate.WRITE, f"a write through {name} failed: {error}", remedy=STATUS)) from None
 
 
 def _write_until_digest(run: ActiveRun) -> None:
     """Write until every server has recorded a digest, so that the gate `digests` can compare them."""
     for number in range(DIGEST_EVERY + 1):
         run.ledger.now_ms()
-        if number % 32 == 0:
+        if number % WRITES_PER_CHECKPOINT == 0:
             run.checkpoint()
-    deadline = run.clock.monotonic() + run.gates.patience_s(DIGEST_S)
-    while run.gates.health().gate(Gate.DIGESTS).verdict is Verdict.UNKNOWN and run.clock.monotonic() < deadline:
-        run.gates.pause(0.05)
+
+    deadline = Deadline(run.gates.patience_s(DIGEST_S), run.clock)
+    while run.gates.health().gate(Gate.DIGESTS).verdict is Verdict.UNKNOWN and deadline.left_s > 0:
+        run.gates.pause(DIGEST_POLL_S)
+
+
 
 
 STEPS = {

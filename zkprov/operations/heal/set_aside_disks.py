@@ -9,6 +9,14 @@ machine.
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import NARROW_GAP
+from zkprov.model.suggestion import suggestion_lines
+from zkprov.model.suggestion import RESUME
+from typing import NamedTuple
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.engine.journal.event_kinds import Acting
 import contextlib
 import os
 import re
@@ -60,13 +68,19 @@ class SetAsideDisk(msgspec.Struct, frozen=True):
     run: str = ""
 
     def __str__(self) -> str:
-        by = f" (by heal {self.run}, which was aborted)" * bool(self.run)
-        return f"{self.host}:{self.data}" + f" (log: {self.log})" * bool(self.log) + by
+        text = f"{self.host}:{self.data}"
+        if self.log:
+            text += f" (log: {self.log})"
+        if self.run:
+            text += f" (by heal {self.run}, which was aborted)"
+        return text
 
     @property
     def source(self) -> str:
         """The disk as an argument of `salvage`."""
-        return ":".join(filter(None, ("" if self.local else self.host, self.data, self.log)))
+        parts = (self.data, self.log) if self.local else (self.host, self.data, self.log)
+        return ":".join(part for part in parts if part)
+
 
 
 class LostSide(msgspec.Struct, frozen=True):
@@ -88,7 +102,7 @@ class LostSide(msgspec.Struct, frozen=True):
     @property
     def file(self) -> str:
         """The usual name of the file with its stranded writes."""
-        return f"stranded-{self.run}{'' if self.alone else f'-{self.side}'}"
+        return f"stranded-{self.run}" if self.alone else f"stranded-{self.run}-{self.side}"
 
     @property
     def salvage(self) -> str:
@@ -97,7 +111,7 @@ class LostSide(msgspec.Struct, frozen=True):
         return shell_command("zkprov salvage from {} --side {}", self.run, self.side)
 
 
-# -- the disks of one repair
+# The disks of one repair
 
 
 def fenced_disks(plan: Plan, ensemble: Ensemble, journal: Journal, head: int | None = None) -> tuple[SetAsideDisk, ...]:
@@ -105,42 +119,72 @@ def fenced_disks(plan: Plan, ensemble: Ensemble, journal: Journal, head: int | N
 
     `head`: the last step that the run began; None for a finished run
     """
-    moves = [e.evidence for e in journal.events(plan.id) if e.kind == "act" and "where" in e.evidence]
-    recorded = {str(e["host"]): str(e["where"]) for e in moves}
-    begun = {s.host for s in plan.steps if s.kind is StepKind.FENCE and (head is None or s.number <= head)}
-    found = []
+    recorded = _recorded_places(journal, plan.id)
+    begun = [step for step in plan.steps if head is None or step.number <= head]
+    fenced = {step.host for step in begun if step.kind is StepKind.FENCE}
     split = split_of(plan)
-    for side, server in ((s, x) for s in split.lost for x in s.servers if x.host in begun):
-        name = server.host
-        host = ensemble.inventory.host(server.host)
-        if host is None:
-            # it was no member, and may have left the inventory since
-            if data := recorded.get(name, ""):
-                is_here = ensemble.machines.has_folder_here(data)
-                found.append(SetAsideDisk(side.name, name, data, "", is_here, server.id))
-            continue
-        usual = place_aside(host, split.label)
-        data = recorded.get(name, usual)
-        log = place_aside(host, split.label, folder=host.data_log_dir) if data == usual else data
-        local = host.connection == "local"
-        found.append(SetAsideDisk(side.name, name, data, log if log != data else "", local, server.id))
-    return tuple(found)
+
+    disks = []
+    for side in split.lost:
+        for server in side.servers:
+            if server.host not in fenced:
+                continue
+            host = ensemble.inventory.host(server.host)
+            data = recorded.get(server.host)
+            if host is not None:
+                data, log = _folders_aside(host, split.label, data)
+                is_local = host.is_local
+            elif data:
+                # it was no member, and may have left the inventory since
+                log = ""
+                is_local = ensemble.machines.has_folder_here(data)
+            else:
+                continue
+            disks.append(SetAsideDisk(side.name, server.host, data=data, log=log, local=is_local, id=server.id))
+    return tuple(disks)
+
+
+def _recorded_places(journal: Journal, run: str) -> dict[str, str]:
+    """Host → where the run has moved its data, by its events."""
+    places = {}
+    for event in journal.events(run):
+        match event.body:
+            case Acting(host=str(host), where=str(where)):
+                places[host] = where
+    return places
+
+
+class _Folders(NamedTuple):
+    """`log` is empty if the logs are in `data`."""
+
+    data: str
+    log: str = ""
+
+
+def _folders_aside(host: InventoryHost, label: str, recorded: str | None) -> _Folders:
+    usual = place_aside(host, label)
+    if recorded is not None and recorded != usual:
+        return _Folders(recorded)
+    log = place_aside(host, label, folder=host.data_log_dir)
+    return _Folders(usual) if log == usual else _Folders(usual, log)
 
 
 def kept_copies(plan: Plan, ensemble: Ensemble) -> tuple[SetAsideDisk, ...]:
     """The backups of the kept side's disks. Their logs may contain an earlier history."""
-    name = name_of(plan.made_at, plan.id)
-    found = list[SetAsideDisk]()
+    backup = name_of(plan.made_at, plan.id)
     split = split_of(plan)
+    copies = []
     for server in split.kept.servers:
         host = ensemble.inventory.host(server.host) if server.host and not server.gone else None
         if host is not None:
-            place = f"{host.backups}/{name}"
-            found.append(SetAsideDisk(split.keep, host.name, place, "", host.connection == "local", server.id))
-    return tuple(found)
+            folder = f"{host.backups}/{backup}"
+            copies.append(SetAsideDisk(split.keep, host.name, data=folder, log="", local=host.is_local, id=server.id))
+    return tuple(copies)
 
 
-# -- the disks of earlier repairs
+
+
+# The disks of earlier repairs
 
 
 def still_lost(
@@ -151,26 +195,30 @@ def still_lost(
     `plan`: a repair; then those that were aborted between the last successful one and this one
     `salvaged`: include disks whose stranded writes are saved
     """
-    found: tuple[LostSide, ...] = ()
+    sides: tuple[LostSide, ...] = ()
     for run in reversed(_aborted_heals(ensemble, journal, plan)):
-        there = [msgspec.structs.replace(d, run=run.id) for d in set_aside_by(run, ensemble, journal)]
-        there = [d for d in there if salvaged or not journal.documents(SALVAGED, d.source)]
-        found = lost_sides(run.plan, there, found)
-    return found
+        disks = [msgspec.structs.replace(disk, run=run.id) for disk in set_aside_by(run, ensemble, journal)]
+        if not salvaged:
+            disks = [disk for disk in disks if not journal.documents(SALVAGED, disk.source)]
+        sides = lost_sides(run.plan, disks, sides)
+    return sides
 
 
 def set_aside_by(run: Run, ensemble: Ensemble, journal: Journal) -> list[SetAsideDisk]:
     """The disks that an ended repair has moved aside and that still have data."""
     label = split_of(run.plan).label
-    found = [_find_disk(ensemble, d, label) for d in fenced_disks(run.plan, ensemble, journal, run.head)]
-    return [d for d in found if d is not None]
+    disks = [_find_disk(ensemble, disk, label) for disk in fenced_disks(run.plan, ensemble, journal, run.head)]
+    return [disk for disk in disks if disk is not None]
 
 
 def _aborted_heals(ensemble: Ensemble, journal: Journal, plan: Plan | None = None) -> list[Run]:
     """The repairs that were aborted since the last successful one, newest first. `plan`: only those before this one."""
     runs = journal.runs(ensemble.inventory.ensemble, kinds=(PlanKind.HEAL,))
-    own = next((n for n, r in enumerate(runs, 1) if plan is not None and r.id == plan.id), 0)
-    return [r for r in takewhile(lambda r: r.state is not State.DONE, runs[own:]) if r.state not in OPEN_STATES]
+    ids = [run.id for run in runs]
+    if plan is not None and plan.id in ids:
+        runs = runs[ids.index(plan.id) + 1 :]
+    since_last_success = takewhile(lambda run: run.state is not State.DONE, runs)
+    return [run for run in since_last_success if run.state not in OPEN_STATES]
 
 
 def _find_disk(ensemble: Ensemble, disk: SetAsideDisk, label: str) -> SetAsideDisk | None:
@@ -200,24 +248,33 @@ def lost_sides(plan: Plan, aside: Sequence[SetAsideDisk], before: Sequence[LostS
     `aside`: the disks that the repair `plan` has moved aside
     `before`: the sides of earlier repairs
     """
-    split = split_of(plan)
-    alone = len({d.side for d in aside}) == 1
-    rest = list(before)
-    found = list[LostSide]()
-    for side in split.lost:
-        names = frozenset(x.name for x in side.servers)
-        own = tuple(d for d in aside if d.side == side.name)
-        left = names - {d.host for d in own}
-        for one in tuple(rest) if own else ():
-            if not one.left & names or histories_differ(one.identity, side.identity):
+    alone = len({disk.side for disk in aside}) == 1
+    unmerged = list(before)
+    sides = []
+    for side in split_of(plan).lost:
+        disks = tuple(disk for disk in aside if disk.side == side.name)
+        if not disks:
+            continue
+        names = frozenset(server.name for server in side.servers)
+        unfenced = names - {disk.host for disk in disks}
+
+        for earlier in tuple(unmerged):
+            if earlier.left.isdisjoint(names) or histories_differ(earlier.identity, side.identity):
                 continue
-            taken = {d.host for d in own}, {d.id for d in own} - {None}
-            apart = tuple(d for d in one.disks if d.host in taken[0] or d.id in taken[1])
-            own += tuple(d for d in one.disks if d not in apart)
-            rest.remove(one)
-            rest += [msgspec.structs.replace(one, disks=apart)] if apart else []
-        found += [LostSide(plan.id, side.name, own, alone, left, side.identity)] if own else []
-    return (*found, *rest)
+            second_disks = _of_same_servers(earlier.disks, disks)
+            disks += tuple(disk for disk in earlier.disks if disk not in second_disks)
+            unmerged.remove(earlier)
+            if second_disks:
+                unmerged.append(msgspec.structs.replace(earlier, disks=second_disks))
+        sides.append(LostSide(plan.id, side.name, disks, alone=alone, left=unfenced, identity=side.identity))
+    return (*sides, *unmerged)
+
+
+def _of_same_servers(disks: Sequence[SetAsideDisk], others: Sequence[SetAsideDisk]) -> tuple[SetAsideDisk, ...]:
+    """Those of `disks` that have the host or the id of one of `others`."""
+    hosts = {other.host for other in others}
+    ids = {other.id for other in others} - {None}
+    return tuple(disk for disk in disks if disk.host in hosts or disk.id in ids)
 
 
 def note_salvaged(path: Path, sources: Iterable[Path], out: Path) -> None:
@@ -233,7 +290,7 @@ def _full_path(source: Path) -> str:
     return ":".join(os.path.abspath(part) if Path(part).is_dir() else part for part in parts)  # noqa: PTH100 — no link is followed
 
 
-# -- results
+# Results
 
 
 def with_disk_notes(
@@ -245,13 +302,18 @@ def with_disk_notes(
     """
     if result.state is not State.DONE:
         return result
-    split = split_of(plan)
-    clients = [n for n in plan.notes if n.startswith(CLIENT_NOTE)]
-    earlier = [d for one in before for d in one.disks]
-    evidence = (f"kept: side {split.keep}", *(f"data moved to {d}" for d in (*aside, *earlier)), *clients)
-    lost = lost_sides(plan, aside, before)
-    following = [f"{one.salvage}  saves what only side {one.side} has, in {one.file}" for one in lost]
-    return msgspec.structs.replace(result, evidence=(*result.evidence, *evidence), next=(*result.next, *following))
+    earlier = [disk for side in before for disk in side.disks]
+    moved = [f"data moved to {disk}" for disk in (*aside, *earlier)]
+    clients = [note for note in plan.notes if note.startswith(CLIENT_NOTE)]
+    salvages = [
+        Suggestion(lost.salvage, f"saves what only side {lost.side} has, in {lost.file}")
+        for lost in lost_sides(plan, aside, before)
+    ]
+    return msgspec.structs.replace(
+        result,
+        evidence=(*result.evidence, f"kept: side {split_of(plan).keep}", *moved, *clients),
+        next=(*result.next, *suggestion_lines(salvages, NARROW_GAP)),
+    )
 
 
 def with_disk_notes_at_end(plan: Plan, result: Result, ensemble: Ensemble, journal: Journal) -> Result:
@@ -269,23 +331,25 @@ def with_disk_notes_at_end(plan: Plan, result: Result, ensemble: Ensemble, journ
 
 def nothing_to_heal(headline: str, ensemble: Ensemble, journal: Journal, run: str = "") -> Result:
     """The result if there is only one side. It names the disks of aborted repairs. Raises what `Journal` raises."""
-    lost = still_lost(ensemble, journal)
-    evidence = tuple(f"data moved to {d}" for one in lost for d in one.disks)
-    return Result(run, State.DONE, ExitCode.DONE, headline, evidence, next=tuple(one.salvage for one in lost))
+    sides = still_lost(ensemble, journal)
+    return Result(
+        run=run,
+        state=State.DONE,
+        exit_code=ExitCode.DONE,
+        headline=headline,
+        evidence=tuple(f"data moved to {disk}" for side in sides for disk in side.disks),
+        next=tuple(side.salvage for side in sides),
+    )
 
 
-def whole_copies(copies: Iterable[SetAsideDisk], ensemble: Ensemble) -> tuple[SetAsideDisk, ...]:
-    """The copies that are still there and complete. New backups replace the oldest ones."""
-    found = []
-    for copy in copies:
-        with contextlib.suppress(ZkprovError):
-            there = backups.list_backups(ensemble.host(copy.host))
-            found += [copy for b in there if b.state == "whole" and b.name == Path(copy.data).name]
-    return tuple(found)
+# What `salvage from RUN` reads
+
+
 
 
 LAST = "last"
 _RUN = re.compile(rf"[0-9a-f]{{1,40}}|{LAST}")
+LIST_HEALS = Suggestion("zkprov history --kind heal")
 
 
 class MovedData(msgspec.Struct, frozen=True):
@@ -313,103 +377,130 @@ def find_moved_data(named: str, letter: str, ensemble: Ensemble, journal: Journa
 
     Raises `BadInput` if there is no such data, `BusyError` if the repair is unfinished.
     """
-    runs = _heals(named, ensemble, journal)
+    runs = _find_heals(named, ensemble, journal)
     for run in runs:
         if run.state in OPEN_STATES:
-            raise BusyError(f"heal {run.id} is unfinished", place=run.ensemble, remedy="zkprov resume")
-        own = set_aside_by(run, ensemble, journal)
-        before = still_lost(ensemble, journal, run.plan, salvaged=True) if own else ()
-        sides = [one for one in lost_sides(run.plan, own, before) if one.run == run.id]
+            raise BusyError(f"heal {run.id} is unfinished", place=run.ensemble, remedy=RESUME)
+        disks = set_aside_by(run, ensemble, journal)
+        before = still_lost(ensemble, journal, run.plan, salvaged=True) if disks else ()
+        sides = [side for side in lost_sides(run.plan, disks, before) if side.run == run.id]
         if sides:
-            side = _side(sides, letter)
-            return _with_copies(run, side, ensemble, journal)
-    places = [f"{d.host}:{d.data}" for d in fenced_disks(runs[0].plan, ensemble, journal, runs[0].head)]
-    what = f"heal {runs[0].id} moved no data aside"
-    if places:
-        what = f"there is no data that heal {runs[0].id} moved aside; it would be at {', '.join(places)}"
-    raise BadInput(what, remedy="zkprov history --kind heal")
+            return _with_copies(run, _choose_side(sides, letter), ensemble, journal)
+
+    newest = runs[0]
+    places = [f"{disk.host}:{disk.data}" for disk in fenced_disks(newest.plan, ensemble, journal, newest.head)]
+    if not places:
+        raise BadInput(f"heal {newest.id} moved no data aside", remedy=LIST_HEALS)
+    problem = f"there is no data that heal {newest.id} moved aside; it would be at {', '.join(places)}"
+    raise BadInput(problem, remedy=LIST_HEALS)
 
 
 def _with_copies(run: Run, side: LostSide, ensemble: Ensemble, journal: Journal) -> MovedData:
     # `salvage` tells the sides apart by id, so no server may be on both
-    ids = {d.id for d in side.disks} - {None}
-    hosts = {d.host for d in side.disks}
-    copies = [d for d in kept_copies(run.plan, ensemble) if d.id not in ids]
-    kept = whole_copies(copies, ensemble)
-    gone = [d for d in fenced_disks(run.plan, ensemble, journal, run.head) if d.side == side.side]
-    # an aborted repair may not have moved the last one
-    gone = [d for d in gone if d.host not in hosts] if run.state is State.DONE else []
-    notes = [f"{d.host}: its data is no longer at {d.data}; writes that only it had are lost" for d in gone]
-    notes += [
-        f"{d.host}: its backup {d.data} is gone; writes that it lost in the split are not found"
-        for d in copies
-        if d not in kept
-    ]
-    return MovedData(side, kept, tuple(notes))
+    lost_ids = {disk.id for disk in side.disks} - {None}
+    copies = [copy for copy in kept_copies(run.plan, ensemble) if copy.id not in lost_ids]
+    whole = tuple(copy for copy in copies if _is_whole(copy, ensemble))
+
+    notes = []
+    expected = fenced_disks(run.plan, ensemble, journal, run.head)
+    # an aborted repair may not have moved the last disk
+    if run.state is State.DONE:
+        present = {disk.host for disk in side.disks}
+        gone = [disk for disk in expected if disk.side == side.side and disk.host not in present]
+        notes += [f"{disk.host}: its data is no longer at {disk.data}; writes that only it had are lost" for disk in gone]
+    for copy in copies:
+        if copy not in whole:
+            notes.append(f"{copy.host}: its backup {copy.data} is gone; writes that it lost in the split are not found")
+    return MovedData(side, whole, tuple(notes))
 
 
-def _side(sides: Sequence[LostSide], letter: str) -> LostSide:
-    found = [one for one in sides if letter.upper() in ("", one.side)]
-    if len(found) == 1:
-        return found[0]
-    each = "; ".join(f"{one.side}: {', '.join(d.host for d in one.disks)}" for one in sides)
-    what = f"the repair fenced no side {letter}" if letter else f"the repair fenced {len(sides)} sides"
-    raise BadInput(f"{what} ({each})", place="--side", remedy="\n".join(one.salvage for one in sides))
+def _is_whole(copy: SetAsideDisk, ensemble: Ensemble) -> bool:
+    """Whether the copy is still there and complete. New backups replace the oldest ones."""
+    try:
+        on_host = backups.list_backups(ensemble.host(copy.host))
+    except ZkprovError:
+        return False
+    return any(backup.state == "whole" and backup.name == Path(copy.data).name for backup in on_host)
 
 
-def _heals(named: str, ensemble: Ensemble, journal: Journal) -> Sequence[Run]:
+def _choose_side(sides: Sequence[LostSide], letter: str) -> LostSide:
+    matching = [lost for lost in sides if letter.upper() in ("", lost.side)]
+    if len(matching) == 1:
+        return matching[0]
+
+    described = []
+    for lost in sides:
+        hosts = ", ".join(disk.host for disk in lost.disks)
+        described.append(f"{lost.side}: {hosts}")
+    problem = f"the repair fenced no side {letter}" if letter else f"the repair fenced {len(sides)} sides"
+    remedy = [Suggestion(lost.salvage) for lost in sides]
+    raise BadInput(f"{problem} ({'; '.join(described)})", place="--side", remedy=remedy)
+
+
+def _find_heals(named: str, ensemble: Ensemble, journal: Journal) -> Sequence[Run]:
     """The repairs that are meant, newest first; one if its id is given. Raises `BadInput` if there is none."""
     known = list(journal.runs(ensemble.inventory.ensemble, kinds=(PlanKind.HEAL,)))
     if named == LAST or not any(run.id.startswith(named) for run in known):
         # it may have run on another machine
-        known += [run for run in _in_ledger(ensemble) if run.id not in {r.id for r in known}]
+        last = _last_heal_in_ledger(ensemble)
+        if last is not None and all(run.id != last.id for run in known):
+            known.append(last)
     if named == LAST and known:
         return sorted(known, key=lambda run: run.began, reverse=True)
-    matching = [run for run in known if run.id.startswith(named)]
-    found = [run for run in matching if run.id == named] or matching
-    if not found:
-        what = f"this machine and {ensemble.inventory.ensemble} have no record of "
-        what += "a heal" if named == LAST else f"heal {named}, and there is no folder {named}"
-        remedy = "name the folders: zkprov salvage from HOST:DATADIR … -o FILE"
-        first = (
-            "zkprov heal --plan  # shows whether there is a split" if named == LAST else "zkprov history --kind heal"
-        )
-        raise BadInput(what, remedy=f"{first}\n{remedy}")
-    if len(found) > 1:
-        what = f"{len(found)} heals begin with {named!r}: {', '.join(run.id for run in found[:5])}"
-        raise BadInput(what, remedy="give more characters of the id")
-    return found
+
+    exact = [run for run in known if run.id == named]
+    matching = exact or [run for run in known if run.id.startswith(named)]
+    if not matching:
+        raise _no_record_error(named, ensemble.inventory.ensemble)
+    if len(matching) > 1:
+        ids = ", ".join(run.id for run in matching[:5])
+        raise BadInput(f"{len(matching)} heals begin with {named!r}: {ids}", remedy="give more characters of the id")
+    return matching
 
 
-def _in_ledger(ensemble: Ensemble) -> tuple[Run, ...]:
-    """The last run of the ensemble, if it was a repair. Empty also if no member serves."""
+def _no_record_error(named: str, ensemble: str) -> BadInput:
+    name_folders = manual_step("name the folders: zkprov salvage from HOST:DATADIR … -o FILE")
+    no_record = f"this machine and {ensemble} have no record of"
+    if named == LAST:
+        show_split = Suggestion("zkprov heal --plan  # shows whether there is a split")
+        return BadInput(f"{no_record} a heal", remedy=(show_split, name_folders))
+    return BadInput(f"{no_record} heal {named}, and there is no folder {named}", remedy=(LIST_HEALS, name_folders))
+
+
+def _last_heal_in_ledger(ensemble: Ensemble) -> Run | None:
+    """The last run of the ensemble, if it was a repair. None also if no member serves."""
     try:
         with acting_session(ensemble) as client:
-            found = Ledger.of(ensemble, client).read_run()
+            entry = Ledger.of(ensemble, client).read_run()
     except NotHealthyError:
-        return ()
+        return None
     except ZkprovError as error:
         raise BadInput(f"the last run in the ensemble cannot be read: {error}", remedy=error.remedy) from None
-    if found is None or found.plan.kind != PlanKind.HEAL or found.plan.split is None:
-        return ()
-    plan = found.plan
+    if entry is None or entry.plan.kind != PlanKind.HEAL or entry.plan.split is None:
+        return None
+
+    plan = entry.plan
     if unsafe_name_in(plan):  # any client may have written it, and its names become parts of paths
-        return ()
+        return None
     checked_label(split_of(plan).label)
-    name = ensemble.inventory.ensemble
-    path = ensemble.inventory.path
-    return (
-        Run(
-            plan.id,
-            name,
-            PlanKind.HEAL,
-            path,
-            plan,
-            found.who,
-            plan.made_at,
-            None,
-            found.state,
-            found.head,
-            found.attempt,
-        ),
+    return Run(
+        id=plan.id,
+        ensemble=ensemble.inventory.ensemble,
+        kind=PlanKind.HEAL,
+        inventory=ensemble.inventory.path,
+        plan=plan,
+        who=entry.who,
+        began=plan.made_at,
+        ended=None,
+        state=entry.state,
+        head=entry.head,
+        attempt=entry.attempt,
     )
+
+
+
+
+
+
+
+

@@ -6,6 +6,12 @@ copied. No server comes back before one quorum is proved, because fenced servers
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import STATUS
+from zkprov.system.waiting import Deadline
+from zkprov.checks.verdict import failed_gate
+from zkprov.model.rules import Rule
+from collections.abc import Sequence
+from zkprov.checks.cluster.topology import Topology
 import contextlib
 import re
 from collections.abc import Mapping
@@ -42,16 +48,19 @@ from zkprov.model.repair.split_brain import Split
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.members_release import take_members_release
 from zkprov.operations.backup.copy_progress import copy_progress
-from zkprov.operations.backup.on_all_hosts import at_once, copy_disks
+from zkprov.operations.backup.on_all_hosts import BackupOfRun, copies_at_once, copy_disks
 from zkprov.operations.heal.brokers import with_brokers
-from zkprov.operations.heal.fencing import prove_new_lists
-from zkprov.operations.heal.plan import other_sides, split_of
+from zkprov.operations.heal.fencing import prove_correction
+from zkprov.operations.heal.plan import split_of, why_sides_differ
+from zkprov.operations.heal.request import HEAL_AGAIN
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.start_checks import PlannedStart
 from zkprov.plan.step import Step, StepKind
 
-LOOK_S = 0.2
+SURVEY_EVERY_S = 0.2
+MOST_LOGS = 3
+"""How many servers' logs a failed election names."""
 ELECTION_S = 10.0
 """How long the kept side may take to elect a leader. After that, its servers that do not serve are restarted."""
 
@@ -65,7 +74,7 @@ class HealSteps(QuorumlessRun):
         super().__init__(plan, runner)
         self.members: Members = plan.base
         self.current_step = plan.steps[0]
-        self.acted = False
+        self.has_begun_fencing = False
 
     @property
     def split(self) -> Split:
@@ -82,77 +91,127 @@ class HealSteps(QuorumlessRun):
         return acts[step.kind](step), 0.0
 
     @property
+    def _fence_steps(self) -> list[Step]:
+        return [step for step in self.plan.steps if step.kind is StepKind.FENCE]
+
+    @property
+    def _backup_name(self) -> str:
+        return name_of(self.plan.made_at, self.plan.id)
+
+    @property
     def stands(self) -> str:
         """The fenced servers, and those that are not fenced yet, in words."""
-        fences = [s for s in self.plan.steps if s.kind is StepKind.FENCE]
-        step = self.current_step
+        current = self.current_step
+        fenced = ", ".join(step.host for step in self._fence_steps if step.number < current.number)
+        pending = ", ".join(step.host for step in self._fence_steps if step.number >= current.number)
         parts = []
-        if done := ", ".join(s.host for s in fences if s.number < step.number):
-            parts.append(f"fenced: {done}")
-        if left := ", ".join(s.host for s in fences if s.number >= step.number):
-            parts.append(f"not yet: {left}" if done else f"not fenced yet: {left}")
-        if step.kind is StepKind.FENCE and self.touched:
-            parts.append(f"{step.host} may be stopped and disabled")
+        if fenced:
+            parts.append(f"fenced: {fenced}")
+        if pending:
+            parts.append(f"not yet: {pending}" if fenced else f"not fenced yet: {pending}")
+        if current.kind is StepKind.FENCE and self.touched:
+            parts.append(f"{current.host} may be stopped and disabled")
         return "; ".join(parts)
 
     @property
     def touched(self) -> bool:
         """Whether a server may have been stopped."""
-        first = next((s.number for s in self.plan.steps if s.kind is not StepKind.FREEZE), 1)
+        first_change = next((step.number for step in self.plan.steps if step.kind is not StepKind.FREEZE), 1)
         number = self.current_step.number
-        return self.acted or number > first or (number == first and self.attempt > 0)
+        repeats_first_change = number == first_change and self.attempt > 0
+        return self.has_begun_fencing or number > first_change or repeats_first_change
 
-    # -- the steps
+    def _survey_topology(self) -> Topology:
+        return topology_of(self.ensemble.survey(clients=False), self.members)
+
+    def _survey_same_sides(self) -> Survey:
+        """A new survey. Raises StaleError if it shows other sides than the plan."""
+        # whether a broker is on a side is certain only with the clients of each server
+        survey = self.ensemble.survey(clients=bool(self.ensemble.surveys.dependents))
+        self.plan = with_brokers(self.plan, survey)
+
+        topology = check_health(survey).topology
+        led = [side for side in sides_of(topology) if side.leader]
+        has_fenced = any(step.number < self.current_step.number for step in self._fence_steps)
+        if why := why_sides_differ(self.split, led, topology, begun=has_fenced):
+            raise StaleError(why, place=f"plan {self.plan.id}", remedy=(STATUS, HEAL_AGAIN))
+        return survey
+
+
+    # Back up
 
     def _freeze(self, step: Step) -> str:
-        """Back up the disks of all sides while their servers run. If one copy fails, all are removed."""
-        survey = self._unchanged()
-        name = name_of(self.plan.made_at, self.plan.id)
-        hosts = {n: self.ensemble.host(n) for n in step.hosts}
+        """Back up the disks of all sides while their servers run."""
+        survey = self._survey_same_sides()
+        backup = self._backup_name
+        hosts = {name: self.ensemble.host(name) for name in step.hosts}
         self.events.emit(Acting(what=f"back up configs, epochs and data of {', '.join(hosts)} on their hosts"))
+        self._copy_disks(hosts)
+        sealed = {name: backups.seal(host, backup, self._backup_info(survey, name)) for name, host in hosts.items()}
+
+        # raises now if a later step could not change a configuration
+        for later in self.plan.steps:
+            if later.files:
+                self._corrected_zoo_cfgs([hosts[name] for name in later.hosts if name in hosts])
+
+        size = sum(part.size for part in sealed.values())
+        contents = {name: part.what for name, part in sealed.items()}
+        self.events.emit(BackupCompleted(name=backup, hosts=contents, size=size, zxid=""))
+        return f"{backup}: configs, epochs and data of {', '.join(hosts)} ({size / 1_000_000:.1f} MB)"
+
+    def _copy_disks(self, hosts: Mapping[str, Host]) -> None:
+        """If one copy fails, all are removed."""
+        backup = BackupOfRun(self._backup_name, self.plan.id)
+        tasks = self.ensemble.tasks
         try:
-            with copy_progress(list(hosts.values()), name, self.meters, self.ensemble.tasks):
-                copy_disks(hosts, name, self.plan.id, at_once(self.ensemble, hosts), self.stop, self.ensemble.tasks)
+            with copy_progress(list(hosts.values()), backup.name, self.meters, tasks):
+                copy_disks(hosts, backup, most=copies_at_once(self.ensemble, hosts), stop=self.stop, tasks=tasks)
         except InterruptedRun:
             raise
-        except ZkprovError as problem:
+        except ZkprovError as error:
             for host in hosts.values():
                 with contextlib.suppress(ZkprovError):
-                    backups.drop(host, name)
-            problem.remedy = f"{problem.remedy or 'find out why it cannot be copied'}; no server was stopped"
+                    backups.drop(host, backup.name)
+            remedy = error.remedy or "find out why it cannot be copied"
+            error.remedy = f"{remedy}; no server was stopped"
             raise
-        saved = {n: backups.seal(host, name, self._backup_info(survey, n)) for n, host in hosts.items()}
-        for later in self.plan.steps:
-            # raises now if a later step could not change a configuration
-            self._corrected_zoo_cfgs({n: hosts[n] for n in later.hosts if later.files and n in hosts})
-        size = sum(b.size for b in saved.values())
-        self.events.emit(BackupCompleted(name=name, hosts={n: b.what for n, b in saved.items()}, size=size, zxid=""))
-        return f"{name}: configs, epochs and data of {', '.join(hosts)} ({size / 1_000_000:.1f} MB)"
 
     def _backup_info(self, survey: Survey, name: str) -> BackupInfo:
         facts = survey.by_name(name)
-        about = self.ensemble.inventory.ensemble
-        server_id = facts.id if facts is not None and facts.id is not None else -1
         srvr = facts.srvr.value if facts is not None else None
-        release = srvr.release if srvr else self.ensemble.inventory_host(name).release or ""
-        now_s = self.clock.now()
-        return BackupInfo(about, name, server_id, release, now_s, self.who, self.plan.id, __version__)
+        return BackupInfo(
+            ensemble=self.ensemble.inventory.ensemble,
+            host=name,
+            server=facts.id if facts is not None and facts.id is not None else -1,
+            release=srvr.release if srvr else self._listed_release(name),
+            made_at=self.clock.now(),
+            by=self.who,
+            run=self.plan.id,
+            zkprov=__version__,
+        )
+
+    def _listed_release(self, name: str) -> str:
+        return self.ensemble.inventory_host(name).release or ""
+
+    # Fence
+
 
     def _fence(self, step: Step) -> str:
         """Disable a server, so that nothing starts it again, then stop it and move its data aside."""
-        self._unchanged()
+        self._survey_same_sides()
         host = self.ensemble.host(step.host)
         take_fence(self, host, step)
         self.checkpoint()
-        self.acted = True
+        self.has_begun_fencing = True
         self.events.emit(Acting(what=f"{step.host}: disable, stop, move its data aside"))
         host.service.disable()
         host.service.stop(STOP_S)
         if host.service.is_active():
-            what = f"{step.host} still runs a server after its stop"
+            summary = f"{step.host} still runs a server after its stop"
             remedy = f"find out which server runs on {step.host}"
-            raise GateFailed(GateResult(Gate.STOPPED, Verdict.FAIL, what, remedy=remedy))
-        return f"stopped and disabled; its data was moved to {self._move_aside(host)}"
+            raise GateFailed(failed_gate(Gate.STOPPED, summary, remedy=remedy))
+        where = self._move_aside(host)
+        return f"stopped and disabled; its data was moved to {where}"
 
     def _move_aside(self, host: Host) -> str:
         where = host.data.set_aside(self.split.label)
@@ -165,8 +224,9 @@ class HealSteps(QuorumlessRun):
         Otherwise it would stay disabled with the data of the other side, which no command may start or replace.
         """
         step = self.current_step
-        acts = (e for e in self.journal.events(self.plan.id) if e.kind == "act" and e.step == step.number)
-        if step.kind is not StepKind.FENCE or not any(acts):
+        events = self.journal.events(self.plan.id)
+        has_acted = any(event.step == step.number and isinstance(event.body, Acting) for event in events)
+        if step.kind is not StepKind.FENCE or not has_acted:
             return
         host = self.ensemble.host(step.host)
         if host.fence.held_by() != self.plan.id or host.service.is_active():
@@ -179,47 +239,51 @@ class HealSteps(QuorumlessRun):
 
     def _await_alone(self, step: Step) -> str:
         """Wait until it is proved that only the kept side can elect a leader (R1)."""
-        fenced = [s for s in self.plan.steps if s.kind is StepKind.FENCE]
         limit = time_limit(self)
         limit_s = limit.seconds
         while True:
-            gate = self._check_alone(fenced)
+            gate = self._check_still_fenced() or self._check_one_quorum()
             if gate.verdict is Verdict.PASS:
-                return f"{gate.summary}; {len(fenced)} fenced"
-            self.events.emit(
-                GateBlocking(gate=gate.name, verdict=str(gate.verdict), summary=gate.summary, limit_s=limit_s)
-            )
+                return f"{gate.summary}; {len(self._fence_steps)} fenced"
+            self._report_blocking(gate, limit_s)
             if limit.is_over:
                 raise GateFailed(gate, limit)
-            self.pause(LOOK_S)
+            self.pause(SURVEY_EVERY_S)
 
-    def _check_alone(self, fenced: list[Step]) -> GateResult:
-        for step in fenced:
+    def _report_blocking(self, gate: GateResult, limit_s: float) -> None:
+        self.events.emit(GateBlocking(gate=gate.name, verdict=str(gate.verdict), summary=gate.summary, limit_s=limit_s))
+
+    def _check_still_fenced(self) -> GateResult | None:
+        """The failed gate if a fenced host has a server again; otherwise None."""
+        for step in self._fence_steps:
             host = self.ensemble.host(step.host)
             if host.service.is_active() or host.data.has_folders():
-                what = (
-                    f"{step.host} has {'a running server' if host.service.is_active() else 'files of a server'} again"
-                )
-                return GateResult(
-                    Gate.FENCED, Verdict.FAIL, what, remedy="find out who started it, then: zkprov resume"
-                )
-        topology = topology_of(self.ensemble.survey(clients=False), self.members)
-        kept = {x.name for x in self.split.kept.servers}
-        others = [x.name for x in leaders_of(topology) if not x.stranger and x.name not in kept]
+                remains = "a running server" if host.service.is_active() else "files of a server"
+                remedy = "find out who started it, then: zkprov resume"
+                return failed_gate(Gate.FENCED, f"{step.host} has {remains} again", remedy=remedy)
+        return None
+
+    def _check_one_quorum(self) -> GateResult:
+        topology = self._survey_topology()
+        kept = {server.name for server in self.split.kept.servers}
+        others = [leader.name for leader in leaders_of(topology) if not leader.stranger and leader.name not in kept]
         if others:
-            seen = tuple(Evidence(name, "claims to lead") for name in others)
-            said = f"{', '.join(others)} leads, but is not on side {self.split.keep}"
-            return GateResult(Gate.ONE_LEADER, Verdict.FAIL, said, seen, remedy="zkprov status")
+            summary = f"{', '.join(others)} leads, but is not on side {self.split.keep}"
+            evidence = [Evidence(name, "claims to lead") for name in others]
+            return failed_gate(Gate.ONE_LEADER, summary, evidence=evidence, remedy=STATUS)
         return one_quorum(topology, Purpose.CHANGE)
+
+    # Elect a leader
+
 
     def _seed(self, step: Step) -> str:
         """Start an empty server that may vote. It cannot lead, because the kept side has newer data."""
         host = self.ensemble.host(step.host)
-        meant = self.plan.server(step.server)
+        server = self.plan.server(step.server)
         take_fence(self, host, step)
         if not (host.service.is_active() and host.data.has_folders()):
-            topology = topology_of(self.ensemble.survey(clients=False), self.members)
-            check_one_quorum(topology, self.members, self.members, meant)
+            topology = self._survey_topology()
+            check_one_quorum(topology, self.members, self.members, server)
             if take_members_release(self.ensemble, step.host, topology):
                 host = self.ensemble.host(step.host)
                 take_fence(self, host, step)
@@ -227,7 +291,7 @@ class HealSteps(QuorumlessRun):
         return f"runs without data, and may vote in {self.members}"
 
     def _install(self, step: Step, host: Host, release: str) -> None:
-        release = release or self.ensemble.inventory_host(step.host).release or ""
+        release = release or self._listed_release(step.host)
         files = render_member(self.ensemble, step.host, self.plan.server(step.server), self.members, release)
         files["initialize"] = ""  # lets it vote without data
         if host.data.has_folders():
@@ -240,110 +304,125 @@ class HealSteps(QuorumlessRun):
         host.new_server.configure_and_start(dict(files), self.holder)
 
     def _elect(self, step: Step) -> str:
-        """Wait until a quorum of the kept side follows one leader. Start its servers again if necessary."""
+        """Correct the configurations of the kept side if necessary, and wait for its leader."""
         if step.files:
             self._correct_configuration(step)
+        leader = self._await_leader(step)
+        if step.files:
+            for name in step.hosts:
+                self.ensemble.host(name).files.drop_replaced(self.holder)
+        return f"{leader} leads a quorum of {self.members}"
+
+    def _await_leader(self, step: Step) -> str:
+        """Wait until a quorum follows one leader, and return its name. Start servers again if necessary."""
         limit = time_limit(self)
-        election_s = min(ELECTION_S, self.plan.options.step_timeout_s / 2) + time_for_data_s(self.ensemble.surveys.data_size())
+        loading_s = time_for_data_s(self.ensemble.surveys.data_size())
+        election_s = min(ELECTION_S, self.plan.options.step_timeout_s / 2) + loading_s
         limit_s = limit.seconds
-        patience = self.clock.monotonic() + election_s
+        election = Deadline(election_s, self.clock)
         reported = ""
-        restarted = False
+        has_restarted = False
         while True:
-            topology = topology_of(self.ensemble.survey(clients=False), self.members)
-            leaders = [x for x in leaders_of(topology) if not x.stranger]
-            names = ", ".join(x.name for x in leaders)
+            topology = self._survey_topology()
+            leaders = [leader for leader in leaders_of(topology) if not leader.stranger]
             if len(leaders) == 1 and leaders[0].has_quorum:
-                for name in step.hosts if step.files else ():
-                    self.ensemble.host(name).files.drop_replaced(self.holder)
-                return f"{names} leads a quorum of {self.members}"
-            said = f"{names} leads without a quorum of {self.members}" if leaders else "no server leads"
-            if said != reported:
-                reported = said
-                self.events.emit(
-                    GateBlocking(gate="one leader", verdict=str(Verdict.FAIL), summary=said, limit_s=limit_s)
-                )
+                return leaders[0].name
+
+            names = ", ".join(leader.name for leader in leaders)
+            summary = f"{names} leads without a quorum of {self.members}" if leaders else "no server leads"
+            if summary != reported:
+                reported = summary
+                self._report_blocking(failed_gate(Gate.ONE_LEADER, summary), limit_s)
             if limit.is_over:
-                logs = "; ".join(log_of(self.ensemble.inventory_host(n)) for n in step.hosts[:3])
-                raise GateFailed(GateResult(Gate.ONE_LEADER, Verdict.FAIL, said, remedy=logs), limit)
-            stopped = [n for n in step.hosts if not self.ensemble.host(n).service.is_active()]
-            if stopped or (self.clock.monotonic() > patience and not restarted):
-                restarted = restarted or not stopped
-                self._start_again(step, topology.survey, stopped)
-            self.pause(LOOK_S)
+                logs = "; ".join(log_of(self.ensemble.inventory_host(name)) for name in step.hosts[:MOST_LOGS])
+                raise GateFailed(failed_gate(Gate.ONE_LEADER, summary, remedy=logs), limit)
+
+            stopped = [name for name in step.hosts if not self.ensemble.host(name).service.is_active()]
+            if stopped:
+                self._start_again(step, topology.survey, stopped, stop_first=False)
+            elif election.is_over and not has_restarted:
+                has_restarted = True
+                self._start_again(step, topology.survey, step.hosts, stop_first=True)
+            self.pause(SURVEY_EVERY_S)
 
     def _correct_configuration(self, step: Step) -> None:
         """Write the kept configuration into each zoo.cfg that has another one, while all servers are stopped."""
-        topology = topology_of(self.ensemble.survey(clients=False), self.members)
-        acting = {
-            f.name: f.disk.value.acting.members for f in topology.survey.servers if f.disk.value and f.disk.value.acting
-        }
-        wrong = [n for n in step.hosts if n in acting and not acting[n].same_servers(self.members)]
-        gone = {x.id for x in self.split.losers}
-        for before in (acting[n] for n in wrong[:1]):
-            proof = prove_new_lists(topology, before, self.members, gone)
-            if not proof.safe:
-                what = f"while the configuration {self.members} is written: {proof.verdict}"
-                raise GateFailed(GateResult("R1 one quorum", Verdict.FAIL, what, remedy="zkprov prove"))
-        hosts = {n: self.ensemble.host(n) for n in step.hosts}
+        topology = self._survey_topology()
+        differing = self._other_configurations(step.hosts, topology.survey)
+        if differing:
+            self._prove_correction(topology, before=next(iter(differing.values())))
+        hosts = {name: self.ensemble.host(name) for name in step.hosts}
         for host in hosts.values():
             take_fence(self, host, step)
-        for name in step.hosts if wrong else ():
+        if not differing:
+            return
+
+        for name in hosts:
             check_start(self, topology, PlannedStart(name), self.ensemble.hosts.read_next_start(name))
-        corrected = self._corrected_zoo_cfgs({n: hosts[n] for n in wrong})
-        for host in (hosts[n] for n in step.hosts) if wrong else ():
-            self.events.emit(Acting(what=f"{host.name}: stop, until all have the configuration {self.members}"))
+        corrected = self._corrected_zoo_cfgs([hosts[name] for name in differing])
+
+        for name, host in hosts.items():
+            self.events.emit(Acting(what=f"{name}: stop, until all have the configuration {self.members}"))
             host.service.stop(STOP_S)
-        for host in (hosts[n] for n in wrong):
-            self.events.emit(Acting(what=f"{host.name}: write the configuration {self.members} into zoo.cfg"))
-            host.files.replace({"zoo.cfg": corrected[host.name]}, self.holder)
+        for name in differing:
+            self.events.emit(Acting(what=f"{name}: write the configuration {self.members} into zoo.cfg"))
+            hosts[name].files.replace({"zoo.cfg": corrected[name]}, self.holder)
 
-    def _corrected_zoo_cfgs(self, hosts: Mapping[str, Host]) -> dict[str, str]:
+    def _other_configurations(self, names: Sequence[str], survey: Survey) -> dict[str, Members]:
+        """Host → the configuration on its disk, if that is not the kept one."""
+        configurations = {}
+        for name in names:
+            disk = survey.disk(name)
+            if disk and disk.acting and not disk.acting.members.same_servers(self.members):
+                configurations[name] = disk.acting.members
+        return configurations
+
+    def _prove_correction(self, topology: Topology, before: Members) -> None:
+        """Raises GateFailed if two quorums could exist while some servers still have the configuration `before`."""
+        proof = prove_correction(topology, before, self.members, {loser.id for loser in self.split.losers})
+        if not proof.safe:
+            summary = f"while the configuration {self.members} is written: {proof.verdict}"
+            raise GateFailed(failed_gate(Gate.ONE_QUORUM, summary, rule=Rule.ONE_QUORUM, remedy="zkprov prove"))
+
+    def _corrected_zoo_cfgs(self, hosts: Sequence[Host]) -> dict[str, str]:
         """Host → its zoo.cfg from the backup, with the kept configuration. Raises NotHealthyError."""
-        name = name_of(self.plan.made_at, self.plan.id)
-        found = dict[str, str]()
-        for host in hosts.values():
-            text = backups.file_of(host, name, "config/zoo.cfg")
+        corrected = {}
+        for host in hosts:
+            saved = backups.file_of(host, self._backup_name, "config/zoo.cfg")
             try:
-                found[host.name] = with_members(text.decode(), self.members)
+                corrected[host.name] = with_members(saved.decode(), self.members)
             except UnicodeDecodeError:
-                what = "its zoo.cfg is not valid UTF-8, so zkprov cannot change its configuration"
+                problem = "its zoo.cfg is not valid UTF-8, so zkprov cannot change its configuration"
                 remedy = "convert it to UTF-8; the cause is usually a comment"
-                raise NotHealthyError(what, place=host.name, remedy=remedy) from None
-        return found
+                raise NotHealthyError(problem, place=host.name, remedy=remedy) from None
+        return corrected
 
-    def _start_again(self, step: Step, survey: Survey, stopped: list[str]) -> None:
-        """Start the `stopped` servers, or restart all that do not serve. Each must have its own data (R5)."""
-        for name in stopped or step.hosts:
+    def _start_again(self, step: Step, survey: Survey, names: Sequence[str], *, stop_first: bool) -> None:
+        """Start those of the servers that do not serve. Each must have its own data (R5)."""
+        for name in names:
             facts = survey.by_name(name)
-            if facts is None or facts.serving:
+            if facts is None or facts.serving or facts.id is None:
                 continue
-            meant = next((s for s in self.members.servers if s.id == facts.id), None)
-            if meant is None or (why := why_not_start(facts.disk.value, meant)):
-                if facts.disk.value is not None and meant is not None:
-                    raise NotHealthyError(f"{name} was not started: {why}", place="R5 disk", remedy="zkprov status")
+            server = self.members.get(facts.id)
+            if server is None:
                 continue
+            if why := why_not_start(facts.disk.value, server):
+                if facts.disk.value is None:
+                    continue
+                raise NotHealthyError(f"{name} was not started: {why}", place="R5 disk", remedy=STATUS)
+
             host = self.ensemble.host(name)
             take_fence(self, host, step)
-            act = "start it" if name in stopped else "stop and start it"
-            self.events.emit(Acting(what=f"{name} does not serve: {act}"))
-            report_other_release(self, name, self.plan.releases.get(meant.id, ""))
-            if name not in stopped:
+            action = "stop and start it" if stop_first else "start it"
+            self.events.emit(Acting(what=f"{name} does not serve: {action}"))
+            report_other_release(self, name, self.plan.releases.get(server.id, ""))
+            if stop_first:
                 host.service.stop(STOP_S)
             host.service.start()
 
-    def _unchanged(self) -> Survey:
-        """A new survey. Raises StaleError if it shows other sides than the plan."""
-        # whether a broker is on a side is certain only with the clients of each server
-        survey = self.ensemble.survey(clients=bool(self.ensemble.surveys.dependents))
-        self.plan = with_brokers(self.plan, survey)
-        health = check_health(survey)
-        topology = health.topology
-        first = next((s.number for s in self.plan.steps if s.kind is StepKind.FENCE), 0)
-        led = [s for s in sides_of(topology) if s.leader]
-        if why := other_sides(self.split, led, topology, begun=self.current_step.number > first > 0):
-            raise StaleError(why, place=f"plan {self.plan.id}", remedy="zkprov status\nzkprov heal")
-        return survey
+
+
+
 
 
 MEMBER_LINE = re.compile(r"\s*(server|group|weight)\.")
@@ -351,9 +430,15 @@ MEMBER_LINE = re.compile(r"\s*(server|group|weight)\.")
 
 def with_members(zoo_cfg: str, members: Members) -> str:
     """The file with these members. Present server lines are kept; new ones have no client address."""
-    lines = zoo_cfg.splitlines()
-    present = {x.partition("=")[0].strip(): x for x in lines if MEMBER_LINE.match(x)}
-    servers = tuple(msgspec.structs.replace(s, client=None) for s in members.servers)
-    listed = msgspec.structs.replace(members, servers=servers).lines
-    wanted = [present.get(x.partition("=")[0].strip(), x) if x.startswith("server.") else x for x in listed]
-    return "".join(f"{x}\n" for x in (*(x for x in lines if not MEMBER_LINE.match(x)), *wanted))
+    present = {_key_of(line): line for line in zoo_cfg.splitlines() if MEMBER_LINE.match(line)}
+    lines = [line for line in zoo_cfg.splitlines() if not MEMBER_LINE.match(line)]
+
+    servers = tuple(msgspec.structs.replace(server, client=None) for server in members.servers)
+    for line in msgspec.structs.replace(members, servers=servers).lines:
+        is_server = line.startswith("server.")
+        lines.append(present.get(_key_of(line), line) if is_server else line)
+    return "".join(f"{line}\n" for line in lines)
+
+
+def _key_of(line: str) -> str:
+    return line.partition("=")[0].strip()

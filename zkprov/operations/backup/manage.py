@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import STATUS
+from collections.abc import Iterator
+import contextlib
 import shutil
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -14,6 +17,7 @@ from zkprov.checks.health import Condition, Health
 from zkprov.engine.journal.progress import UNREAD, Meters
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
+from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.repair.backup import Backup, LoadResult
 from zkprov.model.rules import Rule
@@ -53,22 +57,25 @@ def create(
     if data_of is not None:
         source = named_source(health.topology, data_of)
         if source is None or ensemble.inventory.host(source.name) is None:
-            what = f"{data_of} is not a host of the inventory" if source else f"no server {data_of!r}"
-            raise BadInput(what, place="--data-of", remedy="name a server as zkprov status shows it")
+            problem = f"{data_of} is not a host of the inventory" if source else f"no server {data_of!r}"
+            raise BadInput(problem, place="--data-of", remedy="name a server as zkprov status shows it")
     elif health.condition is Condition.UNSAFE:
-        again = Suggestion(
-            "zkprov backup create --data-of SERVER", "saves the data of SERVER; run it once for each side"
-        )
-        ways = (Suggestion("zkprov status", "shows both sides"), again)
         return Refusal(
-            Rule.ASK_EVERY_SERVER, "cannot determine which data is the ensemble's.", (health.headline,), ways
+            Rule.ASK_EVERY_SERVER,
+            "cannot determine which data is the ensemble's.",
+            evidence=(health.headline,),
+            next=(
+                Suggestion("zkprov status", "shows both sides"),
+                Suggestion("zkprov backup create --data-of SERVER", "saves the data of SERVER; run it once for each side"),
+            ),
         )
-    made = make_backup(ensemble, health, by=by, now=ensemble.clock.now(), source=source, meters=meters)
-    if not made.backups:
-        why = "; ".join(f"{member}: {reason}" for member, reason in made.missing)
-        what = f"nothing was saved: {why or 'no member is a host of the inventory'}"
-        raise NotHealthyError(what, place=ensemble.inventory.ensemble, remedy="zkprov status")
-    return made
+
+    backup = make_backup(ensemble, health, by=by, now=ensemble.clock.now(), source=source, meters=meters)
+    if not backup.backups:
+        reasons = [f"{member}: {reason}" for member, reason in backup.missing]
+        why = "; ".join(reasons) or "no member is a host of the inventory"
+        raise NotHealthyError(f"nothing was saved: {why}", place=ensemble.inventory.ensemble, remedy=STATUS)
+    return backup
 
 
 def find(ensemble: Ensemble) -> FoundBackups:
@@ -77,11 +84,15 @@ def find(ensemble: Ensemble) -> FoundBackups:
     def backups_on(name: str) -> tuple[Backup, ...]:
         return backups.list_backups(ensemble.host(name))
 
-    calls = {h.name: partial(backups_on, h.name) for h in ensemble.inventory.hosts}
-    answers = on_all(calls, ensemble.stop, tasks=ensemble.tasks)
-    found = [b for answer in answers.values() if not isinstance(answer, ZkprovError) for b in answer]
-    unread = tuple((n, answer.problem) for n, answer in answers.items() if isinstance(answer, ZkprovError))
-    return FoundBackups(newest_first(found), unread)
+    calls = {host.name: partial(backups_on, host.name) for host in ensemble.inventory.hosts}
+    parts: list[Backup] = []
+    unread = []
+    for name, answer in on_all(calls, ensemble.stop, tasks=ensemble.tasks).items():
+        if isinstance(answer, ZkprovError):
+            unread.append((name, answer.problem))
+        else:
+            parts += answer
+    return FoundBackups(newest_first(parts), tuple(unread))
 
 
 def choose_parts(found: FoundBackups, ensemble: Ensemble, name: str | None, hosts: Sequence[str]) -> tuple[Backup, ...]:
@@ -93,17 +104,19 @@ def choose_parts(found: FoundBackups, ensemble: Ensemble, name: str | None, host
     Raises BadInput, NotHealthyError.
     """
     place = ensemble.inventory.ensemble
-    unknown = next((h for h in hosts if ensemble.inventory.host(h) is None), None)
+    unknown = next((host for host in hosts if ensemble.inventory.host(host) is None), None)
     if unknown:
         raise BadInput(f"no host {unknown!r}", place="--host", remedy="name hosts of the inventory")
-    there = [b for b in found.backups if not hosts or b.host in hosts]
+
+    candidates = [part for part in found.backups if not hosts or part.host in hosts]
     if name is None:
-        name = next((b.name for b in there if b.data), None)
-        if name is None:
-            unread = "; ".join(f"{host} could not be read: {why}" for host, why in found.unread)
-            what = "no backup with data" + (f" ({unread})" if unread else "")
-            raise NotHealthyError(what, place=place, remedy="zkprov backup create")
-    parts = tuple(b for b in there if b.name == name)
+        name = next((part.name for part in candidates if part.data), None)
+    if name is None:
+        unread = "; ".join(f"{host} could not be read: {why}" for host, why in found.unread)
+        problem = f"no backup with data ({unread})" if unread else "no backup with data"
+        raise NotHealthyError(problem, place=place, remedy="zkprov backup create")
+
+    parts = tuple(part for part in candidates if part.name == name)
     if not parts:
         raise BadInput(f"no backup {name!r}", place=place, remedy="zkprov backup list")
     return parts
@@ -113,24 +126,34 @@ def verify(
     ensemble: Ensemble, parts: Sequence[Backup], timeout_s: float, say: Callable[[str], None], meters: Meters = UNREAD
 ) -> list[VerifiedBackup]:
     """Check each part: by loading its data if it has any, otherwise by checksums."""
-    found = []
+    results = []
     for part in parts:
         if part.state != "whole":
-            found.append(VerifiedBackup(part, (Check("manifest", False, f"{part.state}: no readable manifest"),)))
+            no_manifest = Check("manifest", ok=False, said=f"{part.state}: no readable manifest")
+            results.append(VerifiedBackup(part, (no_manifest,)))
             continue
         host = ensemble.host(part.host)
         if part.data:
             say(f"{part.host}: loading the data of {part.name}")
-            limit_s = timeout_s + part.size // SLOWEST_LOAD_BYTES_PER_S
-            meters.start("loading the backup", part.host, limit_s)
-            loaded = backups.load(host, part.name, limit_s)
-            found.append(VerifiedBackup(part, check_loaded_backup(part, loaded), loaded))
-            continue
-        meters.start("comparing checksums", part.host)
-        wrong = backups.damaged_files(host, part.name)
-        checks = tuple(Check("checksums", False, what) for what in wrong)
-        found.append(VerifiedBackup(part, checks or (Check("checksums", True, f"{part.count} files are unchanged"),)))
-    return found
+            results.append(_verify_by_loading(host, part, timeout_s, meters))
+        else:
+            results.append(_verify_by_checksums(host, part, meters))
+    return results
+
+
+def _verify_by_loading(host: Host, part: Backup, timeout_s: float, meters: Meters) -> VerifiedBackup:
+    limit_s = timeout_s + part.size // SLOWEST_LOAD_BYTES_PER_S
+    meters.start("loading the backup", part.host, limit_s)
+    loaded = backups.load(host, part.name, limit_s)
+    return VerifiedBackup(part, check_loaded_backup(part, loaded), loaded)
+
+
+def _verify_by_checksums(host: Host, part: Backup, meters: Meters) -> VerifiedBackup:
+    meters.start("comparing checksums", part.host)
+    damaged = backups.damaged_files(host, part.name)
+    if damaged:
+        return VerifiedBackup(part, tuple(Check("checksums", ok=False, said=damage) for damage in damaged))
+    return VerifiedBackup(part, (Check("checksums", ok=True, said=f"{part.count} files are unchanged"),))
 
 
 def fetch(
@@ -140,30 +163,39 @@ def fetch(
 
     Raises BadInput, NotHealthyError.
     """
-    found = []
+    places = []
     for part in parts:
         if part.state != "whole":
             raise NotHealthyError(f"{part.name} is {part.state} there", place=part.host, remedy="zkprov backup list")
         place = into / part.name / part.host
-        found.append((part, place))
+        places.append((part, place))
         if (place / backups.MANIFEST).exists():
             say(f"{place} exists already")
             continue
-        unfinished = place.with_name(f".{part.host}.part")
-        try:
-            for folder in (into, place.parent):
-                folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            shutil.rmtree(unfinished, ignore_errors=True)
-            unfinished.mkdir(mode=0o700)
+
+        with _new_private_folder(place, within=into) as folder:
             say(f"{part.host}: {part.name}, {part.what}")
             meter = meters.start("fetching", part.host)
-            copied = partial(meter.report, "fetching", total=part.size, unit="bytes")
-            backups.fetch(ensemble.host(part.host), part.name, unfinished, copied)
-            unfinished.rename(place)
-        except OSError as error:
-            what = f"cannot be written: {error.strerror}"
-            remedy = "free disk space there, or name another folder"
-            raise BadInput(what, place=str(error.filename or place), remedy=remedy) from None
-        finally:
-            shutil.rmtree(unfinished, ignore_errors=True)
-    return found
+            report_bytes = partial(meter.report, "fetching", total=part.size, unit="bytes")
+            backups.fetch(ensemble.host(part.host), part.name, folder, report_bytes)
+    return places
+
+
+@contextlib.contextmanager
+def _new_private_folder(place: Path, within: Path) -> Iterator[Path]:
+    """Yields an empty folder that becomes `place` if the block succeeds. Raises BadInput instead of OSError."""
+    unfinished = place.with_name(f".{place.name}.part")
+    try:
+        for folder in (within, place.parent):
+            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        shutil.rmtree(unfinished, ignore_errors=True)
+        unfinished.mkdir(mode=0o700)
+        yield unfinished
+        unfinished.rename(place)
+    except OSError as error:
+        remedy = "free disk space there, or name another folder"
+        raise BadInput(f"cannot be written: {error.strerror}", place=str(error.filename or place), remedy=remedy) from None
+    finally:
+        shutil.rmtree(unfinished, ignore_errors=True)
+
+

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import RESUME
+from zkprov.system.waiting import Deadline
+from typing import NamedTuple
 import contextlib
 import threading
 import time
@@ -33,66 +36,80 @@ def on_all(
     """
     ended: SimpleQueue[tuple[str, T | BaseException]] = SimpleQueue()
 
-    def one(name: str, call: Callable[[], T]) -> None:
+    def call_and_report(name: str) -> None:
         try:
-            ended.put((name, call()))
+            ended.put((name, calls[name]()))
         except BaseException as error:
             ended.put((name, error))
 
-    for name, call in calls.items():
-        tasks.start(partial(one, name, call), f"zkprov-{name}")
-    found: dict[str, T | ZkprovError] = {}
-    until: float | None = None
-    while len(found) < len(calls):
-        if until is None and stop.is_set():
-            until = time.monotonic() + grace_s
-        if until is not None and time.monotonic() > until and ended.empty():
+    for name in calls:
+        tasks.start(partial(call_and_report, name), f"zkprov-{name}")
+
+    results: dict[str, T | ZkprovError] = {}
+    grace: Deadline | None = None
+    while len(results) < len(calls):
+        if grace is None and stop.is_set():
+            grace = Deadline(grace_s)
+        if grace is not None and grace.is_over and ended.empty():
             break
         with contextlib.suppress(Empty):
             name, result = ended.get(timeout=POLL_S)
             if isinstance(result, BaseException) and not isinstance(result, ZkprovError):
                 raise result
-            found[name] = result
-    return {name: found[name] for name in calls if name in found}
+            results[name] = result
+    return {name: results[name] for name in calls if name in results}
 
 
 PLAYS_AT_ONCE = 4
 """Each play is an Ansible process on this machine. It takes a second or two, and a core for half of that time."""
 
 
-def at_once(ensemble: Ensemble, hosts: Mapping[str, Host]) -> int:
-    if all(host.host.connection == "local" for host in hosts.values()):
+class BackupOfRun(NamedTuple):
+    """The name of a backup, and the id of the run that makes it."""
+
+    name: str
+    run: str
+
+
+def copies_at_once(ensemble: Ensemble, hosts: Mapping[str, Host]) -> int:
+    """How many of these hosts may copy their disks at the same time."""
+    if all(host.host.is_local for host in hosts.values()):
         return len(hosts)
-    if any(ensemble.hosts.has_hook(f"{when}-backup") for when in ("before", "after")):
+    if ensemble.hosts.has_hook("before-backup") or ensemble.hosts.has_hook("after-backup"):
         return 1  # the operator's hooks may expect one host after another
     return min(PLAYS_AT_ONCE, len(hosts))
 
 
 def copy_disks(
-    hosts: Mapping[str, Host], name: str, run: str, most: int, stop: threading.Event, tasks: Tasks = THREADS
+    hosts: Mapping[str, Host], backup: BackupOfRun, most: int, stop: threading.Event, tasks: Tasks = THREADS
 ) -> None:
-    """Copy configuration, epochs and data of each host into its backup `name`, up to `most` hosts at a time.
+    """Copy configuration, epochs and data of each host into its part of the backup, up to `most` hosts at a time.
 
     After a failure or a signal, no other copy begins, and this waits for those that run. Raises the ZkprovError
     of the first host that failed; InterruptedRun after a signal.
     """
     failed = threading.Event()
 
-    def one(host: Host) -> None:
+    def copy_disk(host: Host) -> None:
         if failed.is_set() or stop.is_set():
             return
         try:
-            backups.copy(host, name, run, data=True)
+            backups.copy(host, backup.name, backup.run, data=True)
         except BaseException:
             failed.set()
             raise
 
     with tasks.pool(max(1, most)) as pool:
-        copies = [pool.submit(one, host) for host in hosts.values()]
-    problems = [problem for copy in copies if (problem := copy.exception()) is not None]
-    if unexpected := next((p for p in problems if not isinstance(p, ZkprovError)), None):
-        raise unexpected
+        copies = [pool.submit(copy_disk, host) for host in hosts.values()]
+
+    outcomes = [copy.exception() for copy in copies]
+    errors = [error for error in outcomes if error is not None]
+    for error in errors:
+        if not isinstance(error, ZkprovError):
+            raise error
     if stop.is_set():
-        raise InterruptedRun("stopped by a signal", remedy="zkprov resume")
-    if problems:
-        raise problems[0]
+        raise InterruptedRun("stopped by a signal", remedy=RESUME)
+    if errors:
+        raise errors[0]
+
+

@@ -16,14 +16,14 @@ class MadeBackup(msgspec.Struct, frozen=True):
 
     @property
     def data(self) -> Backup | None:
-        return next((b for b in self.backups if b.data), None)
+        return next((part for part in self.backups if part.data), None)
 
     @property
     def size(self) -> int:
-        return sum(b.size for b in self.backups)
+        return sum(part.size for part in self.backups)
 
     def __str__(self) -> str:
-        hosts = ", ".join(b.host for b in self.backups)
+        hosts = ", ".join(part.host for part in self.backups)
         data = f", data of {self.data.host} up to {self.data.zxid:#x}" if self.data else ""
         missing = "".join(f"; no backup of {member}: {why}" for member, why in self.missing)
         return f"{self.name}: configs and epochs of {hosts}{data} ({mb(self.size)}){missing}"

@@ -9,14 +9,15 @@ leaves files in the data folder.
 A backup takes no fence, because it changes nothing that a run relies on. A lock in the backup folder keeps two
 backups apart.
 
-ZooKeeper 3.6 may log transactions twice under load. When they are applied again, the data already contains later ones, and the digests in
-the log differ. So a copy with mismatches and such transactions is loaded again without them
-(`checks/changes/backups.py`). It is sound if no
-mismatch is counted then, and both loads have the same result.
+ZooKeeper 3.6 may log transactions twice under load. When they are applied again, the data already contains later
+ones, and the digests in the log differ. So a copy with mismatches and such transactions is loaded again without them
+(`checks/changes/backups.py`). It is sound if no mismatch is counted then, and both loads have the same result.
 """
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import RESUME
+from zkprov.checks.cluster.topology import Topology
 import threading
 from collections.abc import Mapping, Set
 from functools import partial
@@ -52,30 +53,32 @@ def back_up(run: ActiveRun, step: Step) -> str:
     run.checkpoint()
     run.fence(step.number)
     run.events.emit(Acting(what="back up configs, epochs and data on their hosts"))
+    listed = {host.name for host in run.ensemble.inventory.hosts}
     try:
-        made = make_backup(
+        backup = make_backup(
             run.ensemble,
             health,
             by=run.who,
             now=run.clock.now(),
             run=run.plan.id,
             leaving=run.plan.leaving,
-            source=data_source(health, {h.name for h in run.ensemble.inventory.hosts}, run.plan.leaving, step.host),
+            source=data_source(health, listed, run.plan.leaving, step.host),
             meters=run.meters,
         )
     except InterruptedRun:
         raise
-    except ZkprovError as problem:
-        problem.remedy = "; or ".join(filter(None, (problem.remedy, "skip the backup: --no-backup")))
+    except ZkprovError as error:
+        skip = "skip the backup: --no-backup"
+        error.remedy = f"{error.remedy}; or {skip}" if error.remedy else skip
         raise
-    hosts = {b.host: b.what for b in made.backups}
-    run.events.emit(
-        BackupCompleted(name=made.name, hosts=hosts, size=made.size, zxid=f"{made.data.zxid:#x}" if made.data else "")
-    )
-    return str(made)
+
+    contents = {part.host: part.what for part in backup.backups}
+    zxid = f"{backup.data.zxid:#x}" if backup.data else ""
+    run.events.emit(BackupCompleted(name=backup.name, hosts=contents, size=backup.size, zxid=zxid))
+    return str(backup)
 
 
-def make_backup(
+def make_backup(  # noqa: PLR0913 - all options are keywords, and most have defaults
     ensemble: Ensemble,
     health: Health,
     *,
@@ -95,63 +98,137 @@ def make_backup(
     all copies are removed, and the error says where any remain.
     """
     topology = health.topology
-    members = {f.name: f for f in topology.members if ensemble.inventory.host(f.name) is not None}
+    members = {facts.name: facts for facts in topology.members if ensemble.inventory.host(facts.name) is not None}
     source = source or data_source(health, members.keys(), leaving)
     if source is not None:
         members.setdefault(source.name, source)
-    name = name_of(now, run or f"{BY_HAND}-{ensemble.ids.token(3)}")
-    # a disk that could not be read a moment ago is not tried again, because that waits for a timeout
-    missing = {n: str(f.disk) for n, f in members.items() if not f.up and f.disk.value is None and f is not source}
-    hosts = {n: ensemble.host(n) for n in members if n not in missing}
-    hooked = [n for n in hosts if run and hosts[n].host.connection == "local"]
-    for host in hooked:
-        ensemble.hosts.run_hooks("before", "backup", host, run)
-    data_of = source.name if source is not None else ""
-    copies = {n: _HostCopy(host, name) for n, host in hosts.items()}
+
+    backup = _NewBackup(ensemble, members, source, run=run, now=now)
+    backup.run_hooks("before")
     try:
-        calls = {n: partial(one.copy, run, data=n == data_of) for n, one in copies.items()}
-        with copy_progress([host for n, host in hosts.items() if n == data_of], name, meters, ensemble.tasks):
-            copied = on_all(calls, ensemble.stop, tasks=ensemble.tasks)
-        _check_stop(ensemble.stop, run)
-        failed = {n: result for n, result in copied.items() if isinstance(result, ZkprovError)}
-        for host in sorted(failed, key=lambda n: n != data_of):
-            if host == data_of or members[host].up:
-                raise failed[host]
-            del hosts[host]
-            missing[host] = failed[host].problem
-        infos = {}
-        for host in hosts:
-            facts = members[host]
-            about = ensemble.inventory.ensemble
-            release = facts.srvr.value.release if facts.srvr.value else ""
-            infos[host] = BackupInfo(about, host, topology.member_id(facts), release, now, by, run, __version__)
-        if source is not None and source.name in hosts:
-            infos[source.name] = _with_figures(ensemble, infos[source.name], source)
-        _check_stop(ensemble.stop, run)
-        seals = {n: partial(backups.seal, host, name, infos[n]) for n, host in hosts.items()}
-        meters.start("writing the manifests")
-        sealed = on_all(seals, ensemble.stop, SEALED_S, tasks=ensemble.tasks)
-        for manifest in sealed.values():
-            if isinstance(manifest, ZkprovError):
-                raise manifest
-        if len(sealed) < len(hosts):
-            _check_stop(ensemble.stop, run)
-        for host in hooked:
-            ensemble.hosts.run_hooks("after", "backup", host, run)
-    except ZkprovError as problem:
-        left = _remove_unsealed(ensemble, copies, name)
-        if left or isinstance(problem, InterruptedRun):
-            problem.also(left or f"the unfinished backup {name} was removed")
+        backup.copy(meters)
+        sealed = backup.seal(backup.describe_parts(topology, by), meters)
+        backup.run_hooks("after")
+    except ZkprovError as error:
+        remains = backup.remove_unsealed()
+        if remains or isinstance(error, InterruptedRun):
+            error.also(remains or f"the unfinished backup {backup.name} was removed")
         raise
-    known = {topology.member_id(facts) for facts in members.values()}
-    unknown = sorted((topology.live.ids if topology.live else set()) - known)
-    others = [(f"server {i}", "not a host of the inventory") for i in unknown]
-    return MadeBackup(name, tuple(b for b in sealed.values() if isinstance(b, Backup)), (*missing.items(), *others))
+
+    listed_ids = {topology.member_id(facts) for facts in members.values()}
+    live_ids = topology.live.ids if topology.live else frozenset()
+    unlisted = [(f"server {server_id}", "not a host of the inventory") for server_id in sorted(live_ids - listed_ids)]
+    return MadeBackup(backup.name, sealed, missing=(*backup.missing.items(), *unlisted))
 
 
-def _check_stop(stop: threading.Event, run: str) -> None:
-    if stop.is_set():
-        raise InterruptedRun("stopped by a signal", remedy="zkprov resume" if run else "zkprov backup create")
+class _NewBackup:
+    """A backup of `members` while it is made. `source`: the one whose data is saved.
+
+    `hosts`: the members that get a part of it
+    `missing`: the others → why they get none
+    """
+
+    def __init__(
+        self, ensemble: Ensemble, members: Mapping[str, ServerFacts], source: ServerFacts | None, run: str, now: float
+    ) -> None:
+        self._ensemble = ensemble
+        self._members = members
+        self._source = source
+        self._data_of = source.name if source is not None else ""
+        self._run = run
+        self._now = now
+        self.name = name_of(now, run or f"{BY_HAND}-{ensemble.ids.token(3)}")
+
+        # a disk that could not be read a moment ago is not tried again, because that waits for a timeout
+        unreachable = [facts for facts in members.values() if not facts.up and facts.disk.value is None]
+        self.missing = {facts.name: str(facts.disk) for facts in unreachable if facts is not source}
+        self.hosts = {name: ensemble.host(name) for name in members if name not in self.missing}
+        self._without_own_hooks = [name for name, host in self.hosts.items() if not host.runs_hooks]
+        self._copies = {name: _HostCopy(host, self.name) for name, host in self.hosts.items()}
+
+    def run_hooks(self, when: str) -> None:
+        """Run the operator's hooks for the hosts that do not run them by themselves. Only a run has hooks."""
+        if self._run:
+            for name in self._without_own_hooks:
+                self._ensemble.hosts.run_hooks(when, "backup", name, self._run)
+
+    def copy(self, meters: Meters) -> None:
+        """Copy on all hosts. Raises the error of the source first, then that of any member that is up."""
+        ensemble = self._ensemble
+        calls = {name: partial(part.copy, self._run, data=name == self._data_of) for name, part in self._copies.items()}
+        with_data = [host for name, host in self.hosts.items() if name == self._data_of]
+        with copy_progress(with_data, self.name, meters, ensemble.tasks):
+            results = on_all(calls, ensemble.stop, tasks=ensemble.tasks)
+        self._check_no_signal()
+
+        errors = {name: result for name, result in results.items() if isinstance(result, ZkprovError)}
+        if self._data_of in errors:
+            raise errors[self._data_of]
+        for name, error in errors.items():
+            if self._members[name].up:
+                raise error
+            del self.hosts[name]
+            self.missing[name] = error.problem
+
+    def describe_parts(self, topology: Topology, by: str) -> dict[str, BackupInfo]:
+        """Host → what its manifest says."""
+        infos = {}
+        for name in self.hosts:
+            facts = self._members[name]
+            infos[name] = BackupInfo(
+                ensemble=self._ensemble.inventory.ensemble,
+                host=name,
+                server=topology.member_id(facts),
+                release=facts.srvr.value.release if facts.srvr.value else "",
+                made_at=self._now,
+                by=by,
+                run=self._run,
+                zkprov=__version__,
+            )
+        if self._source is not None and self._data_of in infos:
+            infos[self._data_of] = _with_figures(self._ensemble, infos[self._data_of], self._source)
+        return infos
+
+    def seal(self, infos: Mapping[str, BackupInfo], meters: Meters) -> tuple[Backup, ...]:
+        """Write the manifests, and return the parts."""
+        self._check_no_signal()
+        calls = {name: partial(backups.seal, host, self.name, infos[name]) for name, host in self.hosts.items()}
+        meters.start("writing the manifests")
+        results = on_all(calls, self._ensemble.stop, SEALED_S, tasks=self._ensemble.tasks)
+
+        parts = []
+        for result in results.values():
+            if isinstance(result, ZkprovError):
+                raise result
+            parts.append(result)
+        if len(parts) < len(self.hosts):
+            self._check_no_signal()
+        return tuple(parts)
+
+    def remove_unsealed(self) -> str:
+        """Remove all copies that are not sealed. Returns where parts of the backup remain, in words."""
+        calls = {name: part.remove for name, part in self._copies.items()}
+        states = on_all(calls, self._ensemble.stop, REMOVED_S, tasks=self._ensemble.tasks)
+
+        def hosts_with(state: str) -> str:
+            return ", ".join(name for name in calls if states.get(name, "unknown") == state)
+
+        remains = []
+        if hosts := hosts_with("whole"):
+            remains.append(f"{self.name} is complete on {hosts}, and remains there")
+        if hosts := hosts_with("partial"):
+            remains.append(f"an unfinished part of {self.name} remains on {hosts}; the next backup removes it")
+        if hosts := hosts_with("unknown"):
+            remains.append(f"unknown whether a part of {self.name} remains on {hosts}")
+        return "; ".join(remains)
+
+    def _check_no_signal(self) -> None:
+        if self._ensemble.stop.is_set():
+            raise InterruptedRun("stopped by a signal", remedy=RESUME if self._run else "zkprov backup create")
+
+
+
+
 
 
 class _HostCopy:
@@ -170,7 +247,7 @@ class _HostCopy:
 
     def remove(self) -> str:
         """Remove the copy unless it is sealed. Returns the state of what remains; empty if nothing does."""
-        if self._host.host.connection == "local":
+        if self._host.host.is_local:
             self._ended.wait()
         # a play takes seconds to end; `drop` removes its copy now, and makes the host refuse the rest
         try:
@@ -180,28 +257,25 @@ class _HostCopy:
         except ZkprovError:
             pass  # the list shows what remains
         try:
-            return next((b.state for b in backups.list_backups(self._host) if b.name == self._name), "")
+            remaining = backups.list_backups(self._host)
         except ZkprovError:
             return "unknown"
+        return next((backup.state for backup in remaining if backup.name == self._name), "")
 
 
-def _remove_unsealed(ensemble: Ensemble, copies: Mapping[str, _HostCopy], name: str) -> str:
-    """Remove all copies that are not sealed. Returns where parts of the backup remain, in words."""
-    found = on_all({n: one.remove for n, one in copies.items()}, ensemble.stop, REMOVED_S, tasks=ensemble.tasks)
-    states = {n: found.get(n, "unknown") for n in copies}
-    where = {state: ", ".join(n for n in copies if states[n] == state) for state in ("whole", "partial", "unknown")}
-    texts = {
-        "whole": f"{name} is complete on {where['whole']}, and remains there",
-        "partial": f"an unfinished part of {name} remains on {where['partial']}; the next backup removes it",
-        "unknown": f"unknown whether a part of {name} remains on {where['unknown']}",
-    }
-    return "; ".join(said for state, said in texts.items() if where[state])
 
 
 def _with_figures(ensemble: Ensemble, info: BackupInfo, before: ServerFacts) -> BackupInfo:
     """Add the state and the digests that the server reported before and after its data was copied."""
-    surveys = before, ensemble.survey([before.name], clients=False).servers[0]
-    looks = tuple(ServerFigures(s.zxid, s.znodes) for f in surveys if (s := f.srvr.value))
-    digests = {zxid: digest for f in surveys if f.hash.value for zxid, digest in f.hash.value.by_zxid.items()}
+    after = ensemble.survey([before.name], clients=False).servers[0]
+    figures = []
+    digests: dict[int, int] = {}
+    for facts in (before, after):
+        if srvr := facts.srvr.value:
+            figures.append(ServerFigures(srvr.zxid, srvr.znodes))
+        if facts.hash.value:
+            digests.update(facts.hash.value.by_zxid)
+
     newest = {str(zxid): digests[zxid] for zxid in sorted(digests)[-MOST_DIGESTS:]}
-    return msgspec.structs.replace(info, looks=looks if len(looks) == 2 else (), digests=newest)
+    has_both_figures = len(figures) == 2
+    return msgspec.structs.replace(info, looks=tuple(figures) if has_both_figures else (), digests=newest)

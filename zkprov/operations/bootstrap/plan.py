@@ -6,6 +6,7 @@ again.
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import manual_step
 from collections.abc import Sequence
 from enum import StrEnum
 
@@ -66,12 +67,13 @@ def founder_of(inventory: Inventory) -> InventoryHost:
 
     Raises BadInput if there is none, if it has no release to install, or if there are quorum groups.
     """
-    seated = next((h for h in inventory.hosts if h.quorum_group is not None or h.quorum_weight not in (None, 1)), None)
-    if seated is not None:
-        remedy = "remove zkprov_quorum_group and zkprov_quorum_weight, or create the ensemble manually and adopt it"
-        place = f"{inventory.path}: {seated.name}"
-        raise BadInput("bootstrap cannot create quorum groups", place=place, remedy=remedy)
-    founder = next((h for h in inventory.hosts if h.role is Role.PARTICIPANT), None)
+    for host in inventory.hosts:
+        if host.quorum_group is not None or host.quorum_weight not in (None, 1):
+            remedy = "remove zkprov_quorum_group and zkprov_quorum_weight, or create the ensemble manually and adopt it"
+            place = f"{inventory.path}: {host.name}"
+            raise BadInput("bootstrap cannot create quorum groups", place=place, remedy=remedy)
+
+    founder = next((host for host in inventory.hosts if host.role is Role.PARTICIPANT), None)
     if founder is None:
         remedy = "give at least one host zkprov_role: participant"
         raise BadInput("no host of the group is a voter", place=inventory.path, remedy=remedy)
@@ -90,61 +92,71 @@ def plan_founding(health: Health, inventory: Inventory, holder: str | None) -> B
 
     Raises BadInput.
     """
-    found = _plan(health, inventory, holder)
-    here = founder_of(inventory).name
-    ours = f"{FENCE}{here}"
-    if not isinstance(found, Refusal) or holder is None or holder == ours or not holder.startswith(FENCE):
-        return found
-    other = holder.removeprefix(FENCE)
-    fence = f"its first server is {other}, and it has a fence on {here}"
-    again = Suggestion("zkprov bootstrap", f"again, when it has ended; to continue it, list {other} as the first voter")
-    evidence = (fence, f"found: {found.headline}", *found.evidence)
-    ways = (Suggestion("zkprov status", "shows its progress"), again)
-    return Refusal(
-        Rule.ASK_EVERY_SERVER, "another bootstrap is running on these hosts.", evidence, ways, exit_code=ExitCode.BUSY
+    founder = founder_of(inventory)
+    plan = _plan_for_empty_hosts(founder, inventory)
+    has_our_fence = holder == plan.run
+    planned = _adapt_to_servers(plan, health, inventory, has_our_fence=has_our_fence)
+    if isinstance(planned, Refusal) and holder is not None and holder.startswith(FENCE) and not has_our_fence:
+        return _refuse_other_bootstrap(holder, founder.name, planned)
+    return planned
+
+
+def _plan_for_empty_hosts(founder: InventoryHost, inventory: Inventory) -> BootstrapPlan:
+    server_id = founder.id
+    if server_id is None:
+        taken = {host.id for host in inventory.hosts}
+        server_id = next(usual for usual in USUAL_IDS if usual not in taken)
+    others = [host for host in inventory.hosts if host is not founder]
+    others.sort(key=lambda host: host.role is Role.OBSERVER)
+    return BootstrapPlan(
+        ensemble=inventory.ensemble,
+        founder=Server(server_id, founder.server_addresses, client=founder.client_part),
+        host=founder.name,
+        others=tuple(host.name for host in others),
     )
 
 
-def _plan(health: Health, inventory: Inventory, holder: str | None) -> BootstrapPlan | Refusal | None:
-    founder = founder_of(inventory)
-    taken = {h.id for h in inventory.hosts}
-    server_id = founder.id if founder.id is not None else next(i for i in USUAL_IDS if i not in taken)
-    server = Server(server_id, founder.server_addresses, client=founder.client_part)
-    rest = sorted((h for h in inventory.hosts if h is not founder), key=lambda h: h.role is Role.OBSERVER)
-    made = BootstrapPlan(inventory.ensemble, server, founder.name, tuple(h.name for h in rest))
+def _adapt_to_servers(
+    plan: BootstrapPlan, health: Health, inventory: Inventory, *, has_our_fence: bool
+) -> BootstrapPlan | Refusal | None:
+    """The plan at the stage that the serving members show. If there are none on these hosts, the disks decide."""
     live = health.topology.live
-    ledger = ledger_in(health.topology)
-    mine = holder == made.run
-    # if no server runs, the configuration is only on disks, which are checked below
-    if live is not None and any(f.serving for f in health.topology.members):
-        missing = [h for h in inventory.hosts if not any(h.is_server(s) for s in live.servers)]
+    if live is not None and any(facts.serving for facts in health.topology.members):
+        ledger = ledger_in(health.topology)
+        missing = [host for host in inventory.hosts if not any(map(host.is_server, live.servers))]
         if ledger is not None and ledger.founding:
-            left = tuple(h.name for h in rest if h in missing)
-            return msgspec.structs.replace(made, others=left, stage=Stage.FOUNDED)
-        if ledger is None and mine and live.same_list(Members.of(server)):
-            return msgspec.structs.replace(made, stage=Stage.LEADS)
+            missing_names = {host.name for host in missing}
+            others = tuple(name for name in plan.others if name in missing_names)
+            return msgspec.structs.replace(plan, others=others, stage=Stage.FOUNDED)
+        if ledger is None and has_our_fence and live.same_list(Members.of(plan.founder)):
+            return msgspec.structs.replace(plan, stage=Stage.LEADS)
         if ledger is not None and not missing:
             return None
         if len(missing) < len(inventory.hosts):
             return _refuse_existing(live, missing)
-    if not mine and (members := starting(health, inventory)):
-        evidence = (f"their members are {members}; after a start or an election this takes a moment",)
-        again = Suggestion("zkprov bootstrap", "again, when they serve; it then continues")
-        ways = (Suggestion("zkprov status", "shows these servers"), again)
-        return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            "servers run on these hosts, but none serves yet.",
-            evidence,
-            ways,
-            exit_code=ExitCode.NOT_HEALTHY,
-        )
-    to_check = [h for h in inventory.hosts if not (mine and h is founder)]
-    refusal = next((r for h in to_check if (r := _why_not_bare(h, health))), None)
-    return refusal or (_after_earlier_attempt(founder, made, health) if mine else made)
+    return _adapt_to_disks(plan, health, inventory, has_our_fence=has_our_fence)
 
 
-def starting(health: Health, inventory: Inventory) -> Members | None:
+def _adapt_to_disks(
+    plan: BootstrapPlan, health: Health, inventory: Inventory, *, has_our_fence: bool
+) -> BootstrapPlan | Refusal:
+    """All hosts must be empty, except that of the first server if it has our fence."""
+    if not has_our_fence and (members := starting_members(health, inventory)):
+        return _refuse_starting(members)
+    for host in inventory.hosts:
+        if has_our_fence and host.name == plan.host:
+            continue
+        if refusal := _why_not_bare(host, health):
+            return refusal
+    return _after_earlier_attempt(founder_of(inventory), plan, health) if has_our_fence else plan
+
+
+def starting_members(health: Health, inventory: Inventory) -> Members | None:
     """The configuration of servers of the group that run, but do not serve yet; None if there are none."""
+
+    def is_in_group(server: Server) -> bool:
+        return any(host.is_server(server) for host in inventory.hosts)
+
     for host in inventory.hosts:
         facts = health.topology.survey.by_name(host.name)
         disk = facts.disk.value if facts is not None and not facts.serving else None
@@ -152,60 +164,117 @@ def starting(health: Health, inventory: Inventory) -> Members | None:
             continue
         members = disk.acting.members
         own = members.get(disk.my_id) if disk.my_id is not None else None
-        ours = all(any(h.is_server(s) for h in inventory.hosts) for s in members.servers)
-        if own is not None and host.is_server(own) and ours:
+        if own is not None and host.is_server(own) and all(map(is_in_group, members.servers)):
             return members
     return None
 
 
-def _after_earlier_attempt(host: InventoryHost, made: BootstrapPlan, health: Health) -> BootstrapPlan | Refusal:
+def _after_earlier_attempt(host: InventoryHost, plan: BootstrapPlan, health: Health) -> BootstrapPlan | Refusal:
     """How far an earlier attempt got, by the files on the host of the first server."""
     facts = health.topology.survey.by_name(host.name)
-    disk = facts.disk.value if facts else None
-    if facts is None or (disk is None and facts.disk.outcome is not Outcome.ABSENT):
-        return _refuse_unread(host, str(facts.disk) if facts else "the survey does not contain it")
-    if not facts.up and (disk is None or not (disk.has_data or disk.active)):
-        return msgspec.structs.replace(made, stage=Stage.BEGUN)
-    acting = disk.acting.members if disk is not None and disk.acting is not None else None
-    if acting is not None and acting.same_list(Members.of(made.founder)):
-        return msgspec.structs.replace(made, stage=Stage.LAID)
-    headline = f"{host.name} has data that no bootstrap has created."
-    evidence = f"its members are {acting}" if acting is not None else "it has no configuration"
-    stop = f"if it is not needed, stop ZooKeeper, and move {folders_text(host)} aside on {host.name}"
+    if facts is None:
+        return _refuse_unread(host, "the survey does not contain it")
+    disk = facts.disk.value
+    if disk is None and facts.disk.outcome is not Outcome.ABSENT:
+        return _refuse_unread(host, str(facts.disk))
+
+    has_run = facts.up or (disk is not None and (disk.has_data or disk.active))
+    if not has_run:
+        return msgspec.structs.replace(plan, stage=Stage.BEGUN)
+    members = disk.acting.members if disk is not None and disk.acting is not None else None
+    if members is not None and members.same_list(Members.of(plan.founder)):
+        return msgspec.structs.replace(plan, stage=Stage.LAID)
+    return _refuse_other_data(host, members)
+
+
+def _refuse_other_data(host: InventoryHost, members: Members | None) -> Refusal:
+    stop = manual_step(f"if it is not needed, stop ZooKeeper, and move {folders_text(host)} aside on {host.name}")
     return Refusal(
-        Rule.EMPTY_JOINER, headline, (evidence,), (Suggestion("zkprov status", "shows all servers"), ("", stop))
+        Rule.EMPTY_JOINER,
+        f"{host.name} has data that no bootstrap has created.",
+        evidence=("it has no configuration" if members is None else f"its members are {members}",),
+        next=(Suggestion("zkprov status", "shows all servers"), stop),
+    )
+
+
+def _refuse_other_bootstrap(holder: str, host: str, refusal: Refusal) -> Refusal:
+    """`holder`: the fence of the other bootstrap on `host`. `refusal`: what would be refused without that fence."""
+    other = holder.removeprefix(FENCE)
+    fence = f"its first server is {other}, and it has a fence on {host}"
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "another bootstrap is running on these hosts.",
+        evidence=(fence, f"found: {refusal.headline}", *refusal.evidence),
+        next=(
+            Suggestion("zkprov status", "shows its progress"),
+            Suggestion("zkprov bootstrap", f"again, when it has ended; to continue it, list {other} as the first voter"),
+        ),
+        exit_code=ExitCode.BUSY,
+    )
+
+
+def _refuse_starting(members: Members) -> Refusal:
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "servers run on these hosts, but none serves yet.",
+        evidence=(f"their members are {members}; after a start or an election this takes a moment",),
+        next=(
+            Suggestion("zkprov status", "shows these servers"),
+            Suggestion("zkprov bootstrap", "again, when they serve; it then continues"),
+        ),
+        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
 def _refuse_existing(live: Members, missing: Sequence[InventoryHost]) -> Refusal:
-    names = [h.name for h in missing]
-    if not names:
-        adopt = Suggestion("zkprov adopt", "prepares it for changes by zkprov")
-        headline = "these hosts are already an ensemble, which zkprov did not create."
-        return Refusal(Rule.LIVE_CONFIG, headline, (f"its members are {live}; there is no zkprov ledger",), (adopt,))
+    if not missing:
+        return Refusal(
+            Rule.LIVE_CONFIG,
+            "these hosts are already an ensemble, which zkprov did not create.",
+            evidence=(f"its members are {live}; there is no zkprov ledger",),
+            next=(Suggestion("zkprov adopt", "prepares it for changes by zkprov"),),
+        )
+
     # one `add-node` adds servers of one role only
-    roles = [[h.name for h in missing if h.role is role] for role in (Role.PARTICIPANT, Role.OBSERVER)]
-    add = tuple(
-        Suggestion(f"zkprov add-node {' '.join(of_role)}", "adds missing hosts") for of_role in roles if of_role
+    additions = []
+    for role in (Role.PARTICIPANT, Role.OBSERVER):
+        of_role = " ".join(host.name for host in missing if host.role is role)
+        if of_role:
+            additions.append(Suggestion(f"zkprov add-node {of_role}", "adds missing hosts"))
+    names = ", ".join(host.name for host in missing)
+    return Refusal(
+        Rule.LIVE_CONFIG,
+        "the ensemble already exists.",
+        evidence=(f"its members are {live}; not a member: {names}",),
+        next=tuple(additions),
     )
-    evidence = f"its members are {live}; not a member: {', '.join(names)}"
-    return Refusal(Rule.LIVE_CONFIG, "the ensemble already exists.", (evidence,), add)
 
 
 def _why_not_bare(host: InventoryHost, health: Health) -> Refusal | None:
-    seen = health.topology.survey.by_name(host.name)
-    refusal = why_not_empty(host, seen, health)
-    if refusal is None and seen is not None and seen.disk.outcome not in (Outcome.OK, Outcome.ABSENT):
-        return _refuse_unread(host, str(seen.disk))
+    facts = health.topology.survey.by_name(host.name)
+    refusal = why_not_empty(host, facts, health)
+    if refusal is None and facts is not None and facts.disk.outcome not in (Outcome.OK, Outcome.ABSENT):
+        return _refuse_unread(host, str(facts.disk))
     return refusal
 
 
 def _refuse_unread(host: InventoryHost, why: str) -> Refusal:
-    ways = (("", f"make {folders_text(host)} on {host.name} readable, then:"), Suggestion("zkprov bootstrap", ""))
     return Refusal(
         Rule.EMPTY_JOINER,
         f"cannot determine whether {host.name} is empty.",
-        (why,),
-        ways,
+        evidence=(why,),
+        next=(manual_step(f"make {folders_text(host)} on {host.name} readable, then:"), Suggestion("zkprov bootstrap")),
         exit_code=ExitCode.NOT_HEALTHY,
     )
+
+
+
+
+
+
+
+
+
+
+
+

@@ -2,23 +2,26 @@
 
 from __future__ import annotations
 
+from zkprov.system.waiting import Deadline
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.operations.bootstrap.first_server import FOUNDER_S
 from zkprov.checks.health import check_health
 from zkprov.checks.security.certificates import founders_certificates
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_stores
 from zkprov.ensemble.hosts.server_files import with_super_user
 from zkprov.inventory.super_user import SETTING, credential_of
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
-from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_founding, starting
-from zkprov.operations.bootstrap.steps import FOUNDER_S
+from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_founding, starting_members
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN, as_command
 from zkprov.system.clock import sleep
 
-LOOK_S = 0.5
+SURVEY_EVERY_S = 0.5
 """Seconds between two surveys of servers that run, but do not serve yet."""
 
 
@@ -29,47 +32,55 @@ def look(ensemble: Ensemble, *, patient: bool = True) -> BootstrapPlan | Refusal
 
     Raises BadInput, also if no super user could change the new ensemble.
     """
-    host = founder_of(ensemble.inventory)
-    deadline = ensemble.clock.monotonic() + FOUNDER_S
+    founder = founder_of(ensemble.inventory)
+    deadline = Deadline(FOUNDER_S, ensemble.clock)
     while True:
-        holder = ensemble.host(host.name).fence.held_by()
+        holder = ensemble.host(founder.name).fence.held_by()
         health = check_health(ensemble.survey())
-        found = plan_founding(health, ensemble.inventory, holder)
-        if not isinstance(found, Refusal) or ensemble.clock.monotonic() > deadline:
+        planned = plan_founding(health, ensemble.inventory, holder)
+        if not isinstance(planned, Refusal):
             break
-        if ensemble.host(host.name).fence.held_by() != holder:
+        if deadline.is_over:
+            break
+        if ensemble.host(founder.name).fence.held_by() != holder:
             continue  # another bootstrap began or ended during the survey
-        if found.exit_code == BusyError.exit_code or not patient or not starting(health, ensemble.inventory):
+        if planned.exit_code == ExitCode.BUSY or not patient or not starting_members(health, ensemble.inventory):
             break
-        sleep(ensemble.clock, LOOK_S)
-    if isinstance(found, BootstrapPlan) and found.stage in (Stage.BARE, Stage.BEGUN):
-        found = _why_certificates_unfit(ensemble, health.topology.survey.began) or found
-    files = ensemble.inventory.client_files
-    known = (
-        credential_of(ensemble.inventory) is not None and SETTING in with_super_user(ensemble.inventory, host).settings
-    )
-    known = known or bool(host.super_dn and files and files.cert) or (host.client_sasl and host.sasl_super)
-    if isinstance(found, BootstrapPlan) and not known:
-        what = "no super user: without one, the members of the new ensemble could not be changed"
+        sleep(ensemble.clock, SURVEY_EVERY_S)
+
+    if isinstance(planned, BootstrapPlan) and planned.stage in (Stage.BARE, Stage.BEGUN):
+        planned = _why_certificates_unfit(ensemble, health.topology.survey.began) or planned
+    has_super_user = _has_super_user(ensemble.inventory, founder)
+    if isinstance(planned, BootstrapPlan) and not has_super_user:
+        problem = "no super user: without one, the members of the new ensemble could not be changed"
         remedy = (
             "set zkprov_super_password (vaulted), or $ZKPROV_SUPER_PASSWORD; "
             "with TLS, zkprov_super_dn is enough, with SASL for clients zkprov_sasl_super"
         )
-        raise BadInput(what, place=ensemble.inventory.path, remedy=remedy)
-    return found
+        raise BadInput(problem, place=ensemble.inventory.path, remedy=remedy)
+    return planned
+
+
+def _has_super_user(inventory: Inventory, host: InventoryHost) -> bool:
+    """Whether zkprov would be the super user of this host's server: by a password, a certificate or SASL."""
+    if credential_of(inventory) is not None and SETTING in with_super_user(inventory, host).settings:
+        return True
+    has_certificate = inventory.client_files and inventory.client_files.cert
+    return bool(host.super_dn and has_certificate) or bool(host.client_sasl and host.sasl_super)
 
 
 def _why_certificates_unfit(ensemble: Ensemble, now_s: float) -> Refusal | None:
     """Check the certificates of all hosts now, before the first server has data."""
-    gate = founders_certificates([(h, read_stores(ensemble, h.name)) for h in ensemble.inventory.hosts], now_s)
+    stores = [(host, read_stores(ensemble, host.name)) for host in ensemble.inventory.hosts]
+    gate = founders_certificates(stores, now_s)
     if not gate.stops:
         return None
-    evidence = tuple(str(e) for e in gate.evidence)
-    headline = "these hosts cannot form an ensemble with their certificates."
     return Refusal(
         Rule.ASK_EVERY_SERVER,
-        headline,
-        evidence,
-        (as_command(gate.remedy), Suggestion("zkprov bootstrap", AGAIN)),
+        "these hosts cannot form an ensemble with their certificates.",
+        evidence=tuple(map(str, gate.evidence)),
+        next=(*gate.next, Suggestion("zkprov bootstrap", AGAIN)),
         exit_code=ExitCode.NOT_HEALTHY,
     )
+
+

@@ -6,6 +6,14 @@ before each step (R1). An interrupted bootstrap finds out from the hosts and ser
 
 from __future__ import annotations
 
+from zkprov.engine.run.suggestions import NarrowSuggestion
+from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import parse_suggestion
+from zkprov.model.suggestion import STATUS
+from zkprov.model.suggestion import RESUME
+from zkprov.operations.bootstrap.first_server import FirstServerRun
+from zkprov.operations.bootstrap.first_server import refusal_text
+from zkprov.operations.bootstrap.first_server import resumable
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
 
@@ -37,60 +45,23 @@ from zkprov.operations.add_node.request import hosts_to_add, request_add
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_founding
 from zkprov.plan.plan import Options, Refusal
 
-AGAIN = "zkprov bootstrap  continues from here"
-CHECK_AGAIN = "zkprov bootstrap  checks the hosts again"
-FOUNDER_S = 60.0
-"""How long the first server may take to lead. On a slow disk, Java alone takes some ten seconds."""
-JUST_STARTED_S = 10.0
-"""How long ago it may have been started, and have logged why it fails."""
+AGAIN = NarrowSuggestion("zkprov bootstrap", "continues from here").line()
+CHECK_AGAIN = NarrowSuggestion("zkprov bootstrap", "checks the hosts again")
+ADD_NODE = "zkprov add-node"
 
 
-def await_first_leader(run: BaseRun, name: str) -> None:
-    """Wait until the host's server leads. Raises NotHealthyError if it does not, InterruptedRun after a signal."""
-    limit = TimeLimit(run.clock, FOUNDER_S, run.ensemble.surveys.data_size())
-    watch = StartWatch(run, run.ensemble.host(name), limit, run.clock.monotonic() - JUST_STARTED_S)
-    while True:
-        facts = run.ensemble.probes.ask(name)
-        if facts.srvr.value is not None and facts.srvr.value.mode is Mode.LEADER:
-            return
-        run.checkpoint()
-        try:
-            watch.check(facts)
-        except GateFailed as failed:
-            causes = "".join(f"; {evidence.what}" for evidence in failed.gate.evidence)
-            what = f"the first server does not lead: {facts.srvr}{causes}"
-            raise NotHealthyError(what, place=name, remedy=failed.gate.remedy) from None
-        run.clock.wait(run.stop, limit.pause_s(GLANCE_S))
 
 
-@contextlib.contextmanager
-def first_ledger(run: BaseRun, name: str, founder: Server) -> Iterator[tuple[Topology, Members, Ledger]]:
-    """The ensemble and its ledger, by a session on the first server.
-
-    Raises NotHealthyError if that server is not the only member.
-    """
-    topology = topology_of(run.ensemble.survey())
-    alone = Members.of(founder)
-    live = topology.live
-    if live is None or not live.same_list(alone):
-        raise NotHealthyError(f"the members are {live} instead of {alone}", place=name, remedy="zkprov status")
-    client = run.ensemble.clients.connect((run.ensemble.inventory_host(name).client,), run.stop)
-    try:
-        yield topology, live, Ledger.of(run.ensemble, client, run.stop)
-    finally:
-        run.ensemble.servers.disconnect(client)
 
 
-class BootstrapRun(BaseRun):
-    """Creates the first server. `say` gets a line for each action."""
+class BootstrapRun(FirstServerRun):
+    """Creates the first server."""
 
     again = AGAIN
 
     def __init__(self, runner: Runner, plan: BootstrapPlan, say: Callable[[str], None]) -> None:
-        # a later attempt has a higher number, so it can take the hosts over
-        super().__init__(runner, attempt=int(runner.clock.now()))
+        super().__init__(runner, plan.run, say)
         self.plan = plan
-        self.say = say
 
     def create_first_server(self, options: Options) -> None:
         """Returns when the first server leads and the ledger is written.
@@ -105,52 +76,54 @@ class BootstrapRun(BaseRun):
         if self.plan.stage in (Stage.BARE, Stage.BEGUN, Stage.LAID):
             self._start(hosts[0])
         if self.plan.stage is not Stage.FOUNDED:
-            await_first_leader(self, self.plan.host)
+            self.await_first_leader(self.plan.host)
             self._write_ledger(options)
         for host in reversed(hosts):
-            host.fence.release(FenceHolder(self.plan.run, self.attempt))
+            host.fence.release(self.holder)
 
     def _fence(self, hosts: Sequence[Host]) -> None:
         """Fence all hosts, or release those that were taken, or two bootstraps could block each other forever."""
         taken: list[Host] = []
         try:
             for host in hosts:
-                if not host.fence.take(FenceHolder(self.plan.run, self.attempt)):
-                    taken.append(host)  # noqa: PERF401 — it must be complete if the next fence raises
+                was_ours = host.fence.take(self.holder)
+                if not was_ours:
+                    taken.append(host)
         except BusyError:
             for host in reversed(taken):
-                host.fence.release(FenceHolder(self.plan.run, self.attempt))
+                host.fence.release(self.holder)
             raise
 
     def _plan_again(self) -> BootstrapPlan:
         """Check again what has to be done. The hosts are fenced now, so no other run can begin here."""
         health = check_health(self.ensemble.survey())
-        found = plan_founding(health, self.ensemble.inventory, self.plan.run)
-        if isinstance(found, BootstrapPlan):
-            return found
-        if found is None:
+        planned = plan_founding(health, self.ensemble.inventory, self.plan.run)
+        if planned is None:
             raise NotHealthyError("every host is a member already", place=self.plan.ensemble, remedy=CHECK_AGAIN)
-        manual_steps = [what.removesuffix(", then:") for command, what in found.next if not command]
-        what = f"{found} ({'; '.join(found.evidence)})"
-        raise NotHealthyError(what, place=self.plan.ensemble, remedy="\n".join((*manual_steps, CHECK_AGAIN)))
+        if isinstance(planned, Refusal):
+            manual_steps = [_without_lead_in(purpose) for command, purpose in planned.next if not command]
+            raise NotHealthyError(refusal_text(planned), place=self.plan.ensemble, remedy=(*manual_steps, CHECK_AGAIN))
+        return planned
 
     def _install(self, host: Host) -> None:
-        plan = self.plan
-        release = self.ensemble.inventory_host(plan.host).release or ""
-        files = render_first_server(self.ensemble, plan.host, plan.founder, release)
+        name = self.plan.host
+        files = self.render_first_files(name, self.plan.founder)
         self.checkpoint()
         if host.data.has_folders():
             if host.data.has_content():
-                what = "data appeared there since the hosts were checked"
-                raise NotHealthyError(what, place=plan.host, remedy=CHECK_AGAIN)
+                problem = "data appeared there since the hosts were checked"
+                raise NotHealthyError(problem, place=name, remedy=CHECK_AGAIN)
             host.service.stop(STOP_S)
             where = host.data.set_aside(f"set-aside-{self.attempt}")
-            self.say(f"{plan.host}: files of an earlier attempt were moved to {where}")
-        self.say(f"{plan.host}: install, configure ({', '.join(sorted(files))})")
-        self.meters.start("installing", plan.host)
+            self.say(f"{name}: files of an earlier attempt were moved to {where}")
+
+        self.say(f"{name}: install, configure ({', '.join(sorted(files))})")
+        self.meters.start("installing", name)
         host.new_server.install()
         self.checkpoint()
-        host.new_server.configure(dict(files), FenceHolder(plan.run, self.attempt))
+        host.new_server.configure(files, self.holder)
+
+
 
     def _start(self, host: Host) -> None:
         self.say(f"{self.plan.host}: start the first server")
@@ -161,7 +134,7 @@ class BootstrapRun(BaseRun):
     def _write_ledger(self, options: Options) -> None:
         plan = self.plan
         self.meters.start("writing the ledger")
-        with first_ledger(self, plan.host, plan.founder) as (topology, live, ledger):
+        with self.first_session(plan.host, plan.founder) as (topology, live, ledger):
             marks = disks_of(topology) | {plan.founder.id: self.ensemble.host(plan.host).data.mark_disk()}
             up = serving_voters(topology)
             uuid = ledger.ensure(live, up, marks, options.season_s, confirmed=live.voters, founding=True)
@@ -181,7 +154,8 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
         if result is not None and result.exit_code:
             return _continued_by_bootstrap(result)
         missing = hosts_to_add(ensemble)
-        plan = msgspec.structs.replace(plan, others=tuple(n for n in plan.others if n in missing))
+        plan = msgspec.structs.replace(plan, others=tuple(name for name in plan.others if name in missing))
+
     with resumable(AGAIN):
         BootstrapRun(runner, plan, say).create_first_server(options)
         result = _add_others(runner, plan, options) or result
@@ -194,9 +168,17 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
 
 def first_advice(refused: Refusal) -> str:
     """What to do before the bootstrap continues. The bootstrap itself repeats the refused `add-node`."""
-    ways = (way for way in refused.next if not way[0].startswith("zkprov add-node"))
-    command, what = next(ways, Suggestion("zkprov status", ""))
-    return f"{command}  {what}".rstrip() if command else what.removesuffix(", then:")
+    for command, purpose in refused.next:
+        if not command:
+            return _without_lead_in(purpose).line()
+        if not command.startswith(ADD_NODE):
+            return NarrowSuggestion(command, purpose).line()
+    return STATUS.line()
+
+
+def _without_lead_in(what_to_do: str) -> Suggestion:
+    """A manual step of a refusal, without the words that lead to the refusal's next command."""
+    return manual_step(what_to_do.removesuffix(", then:"))
 
 
 def _add_others(runner: Runner, plan: BootstrapPlan, options: Options) -> Result | None:
@@ -205,13 +187,12 @@ def _add_others(runner: Runner, plan: BootstrapPlan, options: Options) -> Result
     result = None
     for role in (Role.PARTICIPANT, Role.OBSERVER):
         missing = hosts_to_add(ensemble)
-        names = [n for n in plan.others if n in missing and ensemble.inventory_host(n).role is role]
+        names = [name for name in plan.others if name in missing and ensemble.inventory_host(name).role is role]
         if not names:
             continue
         addition = request_add(ensemble, names, msgspec.structs.replace(options, role=role), runner.who)
         if isinstance(addition, Refusal):
-            what = f"{addition} ({'; '.join(addition.evidence)})"
-            raise NotHealthyError(what, place=plan.ensemble, remedy=first_advice(addition))
+            raise NotHealthyError(refusal_text(addition), place=plan.ensemble, remedy=first_advice(addition))
         result = runner.apply(addition)
         if result.exit_code:
             break
@@ -220,17 +201,10 @@ def _add_others(runner: Runner, plan: BootstrapPlan, options: Options) -> Result
 
 def _continued_by_bootstrap(result: Result) -> Result:
     """Suggest `bootstrap` instead of `resume` or `add-node`, which would not complete the bootstrap."""
-    ways = (AGAIN if way.startswith(("zkprov resume", "zkprov add-node")) else way for way in result.next)
-    return msgspec.structs.replace(result, next=tuple(dict.fromkeys((*ways, AGAIN))))
+    lines = []
+    for line in result.next:
+        is_replaced = parse_suggestion(line).command.startswith((RESUME.command, ADD_NODE))
+        lines.append(AGAIN if is_replaced else line)
+    return msgspec.structs.replace(result, next=tuple(dict.fromkeys((*lines, AGAIN))))
 
 
-@contextlib.contextmanager
-def resumable(again: str) -> Iterator[None]:
-    """Raises InterruptedRun instead of NotHealthyError, because hosts may have changed. `again`: what continues."""
-    try:
-        yield
-    except NotHealthyError as error:
-        remedy = remedy_of(error) or again
-        if again.partition("  ")[0] not in remedy:
-            remedy += f"\n{again}"
-        raise InterruptedRun(error.problem, place=error.place, remedy=remedy) from None

@@ -48,9 +48,8 @@ def record_brokers_to_restart(run: ActiveRun) -> None:
     watch_kafka(run.ensemble, {broker.chroot for broker in brokers.values()})
 
     limit_s = run.gates.patience_s(REGISTER_S)
-    deadline = Deadline(limit_s, run.clock)
     run.meters.start("waiting for the Kafka brokers to register", limit_s=limit_s)
-    for _ in attempts(deadline, every_s=SURVEY_EVERY_S, pause=run.pause):
+    for _ in run.attempts(timeout_s=limit_s, every_s=SURVEY_EVERY_S):
         survey = run.ensemble.survey(clients=False)
         if brokers.keys() <= _registered_again(survey, brokers):
             break

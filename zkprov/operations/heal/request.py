@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.suggestion import manual_step
 from zkprov.model.suggestion import NARROW_GAP
@@ -136,8 +137,8 @@ def _check_leaders_known(sides: Sequence[Side], health: Health, earlier: Survey)
     if not leaders:
         _check_no_one_sided_incident(health)
         _check_leaders_answer({facts.name for facts in survey.servers}, survey)
-        status = Suggestion("zkprov status", "if members are lost for good: zkprov recover")
-        raise NotHealthyError("no server leads", place=survey.ensemble, remedy=status.line(NARROW_GAP))
+        status = NarrowSuggestion("zkprov status", "if members are lost for good: zkprov recover")
+        raise NotHealthyError("no server leads", place=survey.ensemble, remedy=status)
     if len(leaders) > 1:
         gate = one_leader(health.topology, earlier=earlier)
         if gate.verdict is Verdict.UNKNOWN:

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from zkprov.engine.run.suggestions import RunError
+from zkprov.engine.run.suggestions import suggestions_for
+from zkprov.engine.run.suggestions import each_once
+from zkprov.model.suggestion import Suggestions
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.suggestion import STATUS
@@ -26,7 +30,7 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.texts import remedy_of, stop_text
+from zkprov.engine.run.texts import describe_stop, time_limit_evidence
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import live_of
@@ -137,25 +141,22 @@ class HealRun(HealSteps):
         except ZkprovError as error:
             return self._stopped_result(error, fenced=True)
 
-    def _stopped_result(self, error: GateFailed | ZkprovError, *, fenced: bool = False) -> Result:
+    def _stopped_result(self, error: RunError, *, fenced: bool = False) -> Result:
         """The result of a failed run, which ends here if no server can have been stopped."""
         step = self.current_step
-        gate = error.gate if isinstance(error, GateFailed) else None
-        why = gate.summary if gate else str(error)
+        gate = error.gate.name if isinstance(error, GateFailed) else ""
         self.events.step = step.number
-        self.events.try_emit(StepFailed(step=step.name, host=step.host, why=why, gate=gate.name if gate else ""))
+        self.events.try_emit(StepFailed(step=step.name, host=step.host, why=str(error), gate=gate))
 
-        headline, evidence = stop_text(self.plan, step, gate or why)
-        if isinstance(error, GateFailed) and error.limit is not None:
-            evidence = (*evidence, str(error.limit))
+        stop = describe_stop(self.plan, step, error)
         result = Result(
             run=self.plan.id,
             state=State.STOPPED,
             exit_code=ExitCode.INTERRUPTED,
-            headline=headline,
-            evidence=evidence,
+            headline=stop.headline,
+            evidence=(*stop.evidence, *time_limit_evidence(error)),
             stands=self.stands,
-            next=_how_to_continue(error),
+            next=suggestion_lines(_how_to_continue(error)),
         )
 
         interrupted = isinstance(error, InterruptedRun) or self.stop.is_set()
@@ -166,7 +167,7 @@ class HealRun(HealSteps):
                 state=State.ABORTED,
                 exit_code=ExitCode.NOT_HEALTHY if isinstance(error, GateFailed) else error.exit_code,
                 stands="no server was stopped",
-                next=_remedy_lines(error),
+                next=suggestion_lines(each_once(*suggestions_for(error))),
             )
         self.try_record_end(result.state)
         return emit_run_ended(self, result, step=self.events.step)
@@ -191,17 +192,13 @@ def _with_ledger_advice(aborted: Result) -> Result:
     return msgspec.structs.replace(aborted, evidence=(remains, *aborted.evidence), next=suggestion_lines(suggestions))
 
 
-def _how_to_continue(error: GateFailed | ZkprovError) -> tuple[str, ...]:
+def _how_to_continue(error: RunError) -> Suggestions:
     if isinstance(error, StaleError):
         # the sides have changed, so this plan cannot continue
-        return suggestion_lines((ABORT, HEAL_AGAIN))
-    return _remedy_lines(error, RESUME, ABORT)
+        return (ABORT, HEAL_AGAIN)
+    return each_once(*suggestions_for(error), RESUME, ABORT)
 
 
-def _remedy_lines(error: GateFailed | ZkprovError, *afterwards: Suggestion) -> tuple[str, ...]:
-    """The remedy of the error, and then `afterwards`. No line is repeated."""
-    lines = (*remedy_of(error).splitlines(), *suggestion_lines(afterwards))
-    return tuple(dict.fromkeys(lines))
 
 
 

@@ -9,6 +9,7 @@ machine.
 
 from __future__ import annotations
 
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.suggestion import manual_step
 from zkprov.model.suggestion import NARROW_GAP
@@ -462,7 +463,7 @@ def _no_record_error(named: str, ensemble: str) -> BadInput:
     name_folders = manual_step("name the folders: zkprov salvage from HOST:DATADIR … -o FILE")
     no_record = f"this machine and {ensemble} have no record of"
     if named == LAST:
-        show_split = Suggestion("zkprov heal --plan  # shows whether there is a split")
+        show_split = NarrowSuggestion("zkprov heal --plan", "# shows whether there is a split")
         return BadInput(f"{no_record} a heal", remedy=(show_split, name_folders))
     return BadInput(f"{no_record} heal {named}, and there is no folder {named}", remedy=(LIST_HEALS, name_folders))
 

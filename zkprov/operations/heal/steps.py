@@ -6,6 +6,7 @@ copied. No server comes back before one quorum is proved, because fenced servers
 
 from __future__ import annotations
 
+from zkprov.engine.run.active_run import StepReport
 from zkprov.model.suggestion import STATUS
 from zkprov.system.waiting import Deadline
 from zkprov.checks.verdict import failed_gate
@@ -80,7 +81,7 @@ class HealSteps(QuorumlessRun):
     def split(self) -> Split:
         return split_of(self.plan)
 
-    def act(self, step: Step) -> tuple[str, float]:
+    def act(self, step: Step) -> StepReport:
         acts = {
             StepKind.FREEZE: self._freeze,
             StepKind.FENCE: self._fence,
@@ -88,7 +89,7 @@ class HealSteps(QuorumlessRun):
             StepKind.SEED: self._seed,
             StepKind.ELECT: self._elect,
         }
-        return acts[step.kind](step), 0.0
+        return StepReport(acts[step.kind](step))
 
     @property
     def _fence_steps(self) -> list[Step]:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import STATUS
 from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
 from zkprov.engine.journal.event_kinds import RunEnded
 from zkprov.engine.journal.events import Events
@@ -23,45 +26,45 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
 
     Raises BusyError if the recovery is not what is meant, is running, or has moved data.
     """
-    name = begun.recovery.ensemble
-    noun = begun.recovery.noun
-    go_on = f"{begun.recovery.command}    continues it"
+    recovery = begun.recovery
     if ledger_only or only not in ("", begun.id):
-        remedy = f"{go_on}\nzkprov abort {begun.id}    ends it, if it has moved no data"
-        raise BusyError(f"its {noun} is unfinished", place=name, remedy=remedy)
+        remedy = (
+            Suggestion(recovery.command, "continues it"),
+            Suggestion(f"zkprov abort {begun.id}", "ends it, if it has moved no data"),
+        )
+        raise BusyError(f"its {recovery.noun} is unfinished", place=recovery.ensemble, remedy=remedy)
     record = runner.journal.get_run(begun.id)
     if record is not None:
         runner.take_process_lock(record.id, record.attempt)
     survey = runner.ensemble.survey(clients=False)
     if has_moved_data(begun, survey):
-        go_on = "\n".join((*how_to_reach(unread_hosts(survey, begun.needed_hosts)), go_on))
-        if begun.recovery.restore:
-            go_on += "\nzkprov backup list    shows other backups; a restore of one replaces it"
-        raise BusyError(f"its {noun} has moved data aside, and cannot be aborted", place=name, remedy=go_on)
+        raise _too_late_error(begun, survey)
 
-    left = RecoverRun(runner, begun, lambda _: None).give_up()
-    headline = f"Aborted {noun} {begun.id}."
+    remaining_fences = RecoverRun(runner, begun, say=lambda _: None).give_up()
+    result = Result(
+        run=begun.id,
+        state=State.ABORTED,
+        exit_code=ExitCode.NOT_HEALTHY if remaining_fences else ExitCode.DONE,
+        headline=f"Aborted {recovery.noun} {begun.id}.",
+        evidence=tuple(remaining_fences),
+        stands="its backups remain, and servers that it has stopped are still down",
+        next=(STATUS.line(),),
+    )
     if record is not None:
         runner.journal.finish(record.id, State.ABORTED, runner.clock.now())
         events = Events(record.id, runner.clock.now, [runner.journal.record])
-        events.try_emit(
-            RunEnded(
-                state=str(State.ABORTED),
-                exit_code=ExitCode.NOT_HEALTHY if left else ExitCode.DONE,
-                headline=headline,
-                next=[],
-            )
-        )
-    stands = "its backups remain, and servers that it has stopped are still down"
-    return Result(
-        begun.id,
-        State.ABORTED,
-        ExitCode.NOT_HEALTHY if left else ExitCode.DONE,
-        headline,
-        tuple(left),
-        stands=stands,
-        next=("zkprov status",),
-    )
+        events.try_emit(RunEnded(state=str(result.state), exit_code=result.exit_code, headline=result.headline, next=[]))
+    return result
+
+
+def _too_late_error(begun: UnfinishedRecovery, survey: Survey) -> BusyError:
+    recovery = begun.recovery
+    unread = unread_hosts(survey, begun.needed_hosts)
+    remedy = [*map(manual_step, how_to_reach(unread)), Suggestion(recovery.command, "continues it")]
+    if recovery.restore:
+        remedy.append(Suggestion("zkprov backup list", "shows other backups; a restore of one replaces it"))
+    problem = f"its {recovery.noun} has moved data aside, and cannot be aborted"
+    return BusyError(problem, place=recovery.ensemble, remedy=remedy)
 
 
 def has_moved_data(begun: UnfinishedRecovery, survey: Survey) -> bool:

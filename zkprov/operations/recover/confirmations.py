@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import NARROW_GAP
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
@@ -39,7 +41,8 @@ class WithoutData(NamedTuple):
         return WIPED if has_empty_disk(self.facts) else DEAD
 
     def confirmed(self, why: str) -> LostVoter:
-        return LostVoter(self.server, self.name, "wiped" if self.option == WIPED else "destroyed", why)
+        fate = "wiped" if self.option == WIPED else "destroyed"
+        return LostVoter(server=self.server, host=self.name, fate=fate, why=why)
 
     def __str__(self) -> str:
         if self.option == WIPED:
@@ -53,48 +56,67 @@ def has_empty_disk(facts: ServerFacts | None) -> bool:
     """Whether the disk was read, and has no transaction."""
     if facts is None:
         return False
-    return facts.disk.outcome is Outcome.ABSENT or (facts.disk.value is not None and is_blank(facts.disk.value))
+    if facts.disk.outcome is Outcome.ABSENT:
+        return True
+    return facts.disk.value is not None and is_blank(facts.disk.value)
 
 
-def match_confirmations(
-    servers: Sequence[WithoutData], attested: Attested, otherwise: str
-) -> tuple[list[LostVoter], list[WithoutData]]:
-    """The servers that the operator has confirmed, and the others.
+class Confirmations(NamedTuple):
+    """The servers without data that the operator has confirmed, and those that still lack a confirmation."""
 
-    Raises BadInput for the wrong option, and for another server. `otherwise` follows its name in that message.
-    """
+    confirmed: list[LostVoter]
+    missing: list[WithoutData]
+
+
+def match_confirmations(servers: Sequence[WithoutData], attested: Attested, otherwise: str) -> Confirmations:
+    """Raises BadInput for the wrong option, and for another server. `otherwise` follows its name in that message."""
     reasons = {DEAD: attested.dead, WIPED: attested.wiped}
-    used: set[str] = set()
-    found = []
+    used_keys = set()
+    confirmed = []
     missing = []
     for one in servers:
-        keys = (one.name, str(one.server.id))
-        said = {option: next((k for k in keys if k in given), None) for option, given in reasons.items()}
-        used |= {key for key in said.values() if key is not None}
-        right, wrong = (WIPED, DEAD) if one.option == WIPED else (DEAD, WIPED)
-        if said[wrong] is not None:
-            remedy = f"{right} {one.name}=WHY, if that is so"
-            raise BadInput(_why_wrong_option(one), place=f"{wrong} {said[wrong]}", remedy=remedy)
-        if (key := said[right]) is None:
+        other_option = DEAD if one.option == WIPED else WIPED
+        if (wrong_key := _key_for(one, reasons[other_option])) is not None:
+            remedy = f"{one.option} {one.name}=WHY, if that is so"
+            raise BadInput(_why_wrong_option(one), place=f"{other_option} {wrong_key}", remedy=remedy)
+
+        key = _key_for(one, reasons[one.option])
+        if key is None:
             missing.append(one)
-        elif why := reasons[right][key].strip():
-            found.append(one.confirmed(why))
-        else:
-            raise BadInput("no reason", place=f"{right} {key}", remedy=f"{right} {key}=WHY: how it is known")
-    if unknown := sorted({*attested.dead, *attested.wiped} - used):
-        raise BadInput(f"{unknown[0]} {otherwise}", place=f"{DEAD}, {WIPED}", remedy="zkprov status  shows all servers")
-    return found, missing
+            continue
+        why = reasons[one.option][key].strip()
+        if not why:
+            raise BadInput("no reason", place=f"{one.option} {key}", remedy=f"{one.option} {key}=WHY: how it is known")
+        used_keys.add(key)
+        confirmed.append(one.confirmed(why))
+
+    if unknown := sorted({*attested.dead, *attested.wiped} - used_keys):
+        status = Suggestion("zkprov status", "shows all servers").line(NARROW_GAP)
+        raise BadInput(f"{unknown[0]} {otherwise}", place=f"{DEAD}, {WIPED}", remedy=status)
+    return Confirmations(confirmed, missing)
+
+
+def _key_for(one: WithoutData, reasons: Mapping[str, str]) -> str | None:
+    """The name or the id by which the operator has named the server; None if by neither."""
+    return next((key for key in (one.name, str(one.server.id)) if key in reasons), None)
 
 
 def _why_wrong_option(one: WithoutData) -> str:
     if one.option == WIPED:
         return "its host answers, and its disk is empty"
-    return "its disk was not seen to be empty" + (f" ({one.facts.disk})" if one.facts else "")
+    if one.facts is None:
+        return "its disk was not seen to be empty"
+    return f"its disk was not seen to be empty ({one.facts.disk})"
 
 
-def confirming_options(found: Iterable[LostVoter], missing: Iterable[WithoutData]) -> str:
+def confirming_options(confirmed: Iterable[LostVoter], missing: Iterable[WithoutData]) -> str:
     """The end of a command that confirms all these servers, with the placeholder WHY for the missing ones."""
-    lost = (*found, *(one.confirmed("WHY") for one in missing))
-    return "".join(
-        shell_command(" {:text} {}={:text}", WIPED if one.fate == "wiped" else DEAD, one.host, one.why) for one in lost
-    )
+    options = ""
+    for lost in (*confirmed, *(one.confirmed("WHY") for one in missing)):
+        option = WIPED if lost.fate == "wiped" else DEAD
+        options += shell_command(" {:text} {}={:text}", option, lost.host, lost.why)
+    return options
+
+
+
+

@@ -9,6 +9,8 @@ configuration could take it over.
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import manual_step
+from collections.abc import Iterable
 from collections.abc import Mapping
 from itertools import combinations, islice
 from typing import NamedTuple
@@ -43,13 +45,25 @@ from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 from zkprov.plan.server_lines import lost_address_notes
 from zkprov.proof import prove
+from zkprov.proof.prove import Proof
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 
 STATUS = Suggestion("zkprov status", "shows all servers")
 RECOVER = Suggestion("zkprov recover", AGAIN)
 BACKUPS = Suggestion("zkprov backup restore --dry-run", "shows how the newest backup would be restored")
-TRIED = 5000
+MOST_SETS_TRIED = 5000
 """How many sets of missing servers are tried, the smallest first, to find one that completes a quorum."""
+
+
+class _Rank(NamedTuple):
+    """The order in which ZooKeeper prefers disks."""
+
+    epoch: int
+    zxid: int
+    id: int
+
+    def is_behind(self, other: _Rank) -> bool:
+        return (self.epoch, self.zxid) < (other.epoch, other.zxid)
 
 
 def plan_recovery(
@@ -62,268 +76,380 @@ def plan_recovery(
     Raises BadInput if the operator confirms an unknown server, or something that the survey disproves.
     """
     survey = health.topology.survey
-    if (serving := [f for f in survey.servers if f.serving]) and health.topology.live is not None:
-        return _still_serves(health, serving)
-    base = newest_list(survey, inventory)
+    serving = [facts for facts in survey.servers if facts.serving]
+    if serving and health.topology.live is not None:
+        return _refuse_while_serving(health, serving)
+
+    base = _newest_configuration(survey, inventory)
     if base is None:
-        evidence = tuple(f"{f.name}: {f.disk}" for f in survey.servers)
-        ways = (("", "make the files on these hosts readable"), RECOVER, BACKUPS)
         return Refusal(
             Rule.ASK_EVERY_SERVER,
             "no disk has a readable configuration.",
-            evidence,
-            ways,
+            evidence=tuple(f"{facts.name}: {facts.disk}" for facts in survey.servers),
+            next=(manual_step("make the files on these hosts readable"), RECOVER, BACKUPS),
             exit_code=ExitCode.NOT_HEALTHY,
         )
-    voters = [s for s in base.servers if s.votes]
-    hosts = {s.id: next((h for h in inventory.hosts if h.is_server(s)), None) for s in base.servers}
-    survivors = []
-    without = []
-    for server in voters:
-        host = hosts[server.id]
-        disk = survey.disk(host.name) if host else None
-        if host is None or disk is None or is_blank(disk):
-            without.append(server)
-            continue
-        if disk.my_id != server.id:
-            return _refuse_half_disk(server, host, disk)
-        far = reached.get(host.name, "its data was not read")
-        if isinstance(far, str) or far.damaged:
-            return _refuse_unread(host, far if isinstance(far, str) else far.damaged)
-        survivors.append(Survivor(server.id, host.name, newest_on(disk) or base, far))
-    if base.quorums.contains_quorum(frozenset(s.id for s in survivors)):
-        return _not_lost(base, survivors)
-    if base.hierarchical:
-        return _groups(base, survivors, without, hosts)
-    gone = _lost_voters(base, without, hosts, survey, attested)
-    empty = [host.name for s in without if (host := hosts[s.id]) and survey.disk(host.name) is not None]
-    if isinstance(gone, Refusal) and len(empty) == len(voters):
+    return _RecoveryPlanner(base, survey, inventory).plan(reached, attested)
+
+
+class _RecoveryPlanner:
+    """Plans the recovery of an ensemble in which no server serves. `base`: its newest configuration."""
+
+    def __init__(self, base: Members, survey: Survey, inventory: Inventory) -> None:
+        self.base = base
+        self.survey = survey
+        self.inventory = inventory
+
+    def plan(self, reached: Mapping[str, DataExtent | str], attested: Attested) -> Recovery | Refusal:
+        survivors = self._find_survivors(reached)
+        if isinstance(survivors, Refusal):
+            return survivors
+        surviving_ids = frozenset(survivor.id for survivor in survivors)
+        if self.base.quorums.contains_quorum(surviving_ids):
+            return _refuse_quorum_has_data(self.base, survivors)
+
+        without_data = [server for server in self.base.servers if server.votes and server.id not in surviving_ids]
+        if self.base.hierarchical:
+            return self._refuse_groups(survivors, without_data)
+        gone = self._confirm_lost(without_data, attested)
+        if not survivors:
+            return self._refuse_without_survivors(without_data, gone)
+        if isinstance(gone, Refusal):
+            return gone
+
+        survivors.sort(key=self._rank, reverse=True)
+        return self._refuse_older_configuration(survivors) or self._rebuild(survivors, gone)
+
+    def _host_of(self, server: Server) -> InventoryHost | None:
+        return next((host for host in self.inventory.hosts if host.is_server(server)), None)
+
+    def _find_survivors(self, reached: Mapping[str, DataExtent | str]) -> list[Survivor] | Refusal:
+        """The voters whose disks have data; refused if that of one cannot be judged."""
+        survivors = []
+        for server in self.base.servers:
+            host = self._host_of(server)
+            if not server.votes or host is None:
+                continue
+            disk = self.survey.disk(host.name)
+            if disk is None or is_blank(disk):
+                continue
+            if disk.my_id != server.id:
+                return _refuse_half_disk(server, host, disk)
+
+            extent = reached.get(host.name, "its data was not read")
+            if isinstance(extent, str):
+                return _refuse_unread(host, extent)
+            if extent.damaged:
+                return _refuse_unread(host, extent.damaged)
+            survivors.append(Survivor(server.id, host.name, members=newest_on(disk) or self.base, reached=extent))
+        return survivors
+
+    def _rank(self, survivor: Survivor) -> _Rank:
+        """A disk that was partly wiped can have kept a later epoch than its data, so the epoch of its last zxid counts."""
+        disk = self.survey.disk(survivor.host)
+        if disk is None or not disk.wiped:
+            return _Rank(*survivor.rank)
+        zxid = survivor.reached.zxid
+        return _Rank(epoch=zxid >> 32, zxid=zxid, id=survivor.id)
+
+    def _confirm_lost(self, without_data: list[Server], attested: Attested) -> list[LostVoter] | Refusal:
+        """The voters without data, as the operator confirms them; refused if one is not confirmed.
+
+        Each needs the option that fits: `--wiped` if its disk is empty, otherwise `--dead`.
+        """
+        servers = [self._describe_lost(server) for server in without_data]
+        otherwise = f"is not a voter without data; the members are {self.base}"
+        confirmed, missing = match_confirmations(servers, attested, otherwise)
+        if not missing:
+            return confirmed
+        return Refusal(
+            Rule.ONE_QUORUM,
+            "confirm that the missing voters will not come back.",
+            evidence=(*map(str, missing), "with their data, they could elect another leader"),
+            next=(Suggestion("zkprov recover" + confirming_options(confirmed, missing), REPLACE_WHY),),
+        )
+
+    def _describe_lost(self, server: Server) -> WithoutData:
+        host = self._host_of(server)
+        name = host.name if host else plain_name(str(client_of(server) or server.address.host))
+        with_its_id = next((facts for facts in self.survey.servers if facts.id == server.id), None)
+        return WithoutData(server, name, facts=self.survey.by_name(name) or with_its_id)
+
+    def _refuse_without_survivors(self, voters: list[Server], gone: list[LostVoter] | Refusal) -> Refusal:
+        headline = "no voter has any data left."
+        if not isinstance(gone, Refusal):
+            return Refusal(Rule.ASK_EVERY_SERVER, headline, evidence=tuple(map(str, gone)), next=(BACKUPS,))
+
+        hosts = [self._host_of(server) for server in voters]
+        empty = [host.name for host in hosts if host and self.survey.disk(host.name) is not None]
+        if len(empty) < len(voters):
+            return gone
         # no confirmation could lead to a recovery
-        seen = tuple(f"{name}: its disk is empty" for name in empty)
-        mount = ("", "if a disk is only not mounted, mount it")
-        return Refusal(Rule.ASK_EVERY_SERVER, "no voter has any data left.", seen, (mount, BACKUPS))
-    if isinstance(gone, Refusal):
-        return gone
-    if not survivors:
-        return Refusal(Rule.ASK_EVERY_SERVER, "no voter has any data left.", tuple(map(str, gone)), (BACKUPS,))
-    survivors.sort(key=lambda s: _rank(s, survey), reverse=True)
-    best = survivors[0]
-    if (newer := next((s for s in survivors if s.members.version > best.members.version), None)) is not None:
-        evidence = (str(best), str(newer), f"the newest known configuration is {base.version_hex}")
-        headline = f"{best.host} has the newest data, but an older configuration than {newer.host}."
-        choose = ("", 'choose one of them, and move the disk of the other aside: docs/incidents.md, "No quorum"')
-        return Refusal(Rule.ASK_EVERY_SERVER, headline, evidence, (choose, RECOVER))
-    return _plan(base, survivors, gone, hosts, inventory, survey)
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            headline,
+            evidence=tuple(f"{name}: its disk is empty" for name in empty),
+            next=(manual_step("if a disk is only not mounted, mount it"), BACKUPS),
+        )
+
+    def _refuse_groups(self, survivors: list[Survivor], without_data: list[Server]) -> Refusal:
+        """Refuse to rebuild an ensemble with quorum groups, and name the servers that would complete a quorum."""
+        ranked = sorted(survivors, key=lambda survivor: survivor.rank, reverse=True)
+        evidence = [f"has data: {survivor}" for survivor in ranked]
+        evidence.append(f"these are not a quorum: {self.base.quorums.describe()}")
+
+        suggestions = []
+        if needed := self._fewest_for_quorum(survivors, without_data):
+            names = ", ".join(map(self._name_of, needed))
+            result = "that completes a quorum, and nothing is lost"
+            suggestions.append(manual_step(f"if possible, bring {names} back with their disks: {result}"))
+        suggestions.append(manual_step('or rebuild it manually, without groups: docs/recover.md, "A list with groups"'))
+        headline = "zkprov cannot rebuild an ensemble with quorum groups."
+        return Refusal(Rule.DYNAMIC_CONFIG, headline, evidence=tuple(evidence), next=tuple(suggestions))
+
+    def _fewest_for_quorum(self, survivors: list[Survivor], without_data: list[Server]) -> tuple[Server, ...]:
+        """The fewest servers that would complete a quorum if they came back; empty if none are found."""
+        surviving_ids = frozenset(survivor.id for survivor in survivors)
+        sizes = range(1, len(without_data) + 1)
+        candidates = (servers for size in sizes for servers in combinations(without_data, size))
+        for servers in islice(candidates, MOST_SETS_TRIED):
+            if self.base.quorums.contains_quorum(surviving_ids | {server.id for server in servers}):
+                return servers
+        return ()
+
+    def _name_of(self, server: Server) -> str:
+        host = self._host_of(server)
+        return host.name if host else f"server {server.id}"
+
+    def _refuse_older_configuration(self, ranked: list[Survivor]) -> Refusal | None:
+        best = ranked[0]
+        newer = next((other for other in ranked if other.members.version > best.members.version), None)
+        if newer is None:
+            return None
+        choose = manual_step('choose one of them, and move the disk of the other aside: docs/incidents.md, "No quorum"')
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            f"{best.host} has the newest data, but an older configuration than {newer.host}.",
+            evidence=(str(best), str(newer), f"the newest known configuration is {self.base.version_hex}"),
+            next=(choose, RECOVER),
+        )
+
+    def _rebuild(self, ranked: list[Survivor], gone: list[LostVoter]) -> Recovery | Refusal:
+        """The recovery from the first of the `ranked` survivors, if it is proved safe."""
+        best = ranked[0]
+        server = self.base.get(best.id)
+        if server is None:
+            raise AssertionError(best)
+        founder = msgspec.structs.replace(server, role=Role.PARTICIPANT)
+        proof = prove.prove(_state_after(founder, ranked, gone, self.survey))
+        if not proof.safe:
+            aside = manual_step("find out which configuration is right, and move the disk with the other one aside")
+            return refuse_second_leader(proof, Suggestion("zkprov prove", "shows which"), aside, RECOVER)
+
+        others = self._other_hosts(best, gone)
+        # voters come first, because observers do not help to survive a failure
+        names = [host.name for host in sorted(others, key=lambda host: host.role is Role.OBSERVER)]
+        with_files = [name for name in names if self._disk_outcome(name) is Outcome.OK]
+        notes = self._loss_notes(ranked, gone)
+        for host in others:
+            notes += lost_address_notes(host, self.base)
+        return Recovery(
+            ensemble=self.inventory.ensemble,
+            base=self.base,
+            founder=founder,
+            host=best.host,
+            survivors=tuple(ranked),
+            gone=tuple(gone),
+            hosts=(best.host, *with_files),
+            others=tuple(names),
+            proof=proof_text(proof.servers, proof.lists),
+            notes=tuple(notes),
+        )
+
+    def _other_hosts(self, first: Survivor, gone: list[LostVoter]) -> list[InventoryHost]:
+        """The hosts of the other members that can be added again."""
+        excluded = {first.host, *(lost.host for lost in gone if lost.fate == "destroyed")}
+        members = [host for host in self.inventory.hosts if any(map(host.is_server, self.base.servers))]
+        reachable = [host for host in members if self._disk_outcome(host.name) in (Outcome.OK, Outcome.ABSENT)]
+        return [host for host in reachable if host.name not in excluded]
+
+    def _disk_outcome(self, name: str) -> Outcome | None:
+        facts = self.survey.by_name(name)
+        return facts.disk.outcome if facts else None
+
+    def _loss_notes(self, ranked: list[Survivor], gone: list[LostVoter]) -> list[str]:
+        best = ranked[0]
+        lost_hosts = ", ".join(lost.host for lost in gone)
+        loss = f"writes after zxid {best.reached.zxid:#x} that only {lost_hosts} had are lost"
+        if last_ms := max(survivor.reached.last_ms for survivor in ranked):
+            loss += f"; the last remaining write is from {utc(last_ms)}"
+
+        behind = [other for other in ranked[1:] if self._rank(other).is_behind(self._rank(best))]
+        older = [f"{one.host} has older data (up to {one.reached.zxid:#x}); it is moved aside, not merged" for one in behind]
+        return [loss, *older]
 
 
-def _rank(survivor: Survivor, survey: Survey) -> tuple[int, int, int]:
-    """A disk that was partly wiped can have kept a later epoch than its data, so the epoch of its last zxid counts."""
-    disk = survey.disk(survivor.host)
-    zxid = survivor.reached.zxid
-    return (zxid >> 32, zxid, survivor.id) if disk is not None and disk.wiped else survivor.rank
-
-
-def newest_list(survey: Survey, inventory: Inventory) -> Members | None:
+def _newest_configuration(survey: Survey, inventory: Inventory) -> Members | None:
     """The newest configuration on a disk of the inventory's hosts, committed or not, that names its own server."""
-    found = []
+    candidates = []
     for host in inventory.hosts:
         disk = survey.disk(host.name)
-        members = newest_on(disk) if disk else None
-        if disk is not None and members is not None and disk.has_data and disk.my_id in members.ids:
-            found.append(members)
-    return max(found, key=lambda m: (m.version, len(m.servers)), default=None)
+        if disk is None or not disk.has_data:
+            continue
+        members = newest_on(disk)
+        if members is not None and disk.my_id in members.ids:
+            candidates.append(members)
+    return max(candidates, key=lambda members: (members.version, len(members.servers)), default=None)
 
 
 def newest_on(disk: Disk) -> Members | None:
     """The newest configuration on the disk, committed or not."""
-    lists = [x.members for x in (disk.acting, disk.next if disk.reconfig_enabled else None) if x is not None]
-    return max((m for m in lists if m.servers), key=lambda m: m.version, default=None)
+    files = [disk.acting, disk.next] if disk.reconfig_enabled else [disk.acting]
+    candidates = [file.members for file in files if file is not None and file.members.servers]
+    return max(candidates, key=lambda members: members.version, default=None)
 
 
-def _still_serves(health: Health, serving: list[ServerFacts]) -> Refusal | None:
+def _refuse_while_serving(health: Health, serving: list[ServerFacts]) -> Refusal | None:
     """Refuse to rebuild an ensemble that serves, unless it is healthy: then there is nothing to do."""
     if health.condition is Condition.UNSAFE:
-        incident = next(iter(health.incidents), None)
-        bad = next(g for g in health.gates if g.unsafe and g.verdict is Verdict.FAIL)
-        evidence = tuple(str(e) for e in (incident.evidence if incident else bad.evidence)[:5])
-        headline = f"the ensemble has a quorum, but is unsafe: {incident or f'{bad.gate}: {bad.summary}'}."
-        ways = (Suggestion("zkprov heal --plan", "compares the sides and shows the repair"), STATUS)
-        return Refusal(Rule.ONE_QUORUM, headline, evidence, ways)
+        return _refuse_unsafe(health)
     if health.spare >= 0:
         return None
-    evidence = tuple(f"{f.name} serves" + (f" as {f.srvr.value.mode}" if f.srvr.value else "") for f in serving[:5])
-    headline = "a server still serves, so the quorum is not lost for good."
     return Refusal(
         Rule.ASK_EVERY_SERVER,
-        headline,
-        evidence,
-        (STATUS, Suggestion("zkprov heal --plan", "repairs a split")),
+        "a server still serves, so the quorum is not lost for good.",
+        evidence=tuple(map(_describe_serving, serving[:5])),
+        next=(STATUS, Suggestion("zkprov heal --plan", "repairs a split")),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _groups(
-    base: Members, survivors: list[Survivor], without: list[Server], hosts: Mapping[int, InventoryHost | None]
-) -> Refusal:
-    """Refuse to rebuild an ensemble with quorum groups.
+def _describe_serving(facts: ServerFacts) -> str:
+    srvr = facts.srvr.value
+    return f"{facts.name} serves as {srvr.mode}" if srvr else f"{facts.name} serves"
 
-    Names the fewest servers that would complete a quorum if they came back.
-    """
-    left = frozenset(s.id for s in survivors)
-    evidence = [f"has data: {s}" for s in sorted(survivors, key=lambda s: s.rank, reverse=True)]
-    evidence.append(f"these are not a quorum: {base.quorums.describe()}")
-    sizes = range(1, len(without) + 1)
-    some = (frozenset(s.id for s in back) for n in sizes for back in combinations(without, n))
-    fewest = next((ids for ids in islice(some, TRIED) if base.quorums.contains_quorum(left | ids)), None)
-    ways = [("", 'or rebuild it manually, without groups: docs/recover.md, "A list with groups"')]
-    if fewest:
-        names = ", ".join(h.name if (h := hosts[s.id]) else f"server {s.id}" for s in without if s.id in fewest)
-        result = "that completes a quorum, and nothing is lost"
-        ways.insert(0, ("", f"if possible, bring {names} back with their disks: {result}"))
+
+def _refuse_unsafe(health: Health) -> Refusal:
+    if health.incidents:
+        danger = str(health.incidents[0])
+        evidence = health.incidents[0].evidence
+    else:
+        gate = next(gate for gate in health.gates if gate.unsafe and gate.verdict is Verdict.FAIL)
+        danger = f"{gate.gate}: {gate.summary}"
+        evidence = gate.evidence
     return Refusal(
-        Rule.DYNAMIC_CONFIG, "zkprov cannot rebuild an ensemble with quorum groups.", tuple(evidence), tuple(ways)
+        Rule.ONE_QUORUM,
+        f"the ensemble has a quorum, but is unsafe: {danger}.",
+        evidence=tuple(map(str, evidence[:5])),
+        next=(Suggestion("zkprov heal --plan", "compares the sides and shows the repair"), STATUS),
     )
 
 
-def _not_lost(base: Members, survivors: list[Survivor]) -> Refusal:
-    names = ", ".join(s.host for s in survivors)
-    headline = f"a quorum still has its data: {names}."
-    command = f"zkprov restart --only {','.join(s.host for s in survivors)}"
-    start = (command, f"starts those that are down; they are a quorum of {base}")
+def _refuse_quorum_has_data(base: Members, survivors: list[Survivor]) -> Refusal:
+    names = [survivor.host for survivor in survivors]
+    start = Suggestion(f"zkprov restart --only {','.join(names)}", f"starts those that are down; they are a quorum of {base}")
     return Refusal(
         Rule.ASK_EVERY_SERVER,
-        headline,
-        tuple(str(s) for s in survivors),
-        (start, STATUS),
+        f"a quorum still has its data: {', '.join(names)}.",
+        evidence=tuple(map(str, survivors)),
+        next=(start, STATUS),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
 def _refuse_half_disk(server: Server, host: InventoryHost, disk: Disk) -> Refusal:
-    headline = f"{host.name} has data of another server, or only part of its own."
-    evidence = (f"its myid is {'missing' if disk.my_id is None else disk.my_id}, not {server.id}", *disk.problems)
-    aside = ("", f"find out which: restore its files, or move {_folders(host)} aside")
-    return Refusal(Rule.ASK_EVERY_SERVER, headline, evidence, (aside, RECOVER), exit_code=ExitCode.NOT_HEALTHY)
-
-
-def _folders(host: InventoryHost) -> str:
-    return " and ".join(dict.fromkeys((host.data_dir, host.data_log_dir)))
+    my_id = "missing" if disk.my_id is None else disk.my_id
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        f"{host.name} has data of another server, or only part of its own.",
+        evidence=(f"its myid is {my_id}, not {server.id}", *disk.problems),
+        next=(manual_step(f"find out which: restore its files, or move {_data_folders(host)} aside"), RECOVER),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _refuse_unread(host: InventoryHost, why: str) -> Refusal:
-    headline = f"cannot determine the last write on the disk of {host.name}."
-    look = ("", f"make {host.data_dir} on {host.name} readable; if it is damaged, look at it first")
-    aside = ("", f"if its data is lost, move {_folders(host)} aside")
-    return Refusal(Rule.ASK_EVERY_SERVER, headline, (why,), (look, aside, RECOVER), exit_code=ExitCode.NOT_HEALTHY)
-
-
-def _lost_voters(
-    base: Members,
-    without: list[Server],
-    hosts: Mapping[int, InventoryHost | None],
-    survey: Survey,
-    attested: Attested,
-) -> list[LostVoter] | Refusal:
-    """The voters without data, as the operator confirms them; refused if one is not confirmed.
-
-    Each needs the option that fits: `--wiped` if its disk is empty, otherwise `--dead`.
-    """
-    servers = []
-    for server in without:
-        host = hosts[server.id]
-        name = host.name if host else plain_name(str(client_of(server) or server.address.host))
-        facts = survey.by_name(name) or next((f for f in survey.servers if f.id == server.id), None)
-        servers.append(WithoutData(server, name, facts))
-    found, missing = match_confirmations(servers, attested, f"is not a voter without data; the members are {base}")
-    if not missing:
-        return found
-    evidence = (*map(str, missing), "with their data, they could elect another leader")
-    again = ("zkprov recover" + confirming_options(found, missing), REPLACE_WHY)
-    return Refusal(Rule.ONE_QUORUM, "confirm that the missing voters will not come back.", evidence, (again,))
-
-
-def _plan(
-    base: Members,
-    survivors: list[Survivor],
-    gone: list[LostVoter],
-    hosts: Mapping[int, InventoryHost | None],
-    inventory: Inventory,
-    survey: Survey,
-) -> Recovery | Refusal:
-    best = survivors[0]
-    line = base.get(best.id)
-    host = hosts[best.id]
-    if line is None or host is None:
-        raise AssertionError(best)
-    founder = msgspec.structs.replace(line, role=Role.PARTICIPANT)
-    proved = prove.prove(state_after(founder, survivors, gone, survey))
-    if not proved.safe:
-        evidence = tuple(proved.witness.lines()) if proved.witness else (proved.reason,)
-        aside = ("", "find out which configuration is right, and move the disk with the other one aside")
-        ways = (Suggestion("zkprov prove", "shows which"), aside, RECOVER)
-        return Refusal(Rule.ONE_QUORUM, "other servers could elect a second leader.", evidence, ways)
-    # voters come first, because observers do not help to survive a failure
-    here = [h for h in inventory.hosts if any(h.is_server(s) for s in base.servers) and h.name != best.host]
-    present = {h.name for h in here if (f := survey.by_name(h.name)) and f.disk.outcome in (Outcome.OK, Outcome.ABSENT)}
-    dead = {g.host for g in gone if g.fate == "destroyed"}
-    others = [h.name for h in sorted(here, key=lambda h: h.role is Role.OBSERVER) if h.name in present - dead]
-    held = [n for n in others if (f := survey.by_name(n)) and f.disk.outcome is Outcome.OK]
-    last = max((s.reached.last_ms for s in survivors), default=0)
-    behind = [s for s in survivors[1:] if _rank(s, survey)[:2] < _rank(best, survey)[:2]]
-    notes = [
-        f"writes after zxid {best.reached.zxid:#x} that only {', '.join(g.host for g in gone)} had are lost"
-        + (f"; the last remaining write is from {utc(last)}" if last else ""),
-        *(f"{s.host} has older data (up to {s.reached.zxid:#x}); it is moved aside, not merged" for s in behind),
-        *(note for host in here if host.name in others for note in lost_address_notes(host, base)),
-    ]
-    return Recovery(
-        ensemble=inventory.ensemble,
-        base=base,
-        founder=founder,
-        host=best.host,
-        survivors=tuple(survivors),
-        gone=tuple(gone),
-        hosts=(best.host, *held),
-        others=tuple(others),
-        proof=proof_text(proved.servers, proved.lists),
-        notes=tuple(notes),
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        f"cannot determine the last write on the disk of {host.name}.",
+        evidence=(why,),
+        next=(
+            manual_step(f"make {host.data_dir} on {host.name} readable; if it is damaged, look at it first"),
+            manual_step(f"if its data is lost, move {_data_folders(host)} aside"),
+            RECOVER,
+        ),
+        exit_code=ExitCode.NOT_HEALTHY,
     )
+
+
+def _data_folders(host: InventoryHost) -> str:
+    return " and ".join(dict.fromkeys((host.data_dir, host.data_log_dir)))
+
+
+def refuse_second_leader(proof: Proof, *suggestions: Suggestion) -> Refusal:
+    """Refuse to start the first server, because the `proof` of one quorum has failed."""
+    evidence = tuple(proof.witness.lines()) if proof.witness else (proof.reason,)
+    return Refusal(Rule.ONE_QUORUM, "other servers could elect a second leader.", evidence=evidence, next=suggestions)
 
 
 def proof_text(servers: int, configurations: int) -> str:
     """The line of the plan about a proof that has covered so many servers and configurations."""
-    of_servers = f"{servers} server{'s' * (servers != 1)}"
-    of_configurations = f"{configurations} configuration{'s' * (configurations != 1)}"
+    of_servers = "1 server" if servers == 1 else f"{servers} servers"
+    of_configurations = "1 configuration" if configurations == 1 else f"{configurations} configurations"
     return f"only one quorum can exist (proved for {of_servers} and {of_configurations})"
 
 
-def state_after(
+def first_server_under_proof(founder: Server, known_versions: Iterable[int]) -> ServerUnderProof:
+    """The first server, with only itself as a member."""
+    # higher than all known versions: ZooKeeper gives a static configuration the zxid of the new epoch (ZOOKEEPER-1783)
+    version = max(known_versions, default=0) + 1
+    alone = ObservedConfig(Members.of(founder).at_version(version), "its new configuration")
+    return ServerUnderProof(f"{founder.id}, the first server", founder.id, (alone,), reconfig_enabled=True)
+
+
+def _state_after(
     founder: Server, survivors: list[Survivor], gone: list[LostVoter], survey: Survey
 ) -> tuple[ServerUnderProof, ...]:
     """Each server with the configurations that it may use when the first server starts.
 
-    The first server has only itself as a member. A disk that was moved aside could be put back.
+    A disk that was moved aside could be put back.
     """
-    # higher than all known versions: ZooKeeper gives a static configuration the zxid of the new epoch (ZOOKEEPER-1783)
-    highest = max((s.members.version for s in survivors), default=0) + 1
-    alone = Members.of(founder).at_version(highest)
-    servers = [
-        ServerUnderProof(
-            f"{founder.id}, the first server",
-            founder.id,
-            (ObservedConfig(alone, "its new configuration"),),
-            reconfig_enabled=True,
-        )
-    ]
+    servers = [first_server_under_proof(founder, [survivor.members.version for survivor in survivors])]
     for survivor in survivors:
         if survivor.id == founder.id:
             continue
         disk = survey.disk(survivor.host)
-        lists = tuple(lists_on_disk(survivor.id, disk)) if disk else ()
-        own = lists or (ObservedConfig(survivor.members, survivor.host),)
-        servers.append(ServerUnderProof(f"{survivor.host} (moved aside)", survivor.id, own, reconfig_enabled=True))
-    servers += [ServerUnderProof(f"{g.host} ({g.fate})", g.server.id, gone=True) for g in gone]
+        on_disk = tuple(lists_on_disk(survivor.id, disk)) if disk else ()
+        configs = on_disk or (ObservedConfig(survivor.members, survivor.host),)
+        servers.append(ServerUnderProof(f"{survivor.host} (moved aside)", survivor.id, configs, reconfig_enabled=True))
+    servers += [ServerUnderProof(f"{lost.host} ({lost.fate})", lost.server.id, gone=True) for lost in gone]
     return tuple(servers)
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
+
 
 
 class Joins(NamedTuple):
@@ -341,4 +467,6 @@ def joins_of(recovery: Recovery, inventory: Inventory, *, wait: bool) -> Joins:
         roles |= {name: server.role for name, server in recovery.restore.cleared}
     observers = tuple(name for name in recovery.others if roles.get(name) is Role.OBSERVER)
     voters = tuple(name for name in recovery.others if name not in observers)
-    return Joins(voters, observers, ()) if wait else Joins(voters[:1], observers, voters[1:])
+    if wait:
+        return Joins(voters, observers, later=())
+    return Joins(voters[:1], observers, later=voters[1:])

@@ -18,7 +18,9 @@ from zkprov.model.survey.facts import Outcome, Survey
 def has_unfinished_copy(recovery: Recovery, survey: Survey) -> bool:
     """Whether the first server already has its new configuration, so that its data is not the original."""
     disk = survey.disk(recovery.host)
-    return disk is not None and disk.acting is not None and disk.acting.members.same_list(Members.of(recovery.founder))
+    if disk is None or disk.acting is None:
+        return False
+    return disk.acting.members.same_list(Members.of(recovery.founder))
 
 
 def hosts_moved_aside(recovery: Recovery, survey: Survey) -> tuple[str, ...]:
@@ -62,8 +64,10 @@ def why_outdated(recovery: Recovery, survey: Survey, reached: Mapping[str, DataE
         disk = survey.disk(gone.host)
         if disk is not None and not is_blank(disk):
             return f"{gone.host} was confirmed as {gone.fate}, but has data now"
-    changes = (why_disk_changed(s, reached[s.host]) for s in recovery.survivors if s.host in reached)
-    return next(filter(None, changes), "")
+    for survivor in recovery.survivors:
+        if survivor.host in reached and (why := why_disk_changed(survivor, reached[survivor.host])):
+            return why
+    return ""
 
 
 def why_disk_changed(survivor: Survivor, now: DataExtent) -> str:

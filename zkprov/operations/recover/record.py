@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from zkprov.model.exit_codes import ExitCode
+from zkprov.engine.journal.event_kinds import RecoveryBegun
 import contextlib
 from collections.abc import Callable, Iterator
 
@@ -11,38 +13,62 @@ from zkprov.engine.journal.events import Events
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import ZkprovError
 from zkprov.model.repair.recovery import UNFINISHED, Recovery
+from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Plan, Restarted
 from zkprov.plan.run_state import State
 
 
 @contextlib.contextmanager
-def recorded(runner: Runner, run: str, recovery: Recovery, options: Options) -> Iterator[Callable[[str], None]]:
-    """Records one attempt at the recovery under the id `run`. Yields a function that records an action."""
-    before = runner.journal.get_run(run)
-    plan = before.plan if before else _as_plan(runner, run, recovery, options)
-    attempt = before.attempt + 1 if before else 0
-    runner.begin(plan, 1, attempt)
-    events = Events(run, runner.clock.now, [runner.journal.record])
-    if before:
-        events.emit(RunResumed(head=1, attempt=attempt, first_by=plan.made_by))
-    else:
-        about = {"who": runner.who, "ensemble": plan.ensemble, "base": plan.base.version_hex}
-        events.emit("run.begun", plan=run, kind_of=plan.kind, steps=0, titles=[], **about)
+def recorded(
+    runner: Runner, begun: UnfinishedRecovery, options: Options, say: Callable[[str], None]
+) -> Iterator[Callable[[str], None]]:
+    """Records one attempt at the recovery. Yields a function that records an action, and then passes it to `say`."""
+    recovery = begun.recovery
+    events = _begin_attempt(runner, begun, options)
 
-    def end(state: State, code: int, headline: str = "") -> None:
+    def announce(action: str) -> None:
+        events.emit(Acting(what=action))
+        say(action)
+
+    def end(state: State, exit_code: ExitCode, headline: str = "") -> None:
         with contextlib.suppress(ZkprovError):
-            runner.journal.finish(run, state, runner.clock.now())
-        following = [recovery.command] if code else []
-        events.try_emit(RunEnded(state=str(state), exit_code=code, headline=headline, next=following))
+            runner.journal.finish(begun.id, state, runner.clock.now())
+        commands = [] if exit_code == ExitCode.DONE else [recovery.command]
+        events.try_emit(RunEnded(state=str(state), exit_code=exit_code, headline=headline, next=commands))
 
     try:
-        yield lambda what: events.emit(Acting(what=what))
-    except ZkprovError as problem:
+        yield announce
+    except ZkprovError as error:
         can_continue = bool(runner.journal.documents(UNFINISHED, recovery.ensemble))
-        end(State.STOPPED if can_continue else State.ABORTED, problem.exit_code, str(problem))
+        end(State.STOPPED if can_continue else State.ABORTED, error.exit_code, str(error))
         raise
-    end(State.DONE, 0)
+    end(State.DONE, ExitCode.DONE)
+
+
+def _begin_attempt(runner: Runner, begun: UnfinishedRecovery, options: Options) -> Events:
+    """Begin or resume the record, and emit its first event."""
+    earlier = runner.journal.get_run(begun.id)
+    plan = earlier.plan if earlier else _as_plan(runner, begun.id, begun.recovery, options)
+    attempt = earlier.attempt + 1 if earlier else 0
+    runner.begin(plan, 1, attempt)
+
+    events = Events(begun.id, runner.clock.now, [runner.journal.record])
+    if earlier:
+        events.emit(RunResumed(head=1, attempt=attempt, first_by=plan.made_by))
+    else:
+        events.emit(
+            RecoveryBegun(
+                plan=begun.id,
+                kind_of=plan.kind,
+                steps=0,
+                titles=[],
+                who=runner.who,
+                ensemble=plan.ensemble,
+                base=plan.base.version_hex,
+            )
+        )
+    return events
 
 
 def _as_plan(runner: Runner, run: str, recovery: Recovery, options: Options) -> Plan:
@@ -61,5 +87,5 @@ def _as_plan(runner: Runner, run: str, recovery: Recovery, options: Options) -> 
         steps=(),
         options=options,
         notes=(*map(str, recovery.gone), *recovery.notes),
-        restarted=(Restarted(recovery.host, recovery.founder, False),),
+        restarted=(Restarted(recovery.host, recovery.founder, up=False),),
     )

@@ -22,13 +22,14 @@ def with_release(recovery: Recovery, releases: Mapping[str, str], listed: str) -
         fallback = f"it starts with {listed} (zkprov_release)" if listed else "it starts with what is installed there"
         note = f"cannot determine which release {first} ran; {fallback}"
         return msgspec.structs.replace(recovery, notes=(*recovery.notes, note))
-    stale = f", although zkprov_release is {listed}" if listed and listed != release else ""
-    notes = [f"{first} keeps its release, {release}{stale}"]
-    notes += [
-        f"{name} changes from {other} to {release}"
-        for name, other in releases.items()
-        if other not in ("", release) and name in recovery.others
-    ]
+
+    keeps = f"{first} keeps its release, {release}"
+    if listed and listed != release:
+        keeps += f", although zkprov_release is {listed}"
+    notes = [keeps]
+    for name, other in releases.items():
+        if name in recovery.others and other not in ("", release):
+            notes.append(f"{name} changes from {other} to {release}")
     return msgspec.structs.replace(recovery, release=release, notes=(*recovery.notes, *notes))
 
 
@@ -36,7 +37,7 @@ def keeping_release(host: InventoryHost, release: str) -> InventoryHost:
     """The host as the inventory would have it with this release, so that its installation does not switch to another one."""
     if not release or release == host.release:
         return host
-    if host.connection == "local" and not host.start_command and release not in host.releases:
+    if host.is_child_process and release not in host.releases:
         # zkprov_classpath decides what runs there
         return host
     return msgspec.structs.replace(host, release=release, archive="", archive_sha512="")

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import manual_step
+from zkprov.model.survey.facts import Survey
 import msgspec
 
 from zkprov.checks.health import check_health
@@ -21,37 +24,46 @@ from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 
 APART_S = 0.4
+"""Seconds between two surveys."""
 
 
 def look(ensemble: Ensemble, attested: Attested) -> Recovery | Refusal | None:
     """What a recovery has to do (`plan_recovery`). Raises BadInput, and BusyError if a run has fenced a host."""
     survey = ensemble.survey()
-    before = None
-    if any(f.serving for f in survey.servers):
+    earlier = None
+    if any(facts.serving for facts in survey.servers):
         # the second survey shows whether there was only an election
         ensemble.clock.wait(ensemble.stop, APART_S)
-        before = survey
+        earlier = survey
         survey = ensemble.survey()
-    health = check_health(survey, earlier=before)
-    reached: dict[str, DataExtent | str] = {}
-    for host in ensemble.inventory.hosts:
-        facts = survey.by_name(host.name)
+    health = check_health(survey, earlier=earlier)
+
+    planned = plan_recovery(health, _read_extents(ensemble, survey), ensemble.inventory, attested)
+    if not isinstance(planned, Recovery):
+        return planned
+    releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in planned.survivors}
+    return with_release(planned, releases, ensemble.inventory_host(planned.host).release or "")
+
+
+def _read_extents(ensemble: Ensemble, survey: Survey) -> dict[str, DataExtent | str]:
+    """Host → how far its data reaches, or why that is unknown, for the hosts that have data and do not serve."""
+    extents: dict[str, DataExtent | str] = {}
+    for listed in ensemble.inventory.hosts:
+        name = listed.name
+        facts = survey.by_name(name)
         if facts is None or facts.serving or facts.disk.value is None or not facts.disk.value.has_data:
             continue
         try:
-            holder = ensemble.host(host.name).fence.held_by()
+            host = ensemble.host(name)
+            holder = host.fence.held_by()
             if holder is not None:
-                refuse_fenced(holder, host.name, ensemble.host(host.name).fence.path, "zkprov recover")
-            reached[host.name] = backups.read_data_extent(ensemble.host(host.name))
+                raise fenced_error(host, holder, "zkprov recover")
+            extents[name] = backups.read_data_extent(host)
         except BusyError:
             raise
-        except ZkprovError as problem:
-            reached[host.name] = str(problem)
-    made = plan_recovery(health, reached, ensemble.inventory, attested)
-    if not isinstance(made, Recovery):
-        return made
-    releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in made.survivors}
-    return with_release(made, releases, ensemble.inventory_host(made.host).release or "")
+        except ZkprovError as error:
+            extents[name] = str(error)
+    return extents
 
 
 def look_again(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested) -> UnfinishedRecovery | Refusal:
@@ -64,12 +76,15 @@ def look_again(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested
         return begun
     if name in attested.wiped:
         return msgspec.structs.replace(begun, restored=False)
-    ways = (
-        ("", f"if the disk of {name} is only not mounted, mount it, then: zkprov recover"),
-        (shell_command("zkprov recover --wiped {}=WHY", name), f"otherwise; {REPLACE_WHY}"),
+    return Refusal(
+        Rule.EMPTY_JOINER,
+        f"{name} has lost the data that the recovery has restored.",
+        evidence=(f"its backup {begun.backup} can be restored again; later writes are then lost",),
+        next=(
+            manual_step(f"if the disk of {name} is only not mounted, mount it, then: zkprov recover"),
+            Suggestion(shell_command("zkprov recover --wiped {}=WHY", name), f"otherwise; {REPLACE_WHY}"),
+        ),
     )
-    evidence = (f"its backup {begun.backup} can be restored again; later writes are then lost",)
-    return Refusal(Rule.EMPTY_JOINER, f"{name} has lost the data that the recovery has restored.", evidence, ways)
 
 
 def has_data_aside(host: Host, label: str) -> bool:
@@ -98,14 +113,16 @@ def release_on(ensemble: Ensemble, name: str) -> str:
         return ""  # the host has no unit yet, or one that zkprov has never switched
 
 
-def refuse_fenced(holder: str, name: str, file: str, command: str) -> None:
-    """Raises BusyError for a host that the run `holder` has fenced. `command`: what to type when the host is free."""
-    remove = shell_command("rm {}", file)
+def fenced_error(host: Host, holder: str, command: str) -> BusyError:
+    """The error for a host that the run `holder` has fenced. `command`: what to type when the host is free."""
+    remove = shell_command("rm {}", host.fence.path)
     if holder.startswith((FENCE, RESTORE_FENCE)):
         begun_by = "zkprov recover" if holder.startswith(FENCE) else "zkprov backup restore"
-        over = f"if it is certainly over: on {name}, {remove}"
-        remedy = f"{begun_by}    on the machine where it began\n{over}"
-        raise BusyError("another recovery is changing this host", place=name, remedy=remedy)
+        suggestions = (
+            Suggestion(begun_by, "on the machine where it began"),
+            manual_step(f"if it is certainly over: on {host.name}, {remove}"),
+        )
+        return BusyError("another recovery is changing this host", place=host.name, remedy=suggestions)
     # such a run can never continue, but the operator must say so
-    remedy = f"that run cannot continue without a quorum; end it: on {name}, {remove}, then: {command}"
-    raise BusyError(f"run {holder} is unfinished", place=name, remedy=remedy)
+    remedy = f"that run cannot continue without a quorum; end it: on {host.name}, {remove}, then: {command}"
+    return BusyError(f"run {holder} is unfinished", place=host.name, remedy=remedy)

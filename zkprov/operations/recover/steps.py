@@ -7,6 +7,16 @@ starts, so that no higher configuration can take it over.
 
 from __future__ import annotations
 
+from zkprov.engine.run.suggestions import NarrowSuggestion
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import STATUS
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.repair.recovery import Survivor
+from zkprov.operations.bootstrap.first_server import FirstServerRun
+from zkprov.operations.bootstrap.first_server import refusal_text
+from zkprov.operations.bootstrap.first_server import resumable
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
 
@@ -35,7 +45,6 @@ from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.add_node.request import hosts_to_add, request_add
 from zkprov.operations.backup.copy_progress import copy_progress
-from zkprov.operations.bootstrap.steps import await_first_leader, first_ledger, resumable
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.connect_string.after_change import clients_after
 from zkprov.operations.recover.plan import Joins, joins_of
@@ -47,31 +56,30 @@ from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import OPEN_STATES, State
 
-AGAIN = "zkprov recover  continues from here"
+AGAIN = NarrowSuggestion("zkprov recover", "continues from here").line()
 
 
 def unfinished_recovery(journal: Journal, ensemble: str) -> UnfinishedRecovery | None:
     """The interrupted recovery in the journal; None if there is none. Raises BadInput if a newer zkprov wrote it."""
-    found = journal.documents(UNFINISHED, ensemble)
-    if not found:
+    documents = journal.documents(UNFINISHED, ensemble)
+    if not documents:
         return None
     try:
-        return msgspec.json.decode(found[0], type=UnfinishedRecovery)
+        return msgspec.json.decode(documents[0], type=UnfinishedRecovery)
     except msgspec.MsgspecError as error:
-        what = f"the unfinished recovery cannot be read: {error}"
-        raise BadInput(what, place="journal", remedy="use the zkprov that began it") from None
+        problem = f"the unfinished recovery cannot be read: {error}"
+        raise BadInput(problem, place="journal", remedy="use the zkprov that began it") from None
 
 
-class RecoverRun(BaseRun):
-    """Restores and starts the first server. `say` gets a line for each action."""
+class RecoverRun(FirstServerRun):
+    """Restores and starts the first server."""
 
     again = AGAIN
 
     def __init__(self, runner: Runner, begun: UnfinishedRecovery, say: Callable[[str], None]) -> None:
-        super().__init__(runner, attempt=int(runner.clock.now()))
+        super().__init__(runner, begun.recovery.run, say)
         self.journal = runner.journal
         self.begun = begun
-        self.say = say
 
     @property
     def recovery(self) -> Recovery:
@@ -82,22 +90,28 @@ class RecoverRun(BaseRun):
 
         Raises NotHealthyError, BusyError, StaleError, InterruptedRun.
         """
-        first = self.ensemble.inventory_host(self.recovery.host)
-        replace_host(self.ensemble, keeping_release(first, self.recovery.release))
+        listed = self.ensemble.inventory_host(self.recovery.host)
+        replace_host(self.ensemble, keeping_release(listed, self.recovery.release))
         hosts = {name: self.ensemble.host(name) for name in self.recovery.hosts}
+        first = hosts[self.recovery.host]
+
         if not self.begun.restored:
             self._current_survey()
         for host in hosts.values():
-            host.fence.take(FenceHolder(self.recovery.run, self.attempt))
+            host.fence.take(self.holder)
         self._record()
+
         if not self.begun.restored:
-            self._back_up(hosts)
-            files = self._checked_files(hosts[self.recovery.host])
+            for survivor in self.recovery.survivors:
+                self._back_up(survivor, hosts[survivor.host])
+            self._check_backup(first)
+            files = self._first_files()
             self._set_aside(hosts)
-            self._restore(hosts[self.recovery.host], files)
-        self._start(hosts[self.recovery.host])
-        await_first_leader(self, self.recovery.host)
-        self._write_ledger(hosts)
+            self._restore(first, files)
+
+        self._start(first)
+        self.await_first_leader(first.name)
+        self._write_ledger(first)
         self._end(hosts)
 
     def _current_survey(self) -> Survey:
@@ -105,9 +119,9 @@ class RecoverRun(BaseRun):
         recovery = self.recovery
         survey = self.ensemble.survey()
         moved = hosts_moved_aside(recovery, survey)
-        why = why_outdated(recovery, survey, {})
+        why = why_outdated(recovery, survey, reached={})
         if not why:
-            in_place = (s.host for s in recovery.survivors if s.host not in moved)
+            in_place = [survivor.host for survivor in recovery.survivors if survivor.host not in moved]
             reached = {name: backups.read_data_extent(self.ensemble.host(name)) for name in in_place}
             why = why_outdated(recovery, survey, reached)
         if why:
@@ -116,35 +130,47 @@ class RecoverRun(BaseRun):
 
     def _end_as_outdated(self, why: str, moved: Sequence[str] = ()) -> StaleError:
         """End the recovery, and return the error that says so. `moved`: the hosts whose data was moved aside."""
-        remedy = self.give_up()
+        notes = self.give_up()
         for name in moved:
             where = place_aside(self.ensemble.inventory_host(name), self.begun.label)
-            remedy.append(f"the recovery has disabled the server on {name}, and moved its data to {where}")
-        remedy += ["zkprov status    shows what to do now", "zkprov recover    if there is still no quorum"]
-        return StaleError(f"the recovery has ended: {why}", place=self.recovery.ensemble, remedy="\n".join(remedy))
+            notes.append(f"the recovery has disabled the server on {name}, and moved its data to {where}")
+        remedy = (
+            *map(manual_step, notes),
+            Suggestion("zkprov status", "shows what to do now"),
+            Suggestion("zkprov recover", "if there is still no quorum"),
+        )
+        return StaleError(f"the recovery has ended: {why}", place=self.recovery.ensemble, remedy=remedy)
 
     def give_up(self) -> list[str]:
         """Release the hosts and forget the recovery. Returns a line for each host that may still have its fence."""
-        left = []
+        notes = []
         for name in reversed(self.recovery.hosts):
             try:
                 host = self.ensemble.host(name)
                 if host.fence.held_by() == self.recovery.run:
-                    host.fence.release(FenceHolder(self.recovery.run, self.attempt))
+                    host.fence.release(self.holder)
                     # once data is moved, the copy may be all that is left of the backup
                     if self.recovery.restore and not self.begun.moving:
                         drop_received(host)
             except ZkprovError:
-                left.append(f'{name} could not be reached and may still have the fence: docs, "Interrupted runs"')
+                notes.append(f'{name} could not be reached and may still have the fence: docs, "Interrupted runs"')
         self.journal.drop(UNFINISHED, self.recovery.ensemble)
-        return left
+        return notes
+
+    def _advance(self, **progress: object) -> None:
+        """Record new values for fields of `UnfinishedRecovery`."""
+        self.begun = msgspec.structs.replace(self.begun, **progress)
+        self._record()
+
+
+
 
     def _record(self) -> None:
         self.journal.keep(UNFINISHED, self.recovery.ensemble, msgspec.json.encode(self.begun))
 
     def _end(self, hosts: dict[str, Host]) -> None:
         for host in reversed(hosts.values()):
-            host.fence.release(FenceHolder(self.recovery.run, self.attempt))
+            host.fence.release(self.holder)
         for gone in self.recovery.gone:
             if gone.fate == "wiped" and gone.host not in hosts:
                 self._remove_earlier_fence(gone.host)
@@ -155,59 +181,66 @@ class RecoverRun(BaseRun):
         with contextlib.suppress(ZkprovError):
             host = self.ensemble.host(name)
             if host.fence.held_by() == self.recovery.run:
-                host.fence.release(FenceHolder(self.recovery.run, self.attempt))
+                host.fence.release(self.holder)
 
-    def _back_up(self, hosts: dict[str, Host]) -> None:
-        recovery = self.recovery
+    def _back_up(self, survivor: Survivor, host: Host) -> None:
+        """Stop the survivor's server and back up its disk, unless an earlier attempt has done that."""
         backup = self.begun.backup
-        by = self.begun.by
-        for survivor in recovery.survivors:
-            self.checkpoint()
-            host = hosts[survivor.host]
-            name = survivor.host
-            if any(b.name == backup and b.state == "whole" and b.data for b in backups.list_backups(host)):
-                continue
-            if not host.data.has_content():
-                if not has_data_aside(host, self.begun.label):
-                    raise self._end_as_outdated(f"{name} has lost its data before it was backed up")
-                what = f"its backup {backup} is missing, and its data was moved aside"
-                where = place_aside(host.host, self.begun.label)
-                raise NotHealthyError(what, place=name, remedy=f"move {where} back to its former place")
-            self._stop_server(host, name)
-            if why := why_disk_changed(survivor, backups.read_data_extent(host)):
-                raise self._end_as_outdated(why)
-            with copy_progress([host], backup, self.meters, self.ensemble.tasks):
-                saved = backups.copy(host, backup, recovery.run, data=True)
-            release = self.ensemble.inventory_host(name).release or ""
-            now_s = self.clock.now()
-            info = BackupInfo(recovery.ensemble, name, survivor.id, release, now_s, by, recovery.run, __version__)
-            backups.seal(host, backup, info)
-            self.say(f"{name}: backed up as {backup}, up to {saved.zxid:#x}")
+        name = survivor.host
+        self.checkpoint()
+        if any(one.name == backup and one.state == "whole" and one.data for one in backups.list_backups(host)):
+            return
+        self._check_has_data(host)
+        self._stop_server(host)
+        if why := why_disk_changed(survivor, backups.read_data_extent(host)):
+            raise self._end_as_outdated(why)
 
-    def _stop_server(self, host: Host, name: str) -> None:
+        with copy_progress([host], backup, self.meters, self.ensemble.tasks):
+            saved = backups.copy(host, backup, self.recovery.run, data=True)
+        info = BackupInfo(
+            ensemble=self.recovery.ensemble,
+            host=name,
+            server=survivor.id,
+            release=self.ensemble.inventory_host(name).release or "",
+            made_at=self.clock.now(),
+            by=self.begun.by,
+            run=self.recovery.run,
+            zkprov=__version__,
+        )
+        backups.seal(host, backup, info)
+        self.say(f"{name}: backed up as {backup}, up to {saved.zxid:#x}")
+
+    def _check_has_data(self, host: Host) -> None:
+        """Raises NotHealthyError if the data was moved aside. Ends the recovery and raises StaleError if it is lost."""
+        if host.data.has_content():
+            return
+        if not has_data_aside(host, self.begun.label):
+            raise self._end_as_outdated(f"{host.name} has lost its data before it was backed up")
+        problem = f"its backup {self.begun.backup} is missing, and its data was moved aside"
+        where = place_aside(host.host, self.begun.label)
+        raise NotHealthyError(problem, place=host.name, remedy=f"move {where} back to its former place")
+
+    def _stop_server(self, host: Host) -> None:
         if host.service.is_active():
-            self.say(f"{name}: stop")
-            self.meters.start("stopping", name)
+            self.say(f"{host.name}: stop")
+            self.meters.start("stopping", host.name)
             host.service.stop(STOP_S)
 
-    def _checked_files(self, host: Host) -> dict[str, str]:
-        """The configuration files of the first server. Its backup is checked too, before any disk is moved."""
-        name = self.recovery.host
-        saved = f"{host.host.backups}/{self.begun.backup}"
-        self.meters.start("comparing checksums", name)
-        if wrong := backups.damaged_files(host, self.begun.backup):
-            again = f"move {saved} away on {name}: then it is backed up again"
-            aside = f"its data is at {place_aside(host.host, self.begun.label)}"
-            remedy = again if host.data.has_content() else aside
-            raise NotHealthyError(f"its backup {self.begun.backup} is damaged: {wrong[0]}", place=name, remedy=remedy)
-        return self._first_files()
+    def _check_backup(self, first: Host) -> None:
+        """Raises NotHealthyError if the backup of the first server is damaged. No disk is moved before this check."""
+        backup = self.begun.backup
+        self.meters.start("comparing checksums", first.name)
+        damaged = backups.damaged_files(first, backup)
+        if not damaged:
+            return
+        if first.data.has_content():
+            remedy = f"move {first.host.backups}/{backup} away on {first.name}: then it is backed up again"
+        else:
+            remedy = f"its data is at {place_aside(first.host, self.begun.label)}"
+        raise NotHealthyError(f"its backup {backup} is damaged: {damaged[0]}", place=first.name, remedy=remedy)
 
     def _first_files(self) -> dict[str, str]:
-        """Its configuration has only itself, at version 0. ZooKeeper raises that above all earlier versions."""
-        name = self.recovery.host
-        files = render_first_server(
-            self.ensemble, name, self.recovery.founder, self.ensemble.inventory_host(name).release or ""
-        )
+        files = self.render_first_files(self.recovery.host, self.recovery.founder)
         # `initialize` would let it vote without data, but it has data
         files.pop("initialize", None)
         return files
@@ -215,12 +248,13 @@ class RecoverRun(BaseRun):
     def _set_aside(self, hosts: dict[str, Host]) -> None:
         """Move the data of all hosts aside, that of the first server last."""
         survey = self._current_survey()
-        for name in (*(n for n in self.recovery.hosts if n != self.recovery.host), self.recovery.host):
+        others = [name for name in self.recovery.hosts if name != self.recovery.host]
+        for name in (*others, self.recovery.host):
             self.checkpoint()
             host = hosts[name]
-            host.fence.take(FenceHolder(self.recovery.run, self.attempt))
+            host.fence.take(self.holder)
             host.service.disable()
-            self._stop_server(host, name)
+            self._stop_server(host)
             if not host.data.has_folders():
                 continue
             # an earlier attempt may have left an unfinished copy, which is not the original data
@@ -228,62 +262,81 @@ class RecoverRun(BaseRun):
             where = host.data.set_aside(f"unfinished-{self.attempt}" if is_copy else self.begun.label)
             self.say(f"{name}: data moved to {where}")
 
-    def _restore(self, host: Host, files: dict[str, str]) -> None:
-        name = self.recovery.host
+    def _restore(self, first: Host, files: dict[str, str]) -> None:
         self.checkpoint()
-        self.say(f"{name}: install, configure ({', '.join(sorted(files))}), restore its data from {self.begun.backup}")
-        self.meters.start("installing", name)
-        host.new_server.install()
-        host.new_server.configure(files, FenceHolder(self.recovery.run, self.attempt))
-        host.fence.take(FenceHolder(self.recovery.run, self.attempt))
-        self.meters.start("restoring its data", name)
-        backups.restore(host, self.begun.backup)
-        self.begun = msgspec.structs.replace(self.begun, restored=True)
-        self._record()
+        file_names = ", ".join(sorted(files))
+        self.say(f"{first.name}: install, configure ({file_names}), restore its data from {self.begun.backup}")
+        self._install(first, files)
+        self.meters.start("restoring its data", first.name)
+        backups.restore(first, self.begun.backup)
+        self._advance(restored=True)
+
+    def _install(self, first: Host, files: dict[str, str]) -> None:
+        self.meters.start("installing", first.name)
+        first.new_server.install()
+        first.new_server.configure(files, self.holder)
+        first.fence.take(self.holder)
+
+
+
+
+
 
     def _start(self, host: Host) -> None:
         self.checkpoint()
-        host.fence.take(FenceHolder(self.recovery.run, self.attempt))
+        host.fence.take(self.holder)
         host.service.enable()
         if not host.service.is_active():
             self.say(f"{self.recovery.host}: start the first server")
             self.meters.start("starting", self.recovery.host)
             host.service.start()
 
-    def _write_ledger(self, hosts: dict[str, Host]) -> None:
+    def _write_ledger(self, first: Host) -> None:
         """Record the first server and the lost ones, and abort the run that the lost quorum interrupted."""
         recovery = self.recovery
         season_s = self.begun.season_s
         self.meters.start("writing the ledger")
-        with first_ledger(self, recovery.host, recovery.founder) as (_, live, ledger):
-            mark = hosts[recovery.host].data.mark_disk()
+        with self.first_session(recovery.host, recovery.founder) as (_, live, ledger):
+            mark = first.data.mark_disk()
             run = ledger.read_run()
             if run is not None and run.state in OPEN_STATES:
                 ledger.claim(msgspec.structs.replace(run, state=State.ABORTED))
                 self.say(f"run {run.run}, unfinished since the quorum was lost, is aborted")
             ledger.ensure(live, live.voters, {recovery.founder.id: mark}, season_s, confirmed=live.voters)
-            member = LedgerMember(0, mark, live.version, seasoned=True, season_s=season_s)
-            ledger.update_member(recovery.founder.id, member)
+            ledger.update_member(recovery.founder.id, self._first_member(mark, live))
             for retired in self._retired():
                 ledger.retire(retired)
                 ledger.remove_member(retired.id)
         self.say(f"{recovery.ensemble} is rebuilt: members {live}, config {live.version_hex}")
 
+    def _first_member(self, disk_mark: str, live: Members) -> LedgerMember:
+        """The ledger's entry for the first server. It has all data, so it is no newcomer."""
+        season_s = self.begun.season_s
+        return LedgerMember(since_ms=0, disk=disk_mark, confirmed=live.version, seasoned=True, season_s=season_s)
+
     def _retired(self) -> Iterator[Retired]:
         """The ledger's entries for all former voters except the first server."""
-        base = self.recovery.base
-        by = self.begun.by
-        for gone in self.recovery.gone:
-            line = gone.server
-            why = f"recover: {gone.why} ({by})"
-            yield Retired(line.id, gone.host, client_of(line), 0, "", gone.fate, base, why)
+        for lost in self.recovery.gone:
+            yield self._retired_entry(lost.server, lost.host, f"recover: {lost.why}", fate=lost.fate)
         for survivor in self.recovery.survivors:
-            former = base.get(survivor.id)
-            if survivor.id == self.recovery.founder.id or former is None:
+            server = self.recovery.base.get(survivor.id)
+            if survivor.id == self.recovery.founder.id or server is None:
                 continue
             where = place_aside(self.ensemble.inventory_host(survivor.host), self.begun.label)
-            why = f"recover: its data was moved to {where}, and must not be put back ({by})"
-            yield Retired(survivor.id, survivor.host, client_of(former), 0, where, "wiped", base, why)
+            reason = f"recover: its data was moved to {where}, and must not be put back"
+            yield self._retired_entry(server, survivor.host, reason, fate="wiped", where=where)
+
+    def _retired_entry(self, server: Server, host: str, reason: str, *, fate: str, where: str = "") -> Retired:
+        return Retired(
+            id=server.id,
+            host=host,
+            client=client_of(server),
+            since_ms=0,
+            where=where,
+            fate=fate,
+            last_list=self.recovery.base,
+            reason=f"{reason} ({self.begun.by})",
+        )
 
 
 def recover(
@@ -293,23 +346,22 @@ def recover(
 
     Raises BusyError, BadInput, StaleError, and InterruptedRun for all else that stops it after the hosts are fenced.
     """
-    begun = recovery
-    if isinstance(begun, Recovery):
-        name = name_of(runner.clock.now(), f"recover-{runner.ensemble.ids.token(3)}")
-        begun = UnfinishedRecovery(begun, name, runner.who, options.season_s)
-    with recorded(runner, begun.id, begun.recovery, options) as record, resumable(AGAIN):
+    begun = _begin(runner, recovery, options) if isinstance(recovery, Recovery) else recovery
+    with recorded(runner, begun, options, say) as announce, resumable(AGAIN):
+        RecoverRun(runner, begun, announce).recover()
+    joins = joins_of(begun.recovery, runner.ensemble.inventory, wait=options.wait)
+    return add_others(runner, joins, options)
 
-        def act(line: str) -> None:
-            record(line)
-            say(line)
 
-        RecoverRun(runner, begun, act).recover()
-    return add_others(runner, joins_of(begun.recovery, runner.ensemble.inventory, wait=options.wait), options)
+def _begin(runner: Runner, recovery: Recovery, options: Options) -> UnfinishedRecovery:
+    backup = name_of(runner.clock.now(), f"recover-{runner.ensemble.ids.token(3)}")
+    return UnfinishedRecovery(recovery, backup, by=runner.who, season_s=options.season_s)
 
 
 def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
     """Add the voters, then the observers. Returns the last result, or the first failed one."""
-    last = None
+    plan = None
+    result = None
     for role, names in ((Role.PARTICIPANT, joins.voters), (Role.OBSERVER, joins.observers)):
         missing = hosts_to_add(runner.ensemble) if names else ()
         if wanted := [name for name in names if name in missing]:
@@ -317,27 +369,30 @@ def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
             result = runner.apply(plan)
             if result.exit_code:
                 return result
-            last = plan, result
-    if last is None:
-        return None
-    plan, result = last
-    if not joins.later:
-        return result
+    if plan is not None and result is not None and joins.later:
+        return _with_later_voters(runner, plan, result, joins.later)
+    return result
+
+
+def _with_later_voters(runner: Runner, plan: Plan, result: Result, later: Sequence[str]) -> Result:
+    """The result of the last addition, with the command that adds the voters that had to wait."""
     # a connect string would lack the voters that are still to come; their `add-node` prints it
     clients = msgspec.structs.replace(clients_after(runner.ensemble, plan), members_changed=False, connect_string=None)
-    later = f"zkprov add-node {' '.join(joins.later)} --wait  waits for the newcomer period (R2)"
-    first = how_to_reach(unread_hosts(runner.ensemble.survey(clients=False), joins.later))
-    return msgspec.structs.replace(result, clients=clients, next=(*first, later, *result.next))
+    unread = unread_hosts(runner.ensemble.survey(clients=False), later)
+    add = NarrowSuggestion(f"zkprov add-node {' '.join(later)} --wait", "waits for the newcomer period (R2)")
+    return msgspec.structs.replace(result, clients=clients, next=(*how_to_reach(unread), add.line(), *result.next))
 
 
 def _plan_to_add(runner: Runner, names: Sequence[str], options: Options) -> Plan:
     """Raises InterruptedRun if it is refused, because the recovery has changed the hosts."""
     ensemble = runner.ensemble
-    plan = request_add(ensemble, names, options, runner.who)
-    if isinstance(plan, Plan):
-        plan = check_capacity(ensemble, plan)
-    if isinstance(plan, Refusal):
-        what = f"rebuilt, but {', '.join(names)} could not be added: {plan} ({'; '.join(plan.evidence)})"
-        remedy = "\n".join(f"{command}  {what}".strip() for command, what in plan.next) or "zkprov status"
-        raise InterruptedRun(what, place=ensemble.inventory.ensemble, remedy=remedy)
-    return plan
+    planned = request_add(ensemble, names, options, runner.who)
+    if isinstance(planned, Plan):
+        planned = check_capacity(ensemble, planned)
+    if isinstance(planned, Refusal):
+        problem = f"rebuilt, but {', '.join(names)} could not be added: {refusal_text(planned)}"
+        remedy = [NarrowSuggestion(command, purpose) for command, purpose in planned.next]
+        raise InterruptedRun(problem, place=ensemble.inventory.ensemble, remedy=remedy or STATUS)
+    return planned
+
+

@@ -35,7 +35,8 @@ class UnfinishedRecovery(msgspec.Struct, frozen=True):
     @property
     def label(self) -> str:
         """The end of the names of folders that are moved aside."""
-        return f"{RECOVERED}{self.backup.partition('-')[0].lower()}"
+        timestamp = self.backup.partition("-")[0]
+        return RECOVERED + timestamp.lower()
 
     @property
     def needed_hosts(self) -> tuple[str, ...]:

@@ -74,6 +74,5 @@ def lacking_notes(host: InventoryHost, taken: TakenSettings) -> tuple[str, ...]:
     lacking += [flag for flag in taken.hidden_flags if flag not in map(public_flag, host.jvm_flags)]
     if not lacking:
         return ()
-    return (
-        f"{host.name} will lack {', '.join(lacking)}, which may be secret and was not stored: set it in the inventory",
-    )
+    names = ", ".join(lacking)
+    return (f"{host.name} will lack {names}, which may be secret and was not stored: set it in the inventory",)

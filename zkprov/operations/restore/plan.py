@@ -8,6 +8,8 @@ a higher id than the members.
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import manual_step
+from collections.abc import Iterator
 import msgspec
 
 from zkprov.checks.cluster.electorate import servers_of
@@ -27,7 +29,7 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Identity, Survey
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
-from zkprov.operations.recover.plan import proof_text
+from zkprov.operations.recover.plan import first_server_under_proof, proof_text, refuse_second_leader
 from zkprov.operations.restore.seats import (
     Seat,
     former_seats,
@@ -40,7 +42,7 @@ from zkprov.operations.restore.seats import (
     todays_members,
     why_members_unknown,
     why_not_stoppable,
-    why_of_others,
+    why_other_ensemble_on_host,
     why_wrong_files,
 )
 from zkprov.operations.restore.wish import RestoreRequest
@@ -58,86 +60,174 @@ OTHER_BACKUPS = Suggestion("zkprov backup list", "shows other backups")
 
 def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) -> Recovery | Refusal:
     """How to restore the backup. Raises BadInput if the operator confirms something that the survey disproves."""
-    content = request.content
-    survey = health.topology.survey
-    if content.damaged:
+    foreign_signs = _signs_of_other_ensemble(request, inventory)
+    is_foreign = bool(foreign_signs)
+    if refusal := _why_not_this_backup(health, request, foreign_signs):
+        return refusal
+
+    base = todays_members(health, request, is_foreign=is_foreign)
+    if base is None:
+        return Refusal(Rule.ASK_EVERY_SERVER, "neither a disk nor the backup names the members.", next=(STATUS, OTHER_BACKUPS))
+    if base.hierarchical:
+        return Refusal(
+            Rule.DYNAMIC_CONFIG,
+            "zkprov cannot restore an ensemble with quorum groups.",
+            evidence=(str(base),),
+            next=(manual_step('restore it manually: docs/backup.md, "Restore manually"'),),
+        )
+    return _RestorePlanner(health, inventory, request, base, is_foreign=is_foreign).plan()
+
+
+def _why_not_this_backup(health: Health, request: RestoreRequest, foreign_signs: tuple[str, ...]) -> Refusal | None:
+    """Refuse a damaged backup, any backup during a split, and one of another ensemble unless that is accepted."""
+    if request.content.damaged:
         return Refusal(
             Rule.ASK_EVERY_SERVER,
             "the backup is damaged.",
-            content.damaged[:5],
-            (OTHER_BACKUPS,),
+            evidence=request.content.damaged[:5],
+            next=(OTHER_BACKUPS,),
             exit_code=ExitCode.NOT_HEALTHY,
         )
     if len(health.leaders) > 1:
-        ways = (
-            Suggestion("zkprov heal --plan", "shows the sides; repair the split first"),
-            Suggestion(request.command, AGAIN),
+        return Refusal(
+            Rule.ONE_QUORUM,
+            "cannot restore while there is more than one leader.",
+            evidence=(health.headline,),
+            next=(Suggestion("zkprov heal --plan", "shows the sides; repair the split first"), request.again),
         )
-        return Refusal(Rule.ONE_QUORUM, "cannot restore while there is more than one leader.", (health.headline,), ways)
-    foreign = _why_other_ensemble(request, inventory)
-    if foreign and not request.other_history:
-        accept = msgspec.structs.replace(request, other_history=True).command
-        ways = (OTHER_BACKUPS, (accept, "if you do want this data, as for an ensemble that was created again"))
-        return Refusal(Rule.ASK_EVERY_SERVER, "the backup belongs to another ensemble.", foreign, ways)
+    if foreign_signs and not request.other_history:
+        accepting = msgspec.structs.replace(request, other_history=True)
+        accept = Suggestion(accepting.command, "if you do want this data, as for an ensemble that was created again")
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            "the backup belongs to another ensemble.",
+            evidence=foreign_signs,
+            next=(OTHER_BACKUPS, accept),
+        )
+    return None
 
-    base = todays_members(health, request, is_foreign=bool(foreign))
-    if base is None:
-        return Refusal(
-            Rule.ASK_EVERY_SERVER, "neither a disk nor the backup names the members.", (), (STATUS, OTHER_BACKUPS)
-        )
-    if base.hierarchical:
-        manually = ("", 'restore it manually: docs/backup.md, "Restore manually"')
-        return Refusal(
-            Rule.DYNAMIC_CONFIG, "zkprov cannot restore an ensemble with quorum groups.", (str(base),), (manually,)
-        )
-    members = [seat_of(server, inventory, survey) for server in base.servers]
-    former = former_seats(health, inventory, base, request, is_foreign=bool(foreign))
-    former = [seat for seat in former if seat.name not in {member.name for member in members}]
-    seats = members + former
-    is_certain = request.replaces is not None or is_confirmed(base, health.topology)
-    refusal = (
-        why_of_others(former if is_certain else seats, base, health.topology, request)
-        or why_wrong_files(seats, request)
-        or why_not_stoppable(seats, request)
-        or (None if is_certain else why_members_unknown(seats, inventory, survey, request))
-    )
-    gone = refusal or lost_servers(seats, request)
-    if isinstance(gone, Refusal):
-        return gone
-    cleared = [seat for seat in seats if seat.is_reachable]
-    returning = sorted((seat for seat in members if seat.is_reachable), key=_order_of_start)
-    if not returning or not returning[0].server.votes:
-        create = ("", 'create a new ensemble, and restore into it: docs/backup.md, "All hosts are gone"')
-        return Refusal(
-            Rule.ASK_EVERY_SERVER, "no voter is left that could load the backup.", tuple(map(str, gone)), (create,)
-        )
-    first = returning[0]
-    refusal = _why_unreadable(first, request) or _why_no_space(returning, request)
-    if refusal:
-        return refusal
 
-    founder = msgspec.structs.replace(first.server, role=Role.PARTICIPANT)
-    proved = prove.prove(_state_after(health, founder, base, seats))
-    if not proved.safe:
-        evidence = tuple(proved.witness.lines()) if proved.witness else (proved.reason,)
-        ways = (
-            ("", "stop these servers, and move their configuration and data aside"),
-            Suggestion(request.command, AGAIN),
+class _RestorePlanner:
+    """Plans the restore for today's configuration `base`. `is_foreign`: whether the backup is of another ensemble.
+
+    `members`, `former`: the seats of today's members, and of those of older configurations
+    `cleared`: the seats whose data is moved aside
+    """
+
+    def __init__(
+        self, health: Health, inventory: Inventory, request: RestoreRequest, base: Members, *, is_foreign: bool
+    ) -> None:
+        self.health = health
+        self.inventory = inventory
+        self.request = request
+        self.base = base
+        self.is_foreign = is_foreign
+
+        self.members = [seat_of(server, inventory, health.topology.survey) for server in base.servers]
+        member_names = {seat.name for seat in self.members}
+        former = former_seats(health, inventory, base, request, is_foreign=is_foreign)
+        self.former = [seat for seat in former if seat.name not in member_names]
+        self.seats = self.members + self.former
+        self.cleared = [seat for seat in self.seats if seat.is_reachable]
+
+    def plan(self) -> Recovery | Refusal:
+        gone = self._why_cannot_clear() or lost_servers(self.seats, self.request)
+        if isinstance(gone, Refusal):
+            return gone
+
+        returning = sorted((seat for seat in self.members if seat.is_reachable), key=_order_of_start)
+        if not returning or not returning[0].server.votes:
+            return Refusal(
+                Rule.ASK_EVERY_SERVER,
+                "no voter is left that could load the backup.",
+                evidence=tuple(map(str, gone)),
+                next=(manual_step('create a new ensemble, and restore into it: docs/backup.md, "All hosts are gone"'),),
+            )
+        first = returning[0]
+        if refusal := _why_unreadable(first, self.request) or _why_no_space(returning, self.request):
+            return refusal
+
+        founder = msgspec.structs.replace(first.server, role=Role.PARTICIPANT)
+        proof = prove.prove(self._state_after(founder))
+        if not proof.safe:
+            stop = manual_step("stop these servers, and move their configuration and data aside")
+            return refuse_second_leader(proof, stop, self.request.again)
+        return Recovery(
+            ensemble=self.inventory.ensemble,
+            base=self.base,
+            founder=founder,
+            host=first.name,
+            survivors=(),
+            gone=tuple(gone),
+            hosts=tuple(seat.name for seat in self.cleared),
+            others=tuple(seat.name for seat in returning[1:]),
+            proof=proof_text(proof.servers, proof.lists),
+            notes=(*self._backup_notes(), *self._host_notes()),
+            restore=_restore(self.request, self.health, self.base, self.cleared),
         )
-        return Refusal(Rule.ONE_QUORUM, "other servers could elect a second leader.", evidence, ways)
-    return Recovery(
-        ensemble=inventory.ensemble,
-        base=base,
-        founder=founder,
-        host=first.name,
-        survivors=(),
-        gone=tuple(gone),
-        hosts=tuple(seat.name for seat in cleared),
-        others=tuple(seat.name for seat in returning[1:]),
-        proof=proof_text(proved.servers, proved.lists),
-        notes=_notes(request, health, base, cleared, is_foreign=bool(foreign)),
-        restore=_restore(request, health, base, cleared),
-    )
+
+    def _why_cannot_clear(self) -> Refusal | None:
+        topology = self.health.topology
+        request = self.request
+        are_members_certain = request.replaces is not None or is_confirmed(self.base, topology)
+        doubtful = self.former if are_members_certain else self.seats
+        refusal = (
+            why_other_ensemble_on_host(doubtful, self.base, topology, request)
+            or why_wrong_files(self.seats, request)
+            or why_not_stoppable(self.seats, request)
+        )
+        if refusal or are_members_certain:
+            return refusal
+        return why_members_unknown(self.seats, self.inventory, topology.survey, request)
+
+    def _state_after(self, founder: Server) -> tuple[ServerUnderProof, ...]:
+        """The first server alone, and every other known server that is neither cleared nor dead."""
+        seat_names = {seat.name for seat in self.seats}
+        seat_ids = {seat.server.id for seat in self.seats}
+
+        def remains(server: ServerUnderProof) -> bool:
+            is_unseen_seat = not server.seen and server.id in seat_ids
+            return not (server.gone or server.name in seat_names or is_unseen_seat)
+
+        known = servers_of(self.health.topology)
+        others = [server for server in known if remains(server)]
+        versions = [config.members.version for server in others for config in server.lists]
+        servers = [first_server_under_proof(founder, [self.base.version, *versions]), *others]
+
+        without_data = seat_ids | {server.id for server in known if server.gone}
+        without_data -= {server.id for server in servers}
+        for server_id in sorted(without_data):
+            servers.append(ServerUnderProof(f"server {server_id} (no data)", server_id, gone=True))
+        return tuple(servers)
+
+    def _backup_notes(self) -> Iterator[str]:
+        """The first note says what is lost."""
+        request = self.request
+        backup = request.content.backup
+        made_at = utc(int(backup.made_at * 1000))
+        yield f"all writes after {made_at} (zxid {backup.zxid:#x}) are lost"
+
+        if self.is_foreign:
+            yield "the backup belongs to another ensemble, as you have accepted"
+        elif not _comparable_histories(request):
+            yield "only its name shows that the backup is of this ensemble"
+
+        present = present_members(self.health)
+        if request.replaces:
+            yield f"this replaces the unfinished restore of {request.replaces.recovery.restored_from.backup.name}"
+        elif present is None:
+            yield "no disk has a configuration, so the members are those of the backup"
+        elif present != self.base:
+            yield "the disks have an older configuration, so the members are those of the backup"
+
+    def _host_notes(self) -> Iterator[str]:
+        for seat in self.cleared:
+            if seat.server not in self.base.servers:
+                yield f"{seat.name} was a member, but is none today; it is not added"
+            elif seat.name not in self.request.free:
+                yield f"the free disk space of {seat.name} is unknown"
+            if seat.host:
+                yield from lost_address_notes(seat.host, self.base)
 
 
 def _restore(request: RestoreRequest, health: Health, base: Members, cleared: list[Seat]) -> Restore:
@@ -180,13 +270,11 @@ def highest_epoch(survey: Survey) -> int:
 
 def why_name_needed(request_command: str, recovery: Recovery) -> Refusal:
     """The refusal for `--yes` without NAME while the ensemble serves."""
-    evidence = recovery.notes[:1]
-    ways = ((f"{request_command} --yes", "restores the newest backup"), OTHER_BACKUPS)
     return Refusal(
         Rule.NONE,
         "the ensemble serves, so --yes needs the name of the backup.",
-        evidence,
-        ways,
+        evidence=recovery.notes[:1],
+        next=(Suggestion(f"{request_command} --yes", "restores the newest backup"), OTHER_BACKUPS),
         exit_code=ExitCode.WRONG_USAGE,
     )
 
@@ -203,7 +291,7 @@ def _comparable_histories(request: RestoreRequest) -> dict[str, Identity]:
     return {name: now for name, now in request.histories.items() if now.path == saved.path}
 
 
-def _why_other_ensemble(request: RestoreRequest, inventory: Inventory) -> tuple[str, ...]:
+def _signs_of_other_ensemble(request: RestoreRequest, inventory: Inventory) -> tuple[str, ...]:
     """The evidence that the backup is not of this ensemble; empty if there is none."""
     content = request.content
     present = _comparable_histories(request)
@@ -211,7 +299,7 @@ def _why_other_ensemble(request: RestoreRequest, inventory: Inventory) -> tuple[
         return ()
     if content.identity is not None and present:
         identities = {"the backup": content.identity, **present}
-        return tuple(f"{name}: {i.path} was created {utc(i.ctime_ms)}" for name, i in identities.items())
+        return tuple(f"{name}: {znode.path} was created {utc(znode.ctime_ms)}" for name, znode in identities.items())
     if content.backup.ensemble not in ("", inventory.ensemble):
         return (f"it was made of {plain_name(content.backup.ensemble)}, not of {inventory.ensemble}",)
     return ()
@@ -224,12 +312,10 @@ def _why_unreadable(first: Seat, request: RestoreRequest) -> Refusal | None:
     installed = Release.read(request.releases.get(first.name) or listed or "")
     written = Release.read(content.backup.release)
     if installed is None:
-        ways = (("", f"set zkprov_release of {first.name} in the inventory"), Suggestion(request.command, AGAIN))
         return Refusal(
             Rule.ASK_EVERY_SERVER,
             "cannot determine which release would load the backup.",
-            (),
-            ways,
+            next=(manual_step(f"set zkprov_release of {first.name} in the inventory"), request.again),
             exit_code=ExitCode.NOT_HEALTHY,
         )
     if not installed.has_reconfig:
@@ -240,9 +326,11 @@ def _why_unreadable(first: Seat, request: RestoreRequest) -> Refusal | None:
         why = f"unknown whether {installed} can read what {written} has written"
     else:
         return None
-    ways = (OTHER_BACKUPS, ("", "or upgrade the members first"))
     return Refusal(
-        Rule.ASK_EVERY_SERVER, "the installed release cannot restore this backup.", (f"{first.name}: {why}",), ways
+        Rule.ASK_EVERY_SERVER,
+        "the installed release cannot restore this backup.",
+        evidence=(f"{first.name}: {why}",),
+        next=(OTHER_BACKUPS, manual_step("or upgrade the members first")),
     )
 
 
@@ -264,58 +352,14 @@ def _why_no_space(returning: list[Seat], request: RestoreRequest) -> Refusal | N
             evidence.append(f"{seat.name}: needs {need / 1e6:.0f} MB for its data; {free / 1e6:.0f} MB are free")
     if not evidence:
         return None
-    ways = (("", "free disk space there; the present data is kept, and frees none"), Suggestion(request.command, AGAIN))
     return Refusal(
         Rule.ASK_EVERY_SERVER,
         "there is not enough disk space for the restore.",
-        tuple(evidence),
-        ways,
+        evidence=tuple(evidence),
+        next=(manual_step("free disk space there; the present data is kept, and frees none"), request.again),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _state_after(health: Health, founder: Server, base: Members, seats: list[Seat]) -> tuple[ServerUnderProof, ...]:
-    """The first server alone, and every other known server that is neither cleared nor dead."""
-    names = {seat.name for seat in seats}
-    ids = {seat.server.id for seat in seats}
-
-    def remains(server: ServerUnderProof) -> bool:
-        is_unseen_seat = not server.seen and server.id in ids
-        return not (server.gone or server.name in names or is_unseen_seat)
-
-    others = list(filter(remains, servers_of(health.topology)))
-    # ZooKeeper gives its configuration the zxid of the new epoch, which is above all others (ZOOKEEPER-1783)
-    version = max([base.version, *(seen.members.version for server in others for seen in server.lists)]) + 1
-    alone = ObservedConfig(Members.of(founder).at_version(version), "its new configuration")
-    servers = [
-        ServerUnderProof(f"{founder.id}, the first server", founder.id, (alone,), reconfig_enabled=True),
-        *others,
-    ]
-    ids |= {server.id for server in servers_of(health.topology) if server.gone}
-    gone = sorted(ids - {server.id for server in servers})
-    return (*servers, *(ServerUnderProof(f"server {i} (no data)", i, gone=True) for i in gone))
 
 
-def _notes(
-    request: RestoreRequest, health: Health, base: Members, cleared: list[Seat], *, is_foreign: bool
-) -> tuple[str, ...]:
-    """The first note says what is lost."""
-    backup = request.content.backup
-    notes = [f"all writes after {utc(int(backup.made_at * 1000))} (zxid {backup.zxid:#x}) are lost"]
-    if is_foreign:
-        notes.append("the backup belongs to another ensemble, as you have accepted")
-    elif not _comparable_histories(request):
-        notes.append("only its name shows that the backup is of this ensemble")
-    if request.replaces:
-        notes.append(f"this replaces the unfinished restore of {request.replaces.recovery.restored_from.backup.name}")
-    elif present_members(health) is None:
-        notes.append("no disk has a configuration, so the members are those of the backup")
-    elif present_members(health) != base:
-        notes.append("the disks have an older configuration, so the members are those of the backup")
-    for seat in cleared:
-        if seat.server not in base.servers:
-            notes.append(f"{seat.name} was a member, but is none today; it is not added")
-        if seat.server in base.servers and seat.name not in request.free:
-            notes.append(f"the free disk space of {seat.name} is unknown")
-        notes += lost_address_notes(seat.host, base) if seat.host else ()
-    return tuple(notes)

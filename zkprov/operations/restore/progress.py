@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.repair.recovery import LostVoter
 from collections.abc import Mapping
 
 import msgspec
@@ -12,7 +15,7 @@ from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.recover.confirmations import Attested, WithoutData, has_empty_disk, match_confirmations
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
-from zkprov.operations.restore.seats import may_serve_unseen, present_members, serves, was_read
+from zkprov.operations.restore.seats import may_be_running, present_members, serves, was_read
 
 
 def health_without_unrelated(recovery: Recovery, survey: Survey) -> Health:
@@ -28,9 +31,11 @@ def why_outdated(begun: UnfinishedRecovery, health: Health, fences: Mapping[str,
     """
     recovery = begun.recovery
     survey = health.topology.survey
-    if begun.fenced and (lost := [name for name, run in fences.items() if run != recovery.run]):
-        return f"it no longer has the fence of {', '.join(lost)}"
-    for name in (gone.host for gone in recovery.gone if gone.fate == "destroyed"):
+    unfenced = [name for name, run in fences.items() if run != recovery.run]
+    if begun.fenced and unfenced:
+        return f"it no longer has the fence of {', '.join(unfenced)}"
+    dead = [gone.host for gone in recovery.gone if gone.fate == "destroyed"]
+    for name in dead:
         facts = survey.by_name(name)
         if facts is not None and (facts.up or was_read(facts)):
             return f"{name} was confirmed as dead, but answers now"
@@ -92,28 +97,41 @@ def without_dead(begun: UnfinishedRecovery, survey: Survey, attested: Attested) 
     Raises BadInput for a confirmation that would have no effect.
     """
     recovery = begun.recovery
-    restore = begun.recovery.restored_from
+    if newly_wiped := _new_confirmations(recovery, attested.wiped, "wiped"):
+        problem = f"the restore has begun without this confirmation for {', '.join(newly_wiped)}"
+        raise BadInput(problem, place="--wiped", remedy="leave this option out")
 
-    def new(reasons: Mapping[str, str], fate: str) -> dict[str, str]:
-        known = {key for gone in recovery.gone if gone.fate == fate for key in (gone.host, str(gone.server.id))}
-        return {key: why for key, why in reasons.items() if key not in known}
+    servers = [WithoutData(server, name, survey.by_name(name)) for name, server in recovery.restored_from.cleared]
+    silent = [one for one in servers if _is_silent(one.facts)]
+    newly_dead = Attested(dead=_new_confirmations(recovery, attested.dead, "destroyed"))
+    dead = match_confirmations(silent, newly_dead, "answers, or is no member").confirmed
+    return msgspec.structs.replace(begun, recovery=_with_lost(recovery, dead))
 
-    if wiped := new(attested.wiped, "wiped"):
-        what = f"the restore has begun without this confirmation for {', '.join(wiped)}"
-        raise BadInput(what, place="--wiped", remedy="leave this option out")
-    servers = (WithoutData(server, name, survey.by_name(name)) for name, server in restore.cleared)
-    silent = [one for one in servers if one.facts is None or not (was_read(one.facts) or _runs(one))]
-    dead, _ = match_confirmations(silent, Attested(new(attested.dead, "destroyed")), "answers, or is no member")
+
+def _new_confirmations(recovery: Recovery, reasons: Mapping[str, str], fate: str) -> dict[str, str]:
+    """Those of the `reasons`, by host or id, that the recovery does not have yet."""
+    known = set()
+    for gone in recovery.gone:
+        if gone.fate == fate:
+            known |= {gone.host, str(gone.server.id)}
+    return {key: why for key, why in reasons.items() if key not in known}
+
+
+def _is_silent(facts: ServerFacts | None) -> bool:
+    """Whether neither the host nor its server answers."""
+    return facts is None or not (was_read(facts) or may_be_running(facts))
+
+
+def _with_lost(recovery: Recovery, dead: Sequence[LostVoter]) -> Recovery:
     names = {gone.host for gone in dead}
-    recovery = msgspec.structs.replace(
+    earlier = [gone for gone in recovery.gone if gone.host not in names]
+    cleared = tuple((name, server) for name, server in recovery.restored_from.cleared if name not in names)
+    return msgspec.structs.replace(
         recovery,
-        gone=(*(gone for gone in recovery.gone if gone.host not in names), *dead),
+        gone=(*earlier, *dead),
         hosts=tuple(name for name in recovery.hosts if name not in names),
         others=tuple(name for name in recovery.others if name not in names),
-        restore=msgspec.structs.replace(restore, cleared=tuple(c for c in restore.cleared if c[0] not in names)),
+        restore=msgspec.structs.replace(recovery.restored_from, cleared=cleared),
     )
-    return msgspec.structs.replace(begun, recovery=recovery)
 
 
-def _runs(one: WithoutData) -> bool:
-    return one.facts is not None and (one.facts.up or may_serve_unseen(one.facts))

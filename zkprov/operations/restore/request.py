@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import Suggestion
 import contextlib
 
 import msgspec
@@ -20,7 +21,7 @@ from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import Identity, Survey
 from zkprov.operations.recover.release import with_release
-from zkprov.operations.recover.request import refuse_fenced, release_on
+from zkprov.operations.recover.request import fenced_error, release_on
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.first_host import complete_first_host
 from zkprov.operations.restore.plan import plan_restore
@@ -41,28 +42,38 @@ def look(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Refusal:
     health = health_without_unrelated(earlier, survey) if earlier else check_health(survey)
     if asked.replaces:
         check_replaceable(asked.replaces, health, read_fences(ensemble, asked.replaces.recovery, survey))
+
+    request = _with_host_facts(asked, ensemble, survey, health)
+    recovery = plan_restore(health, ensemble.inventory, request)
+    if isinstance(recovery, Refusal):
+        return recovery
+
+    if serves(health):
+        _check_may_change(ensemble, health, recovery)
+    inherited_fence = earlier.run if earlier else None
+    for name, holder in read_fences(ensemble, recovery, survey).items():
+        if holder and holder != inherited_fence:
+            raise fenced_error(ensemble.host(name), holder, request.command)
+
+    recovery = with_release(recovery, request.releases, ensemble.inventory_host(recovery.host).release or "")
+    recovery = complete_first_host(ensemble, health.topology, recovery)
+    if serves(health) or ensemble.credentials.are_configured:
+        return recovery
+    note = "the inventory has no super user; without one, zkprov may be unable to add the other members"
+    return msgspec.structs.replace(recovery, notes=(*recovery.notes, note))
+
+
+def _with_host_facts(asked: RestoreRequest, ensemble: Ensemble, survey: Survey, health: Health) -> RestoreRequest:
+    """The request with the histories, releases and free disk space of the hosts that can be reached."""
     reachable = [host.name for host in ensemble.inventory.hosts if was_read(survey.by_name(host.name))]
     capacities = read_capacities(ensemble, reachable)
-    request = msgspec.structs.replace(
+    earlier_release = asked.replaces.recovery.release if asked.replaces else ""
+    return msgspec.structs.replace(
         asked,
-        histories=_histories(ensemble, health),
-        releases={name: release_on(ensemble, name) or (earlier.release if earlier else "") for name in reachable},
+        histories=_read_histories(ensemble, health),
+        releases={name: release_on(ensemble, name) or earlier_release for name in reachable},
         free={name: capacity.free for name, capacity in capacities.items() if capacity.free is not None},
     )
-    made = plan_restore(health, ensemble.inventory, request)
-    if isinstance(made, Refusal):
-        return made
-    if serves(health):
-        _check_may_change(ensemble, health, made)
-    for name, holder in read_fences(ensemble, made, survey).items():
-        if holder and not (earlier and holder == earlier.run):
-            refuse_fenced(holder, name, ensemble.host(name).fence.path, request.command)
-    made = with_release(made, request.releases, ensemble.inventory_host(made.host).release or "")
-    made = complete_first_host(ensemble, health.topology, made)
-    if serves(health) or ensemble.credentials.are_configured:
-        return made
-    note = "the inventory has no super user; without one, zkprov may be unable to add the other members"
-    return msgspec.structs.replace(made, notes=(*made.notes, note))
 
 
 def read_fences(ensemble: Ensemble, recovery: Recovery, survey: Survey) -> dict[str, str | None]:
@@ -74,27 +85,29 @@ def check_replaceable(begun: UnfinishedRecovery, health: Health, fences: dict[st
     """Raises BusyError if the ensemble serves, or is no longer the one that the unfinished restore describes."""
     recovery = begun.recovery
     if why := why_outdated(begun, health, fences):
-        remedy = f"{recovery.command}    notices that, and ends it"
+        remedy = [Suggestion(recovery.command, "notices that, and ends it")]
         raise BusyError(f"its unfinished restore is outdated: {why}", place=recovery.ensemble, remedy=remedy)
     if serves(health):
-        remedy = f"{recovery.command}    continues it" + ("" if begun.moving else "\nzkprov abort    ends it")
+        remedy = [Suggestion(recovery.command, "continues it")]
+        if not begun.moving:
+            remedy.append(Suggestion("zkprov abort", "ends it"))
         raise BusyError("its restore is unfinished, and the ensemble serves", place=recovery.ensemble, remedy=remedy)
 
 
-def _histories(ensemble: Ensemble, health: Health) -> dict[str, Identity]:
+def _read_histories(ensemble: Ensemble, health: Health) -> dict[str, Identity]:
     """The identity of each member's data: what it reports while the ensemble serves, otherwise what its disk has."""
     members = health.topology.members
     if serves(health):
         return {facts.name: facts.identity.value for facts in members if facts.identity.value}
-    found = {}
+    identities = {}
     for facts in members:
         if facts.disk.value is None or not facts.disk.value.has_data:
             continue
         # damaged data is the reason for many restores; the plan says if nothing could be compared
         with contextlib.suppress(ZkprovError):
             history = backups.history(ensemble.host(facts.name))
-            found[facts.name] = Identity(history.path, history.czxid, history.ctime_ms)
-    return found
+            identities[facts.name] = Identity(history.path, history.czxid, history.ctime_ms)
+    return identities
 
 
 def _check_may_change(ensemble: Ensemble, health: Health, recovery: Recovery) -> None:
@@ -107,5 +120,5 @@ def _check_may_change(ensemble: Ensemble, health: Health, recovery: Recovery) ->
     with acting_session(ensemble, health.topology.survey) as client:
         refused = reconfig.why_no_reconfig(client, recovery.founder, ensemble.clock)
     if refused:
-        what = f"zkprov could not add the members again: {refused}"
-        raise NotHealthyError(what, place=recovery.ensemble, remedy=rights_remedy(refused, ensemble))
+        problem = f"zkprov could not add the members again: {refused}"
+        raise NotHealthyError(problem, place=recovery.ensemble, remedy=rights_remedy(refused, ensemble))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import manual_step
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
@@ -30,6 +31,8 @@ from zkprov.operations.restore.wish import RestoreRequest
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 
+REACH_CLIENT_PORT = manual_step("let zkprov reach its client port; if the server hangs, stop it")
+
 
 class Seat(NamedTuple):
     """A server that could have data of this ensemble. `name`: its host in the inventory, otherwise its address."""
@@ -55,6 +58,10 @@ def may_serve_unseen(facts: ServerFacts) -> bool:
     is_active = facts.disk.value is not None and bool(facts.disk.value.active)
     runs = is_active or facts.up or facts.srvr.outcome is Outcome.DENIED
     return runs and not facts.serving and facts.srvr.outcome is not Outcome.NOT_SERVING
+
+
+def may_be_running(facts: ServerFacts) -> bool:
+    return facts.up or may_serve_unseen(facts)
 
 
 def serves(health: Health) -> bool:
@@ -111,7 +118,7 @@ def former_seats(
     topology = health.topology
     ledger = ledger_in(health.topology)
     retired = ledger.retired if ledger else ()
-    older = [request.content.members, present_members(health)]
+    older = (request.content.members, present_members(health))
     servers = [server for members in older if members for server in members.servers]
     if request.replaces:
         earlier = request.replaces.recovery
@@ -125,9 +132,10 @@ def former_seats(
         # within one ensemble, an id names the same server even after `set-address`
         return today is not None and (not is_foreign or today.same_place(server))
 
-    former = (server for server in servers if not is_member(server) and server.id not in removed)
-    seats = {seat.name: seat for seat in (seat_of(server, inventory, topology.survey) for server in former)}
-    return [seat for seat in seats.values() if seat.host is not None or not is_unrelated(seat.facts, topology)]
+    former = [server for server in servers if not is_member(server) and server.id not in removed]
+    seats = [seat_of(server, inventory, topology.survey) for server in former]
+    one_for_each_name = {seat.name: seat for seat in seats}.values()
+    return [seat for seat in one_for_each_name if seat.host is not None or not is_unrelated(seat.facts, topology)]
 
 
 def is_unrelated(facts: ServerFacts | None, topology: Topology) -> bool:
@@ -137,7 +145,7 @@ def is_unrelated(facts: ServerFacts | None, topology: Topology) -> bool:
     return topology.standing[facts.name] is ServerStanding.STRANGER
 
 
-def why_of_others(seats: Iterable[Seat], base: Members, topology: Topology, request: RestoreRequest) -> Refusal | None:
+def why_other_ensemble_on_host(seats: Iterable[Seat], base: Members, topology: Topology, request: RestoreRequest) -> Refusal | None:
     """Refuse to stop a server that belongs to another ensemble now."""
     evidence = []
     for seat in seats:
@@ -148,12 +156,16 @@ def why_of_others(seats: Iterable[Seat], base: Members, topology: Topology, requ
             evidence.append(f"the disk of {seat.name} has the members {own}, not {base}")
     if not evidence:
         return None
-    ways = (
-        ("", "remove the hosts of the other ensemble from the inventory"),
-        ("", "if it is former data of this ensemble, stop the server and move its data aside"),
-        Suggestion(request.command, AGAIN),
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "a host may belong to another ensemble now.",
+        evidence=tuple(evidence),
+        next=(
+            manual_step("remove the hosts of the other ensemble from the inventory"),
+            manual_step("if it is former data of this ensemble, stop the server and move its data aside"),
+            request.again,
+        ),
     )
-    return Refusal(Rule.ASK_EVERY_SERVER, "a host may belong to another ensemble now.", tuple(evidence), ways)
 
 
 def _shares_members(server: Server, own: Members, base: Members) -> bool:
@@ -164,22 +176,30 @@ def _shares_members(server: Server, own: Members, base: Members) -> bool:
 
 def why_not_stoppable(seats: Sequence[Seat], request: RestoreRequest) -> Refusal | None:
     """Refuse a server that runs, if zkprov cannot stop it, or cannot tell whether that is an outage."""
-    running = [(seat, seat.facts) for seat in seats if seat.facts and (seat.facts.up or may_serve_unseen(seat.facts))]
-    if unreachable := [(seat, facts) for seat, facts in running if not seat.is_reachable]:
-        evidence = tuple(f"{seat.name}: its disk was not read ({facts.disk})" for seat, facts in unreachable)
-        ways = (("", "add its host to the inventory, and make it reachable"), Suggestion(request.command, AGAIN))
-        return Refusal(Rule.ONE_QUORUM, "a server runs that zkprov cannot stop.", evidence, ways)
-    if silent := [facts for _, facts in running if may_serve_unseen(facts)]:
-        evidence = tuple(f"{facts.name}: {facts.srvr}" for facts in silent)
-        ways = (
-            ("", "let zkprov reach its client port; if the server hangs, stop it"),
-            Suggestion(request.command, AGAIN),
+    unreachable = []
+    silent = []
+    for seat in seats:
+        facts = seat.facts
+        if facts is None or not may_be_running(facts):
+            continue
+        if not seat.is_reachable:
+            unreachable.append(f"{seat.name}: its disk was not read ({facts.disk})")
+        if may_serve_unseen(facts):
+            silent.append(f"{facts.name}: {facts.srvr}")
+
+    if unreachable:
+        return Refusal(
+            Rule.ONE_QUORUM,
+            "a server runs that zkprov cannot stop.",
+            evidence=tuple(unreachable),
+            next=(manual_step("add its host to the inventory, and make it reachable"), request.again),
         )
+    if silent:
         return Refusal(
             Rule.ASK_EVERY_SERVER,
             "a server runs, but does not say whether it serves.",
-            evidence,
-            ways,
+            evidence=tuple(silent),
+            next=(REACH_CLIENT_PORT, request.again),
             exit_code=ExitCode.NOT_HEALTHY,
         )
     return None
@@ -190,15 +210,20 @@ def why_wrong_files(seats: Iterable[Seat], request: RestoreRequest) -> Refusal |
     evidence = []
     for facts in (seat.facts for seat in seats if seat.facts):
         disk = facts.disk.value
-        if disk is not None and (elsewhere := disk.server_elsewhere or disk.data_elsewhere):
+        elsewhere = "" if disk is None else disk.server_elsewhere or disk.data_elsewhere
+        if elsewhere:
             evidence.append(f"{facts.name}: {elsewhere}")
         elif facts.up and facts.disk.outcome is Outcome.ABSENT:
             evidence.append(f"{facts.name}: its server runs, but its folders do not exist")
     if not evidence:
         return None
-    ways = (("", "correct the folders of these hosts in the inventory"), Suggestion(request.command, AGAIN))
-    headline = "a server has its files elsewhere than the inventory says."
-    return Refusal(Rule.ASK_EVERY_SERVER, headline, tuple(evidence), ways, exit_code=ExitCode.NOT_HEALTHY)
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        "a server has its files elsewhere than the inventory says.",
+        evidence=tuple(evidence),
+        next=(manual_step("correct the folders of these hosts in the inventory"), request.again),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def why_members_unknown(
@@ -206,12 +231,17 @@ def why_members_unknown(
 ) -> Refusal | None:
     """Without a confirmed configuration, any host of the inventory may have become a member."""
     known = {seat.name for seat in seats}
-    unread = [h.name for h in inventory.hosts if h.name not in known and not was_read(survey.by_name(h.name))]
+    others = [host.name for host in inventory.hosts if host.name not in known]
+    unread = [name for name in others if not was_read(survey.by_name(name))]
     if not unread:
         return None
-    evidence = tuple(f"{name} cannot be reached, and may have become a member since the backup" for name in unread)
-    ways = (("", "make these hosts reachable, or remove them from the inventory"), Suggestion(request.command, AGAIN))
-    return Refusal(Rule.ONE_QUORUM, "cannot determine today's members.", evidence, ways, exit_code=ExitCode.NOT_HEALTHY)
+    return Refusal(
+        Rule.ONE_QUORUM,
+        "cannot determine today's members.",
+        evidence=tuple(f"{name} cannot be reached, and may have become a member since the backup" for name in unread),
+        next=(manual_step("make these hosts reachable, or remove them from the inventory"), request.again),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def lost_servers(seats: Iterable[Seat], request: RestoreRequest) -> list[LostVoter] | Refusal:
@@ -227,14 +257,21 @@ def lost_servers(seats: Iterable[Seat], request: RestoreRequest) -> list[LostVot
         return has_empty_disk(seat.facts) and not seat.facts.serving and seat.name not in emptied
 
     without = [WithoutData(seat.server, seat.name, seat.facts) for seat in seats if lacks_data(seat)]
-    found, missing = match_confirmations(without, request.attested, "is not a server whose data is missing")
-    before = request.replaces.recovery.gone if request.replaces else ()
-    kept = [gone for gone in before if any(one.confirmed(gone.why) == gone for one in missing)]
-    missing = [one for one in missing if one.name not in {gone.host for gone in kept}]
+    confirmed, missing = match_confirmations(without, request.attested, "is not a server whose data is missing")
+
+    # the confirmations of the restore that this one replaces still count
+    earlier = request.replaces.recovery.gone if request.replaces else ()
+    still_valid = [lost for lost in earlier if any(one.confirmed(lost.why) == lost for one in missing)]
+    covered = {lost.host for lost in still_valid}
+    missing = [one for one in missing if one.name not in covered]
     if not missing:
-        return found + kept
-    ways = (
-        (request.command, "when these hosts can be reached, and their disks are mounted"),
-        (request.unconfirmed_command + confirming_options(found, missing), REPLACE_WHY),
+        return confirmed + still_valid
+    return Refusal(
+        Rule.ONE_QUORUM,
+        "a server could come back with its data.",
+        evidence=tuple(map(str, missing)),
+        next=(
+            Suggestion(request.command, "when these hosts can be reached, and their disks are mounted"),
+            Suggestion(request.unconfirmed_command + confirming_options(confirmed, missing), REPLACE_WHY),
+        ),
     )
-    return Refusal(Rule.ONE_QUORUM, "a server could come back with its data.", tuple(map(str, missing)), ways)

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import manual_step
 from collections.abc import Sequence
 from pathlib import Path
 
 from zkprov.checks.changes.backups import newest_first
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
-from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.errors import BadInput, NotHealthyError, Remedy
 from zkprov.model.repair.backup import Backup, BackupContent
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.backup.manage import find
 
-LIST = "zkprov backup list    shows the backups"
+LIST_BACKUPS = Suggestion("zkprov backup list", "shows the backups")
 
 
 def read_backup(ensemble: Ensemble, name: str | None, fetched: Path | None, data_of: str = "") -> BackupContent:
@@ -24,19 +26,26 @@ def read_backup(ensemble: Ensemble, name: str | None, fetched: Path | None, data
     `data_of`: the host whose part is wanted; empty for any
     """
     if fetched is not None:
-        folders = fetched_backups(fetched)
-        remedy = "name the DIR that you gave to zkprov backup fetch"
-        parts = _parts_with_data(newest_first(folders.values()), name, data_of, f" in {fetched}", remedy)
-        chosen = {folder: part for folder, part in folders.items() if part in parts}
-        return _furthest([BackupCopy(part.name, str(folder)).content(part) for folder, part in chosen.items()])
-    found = find(ensemble)
-    unread = "".join(f"; {host} could not be read: {why}" for host, why in found.unread)
-    remedy = f"{LIST}\nadd --from DIR for a backup that was fetched to this machine"
-    parts = _parts_with_data(found.backups, name, data_of, unread, remedy)
+        return _furthest(_read_fetched_parts(fetched, name, data_of))
+    return _furthest(_read_parts_on_hosts(ensemble, name, data_of))
+
+
+def _read_fetched_parts(fetched: Path, name: str | None, data_of: str) -> list[BackupContent]:
+    folders = fetched_backups(fetched)
+    remedy = "name the DIR that you gave to zkprov backup fetch"
+    parts = _parts_with_data(newest_first(folders.values()), name, data_of, where=f" in {fetched}", remedy=remedy)
+    return [BackupCopy(part.name, str(folder)).content(part) for folder, part in folders.items() if part in parts]
+
+
+def _read_parts_on_hosts(ensemble: Ensemble, name: str | None, data_of: str) -> list[BackupContent]:
+    listing = find(ensemble)
+    unread = "".join(f"; {host} could not be read: {why}" for host, why in listing.unread)
+    remedy = (LIST_BACKUPS, manual_step("add --from DIR for a backup that was fetched to this machine"))
+    parts = _parts_with_data(listing.backups, name, data_of, where=unread, remedy=remedy)
     if name is None and unread:
-        remedy = f"add NAME; the newest backup on the other hosts is {parts[0].name}\n{LIST}"
-        raise BadInput(f"cannot determine the newest backup{unread}", remedy=remedy)
-    return _furthest([BackupCopy.made_on(ensemble.host(part.host), part.name).content(part) for part in parts])
+        add_name = manual_step(f"add NAME; the newest backup on the other hosts is {parts[0].name}")
+        raise BadInput(f"cannot determine the newest backup{unread}", remedy=(add_name, LIST_BACKUPS))
+    return [BackupCopy.made_on(ensemble.host(part.host), part.name).content(part) for part in parts]
 
 
 def is_other_source(recovery: Recovery, name: str | None, fetched: Path | None, data_of: str) -> bool:
@@ -46,20 +55,20 @@ def is_other_source(recovery: Recovery, name: str | None, fetched: Path | None, 
     return is_other_folder or name not in (None, restore.backup.name) or data_of not in ("", restore.backup.host)
 
 
-def _parts_with_data(parts: Sequence[Backup], name: str | None, data_of: str, where: str, remedy: str) -> list[Backup]:
+def _parts_with_data(parts: Sequence[Backup], name: str | None, data_of: str, where: str, remedy: Remedy) -> list[Backup]:
     """Those of one backup. `parts`: newest first. `where`: ends the message if there is no such part."""
     named = [part for part in parts if name in (None, part.name)]
     if name is not None and not named:
         raise BadInput(f"no backup {name!r}{where}", remedy=remedy)
     with_data = [part for part in named if part.state == "whole" and part.data]
     if not with_data:
-        what = "no backup with data" if name is None else f"no complete part of {name} has data"
-        raise NotHealthyError(what + where, remedy=remedy)
+        problem = "no backup with data" if name is None else f"no complete part of {name} has data"
+        raise NotHealthyError(problem + where, remedy=remedy)
     newest = [part for part in with_data if part.name == with_data[0].name]
     if wanted := [part for part in newest if data_of in ("", part.host)]:
         return wanted
-    what = f"{newest[0].name} has no data of {data_of!r}{where}"
-    raise BadInput(what, place="--data-of", remedy=f"choose one of these: {_listed(newest)}")
+    problem = f"{newest[0].name} has no data of {data_of!r}{where}"
+    raise BadInput(problem, place="--data-of", remedy=f"choose one of these: {_listed(newest)}")
 
 
 def _furthest(contents: Sequence[BackupContent]) -> BackupContent:
@@ -72,8 +81,9 @@ def _furthest(contents: Sequence[BackupContent]) -> BackupContent:
     histories = {(content.identity, content.backup.zxid >> 32, content.members) for content in contents}
     if len(contents) == 1 or (len(histories) == 1 and best.identity is not None):
         return best
-    what = f"{best.backup.name} has data of several servers, which may have different histories"
-    raise BadInput(what, remedy=f"add --data-of HOST, with one of these: {_listed([c.backup for c in contents])}")
+    problem = f"{best.backup.name} has data of several servers, which may have different histories"
+    parts = [content.backup for content in contents]
+    raise BadInput(problem, remedy=f"add --data-of HOST, with one of these: {_listed(parts)}")
 
 
 def _listed(parts: Sequence[Backup]) -> str:

@@ -7,6 +7,10 @@ end the restore until then. Each attempt looks at the ensemble again, because it
 
 from __future__ import annotations
 
+from zkprov.engine.run.suggestions import NarrowSuggestion
+from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import manual_step
+from zkprov.operations.bootstrap.first_server import resumable
 from collections.abc import Callable, Iterator
 
 import msgspec
@@ -28,7 +32,6 @@ from zkprov.model.repair.recovery import UNFINISHED, Recovery, Restore
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
-from zkprov.operations.bootstrap.steps import await_first_leader, first_ledger, resumable
 from zkprov.operations.recover.plan import joins_of
 from zkprov.operations.recover.record import recorded
 from zkprov.operations.recover.release import keeping_release
@@ -38,7 +41,7 @@ from zkprov.operations.restore.first_host import with_taken
 from zkprov.operations.restore.plan import highest_epoch, needs_sending
 from zkprov.operations.restore.progress import health_without_unrelated, reachable_hosts, why_outdated
 from zkprov.operations.restore.request import read_fences
-from zkprov.operations.restore.seats import may_serve_unseen, serves
+from zkprov.operations.restore.seats import REACH_CLIENT_PORT, may_serve_unseen, serves
 from zkprov.operations.restore.wish import OTHER_HISTORY
 from zkprov.plan.plan import Options
 from zkprov.plan.run_state import OPEN_STATES, State
@@ -47,7 +50,10 @@ RESTART_CLIENTS = "restart all clients: they remember sessions and data from bef
 
 
 class RestoreRun(RecoverRun):
-    """Starts the first server with the data of the backup. `say` gets a line for each action."""
+    """Starts the first server with the data of the backup.
+
+    `unreachable`: the hosts that could not be reached at the end, and keep their fences
+    """
 
     def __init__(self, runner: Runner, begun: UnfinishedRecovery, say: Callable[[str], None]) -> None:
         super().__init__(runner, begun, say)
@@ -64,23 +70,27 @@ class RestoreRun(RecoverRun):
 
         Raises NotHealthyError, BusyError, StaleError, InterruptedRun.
         """
-        first = keeping_release(self.ensemble.inventory_host(self.recovery.host), self.recovery.release)
-        replace_host(self.ensemble, with_taken(first, self.restore.taken))
+        first = self.recovery.host
+        listed = keeping_release(self.ensemble.inventory_host(first), self.recovery.release)
+        replace_host(self.ensemble, with_taken(listed, self.restore.taken))
         health = self._current_health()
-        hosts = self._hosts(health)
+        hosts = self._reachable_hosts(health)
         files = {} if self.begun.restored else self._first_files()
         self._claim(hosts, health)
+
         if not self.begun.restored:
-            copy = self._checked_copy(hosts[first.name])
+            copy = self._checked_copy(hosts[first])
             if not self.begun.moved:
                 self._stop_all(hosts)
                 self._move_aside(hosts)
-            self._load(hosts[first.name], copy, files)
-        hosts = self._hosts(self._current_health())
-        self._start(hosts[first.name])
-        await_first_leader(self, first.name)
-        self._write_ledger(hosts)
-        drop_received(hosts[first.name])
+            self._load(hosts[first], copy, files)
+
+        hosts = self._reachable_hosts(self._current_health())
+        self._start(hosts[first])
+        self.await_first_leader(first)
+        self._write_ledger(hosts[first])
+
+        drop_received(hosts[first])
         self._advance(fenced=False)
         self._end(hosts)
         self.unreachable = tuple(name for name in self.recovery.hosts if name not in hosts)
@@ -89,7 +99,7 @@ class RestoreRun(RecoverRun):
             self.say(f"{name} cannot be reached, and keeps its fence; before you add it, run there: {remove}")
 
     def _current_health(self) -> Health:
-        """A fresh look. Ends the restore and raises StaleError if the ensemble is no longer the one in the plan."""
+        """A fresh survey. Ends the restore and raises StaleError if the ensemble is no longer the one in the plan."""
         survey = self.ensemble.surveys.take_patiently()
         health = health_without_unrelated(self.recovery, survey)
         fences = read_fences(self.ensemble, self.recovery, survey)
@@ -98,35 +108,44 @@ class RestoreRun(RecoverRun):
         for facts in health.topology.survey.servers:
             is_starting = self.begun.restored and facts.name == self.recovery.host
             if facts.name in self.recovery.hosts and may_serve_unseen(facts) and not is_starting:
-                what = f"its server runs, but does not say whether it serves: {facts.srvr}"
-                remedy = "let zkprov reach its client port; if the server hangs, stop it"
-                raise NotHealthyError(what, place=facts.name, remedy=remedy)
+                problem = f"its server runs, but does not say whether it serves: {facts.srvr}"
+                raise NotHealthyError(problem, place=facts.name, remedy=REACH_CLIENT_PORT)
         return health
 
     def _end_as_stale(self, why: str, *, has_first: bool) -> StaleError:
         """End the restore, and return the error that says so. `has_first`: whether the first host still has our fence."""
-        remedy = []
-        name = self.recovery.host
-        if self.begun.restored and has_first and self.ensemble.host(name).service.is_active():
-            remedy.append(f"{name} runs alone with the data of the backup; stop it if other servers serve")
-        elif self.begun.restored and has_first:
-            # after a reboot, it would lead alone
-            self.ensemble.host(name).service.disable()
-            remedy.append(f"{name} has the data of the backup, and is disabled")
+        notes = []
+        if self.begun.restored and has_first:
+            first = self.ensemble.host(self.recovery.host)
+            if first.service.is_active():
+                notes.append(f"{first.name} runs alone with the data of the backup; stop it if other servers serve")
+            else:
+                # after a reboot, it would lead alone
+                first.service.disable()
+                notes.append(f"{first.name} has the data of the backup, and is disabled")
         if self.begun.moving:
-            remedy.append(f"the data that the restore has moved aside is in <folder>.{self.begun.label}")
-        remedy += [*self.give_up(), "zkprov status    shows what to do now", f"{self.recovery.command}    plans again"]
-        return StaleError(f"the restore has ended: {why}", place=self.recovery.ensemble, remedy="\n".join(remedy))
+            notes.append(f"the data that the restore has moved aside is in <folder>.{self.begun.label}")
+        notes += self.give_up()
 
-    def _hosts(self, health: Health) -> dict[str, Host]:
+        remedy = (
+            *map(manual_step, notes),
+            Suggestion("zkprov status", "shows what to do now"),
+            Suggestion(self.recovery.command, "plans again"),
+        )
+        return StaleError(f"the restore has ended: {why}", place=self.recovery.ensemble, remedy=remedy)
+
+    def _reachable_hosts(self, health: Health) -> dict[str, Host]:
         """The hosts that can be reached. Once all data is moved, only the first one is needed; before that, all are."""
         reachable = reachable_hosts(self.recovery, health.topology.survey)
-        needed = (self.recovery.host,) if self.begun.moved else self.recovery.hosts
-        if missing := [name for name in needed if name not in reachable]:
-            dead = self.recovery.command + "".join(shell_command(" --dead {}=WHY", name) for name in missing)
-            remedy = f"{self.recovery.command}    when it can be reached\n{dead}    if it is gone for good"
+        if missing := [name for name in self.begun.needed_hosts if name not in reachable]:
+            dead_options = "".join(shell_command(" --dead {}=WHY", name) for name in missing)
+            remedy = (
+                Suggestion(self.recovery.command, "when it can be reached"),
+                Suggestion(self.recovery.command + dead_options, "if it is gone for good"),
+            )
             raise NotHealthyError("its disk cannot be read", place=", ".join(missing), remedy=remedy)
         return {name: self.ensemble.host(name) for name in reachable}
+
 
     def _claim(self, hosts: dict[str, Host], health: Health) -> None:
         """Fence the hosts, under the lock if there is a quorum. The lock would end with the ensemble; the fences remain."""
@@ -134,9 +153,9 @@ class RestoreRun(RecoverRun):
             self._fence(hosts)
             return
         survey = health.topology.survey
-        with acting_on(self.runner, survey) as (_, ledger, _), locked(self.runner, ledger, self.begun.id, begins=True):
-            not_paused(ledger)
-            run = ledger.read_run()
+        with acting_on(self.runner, survey) as access, locked(self.runner, access.ledger, self.begun.id, begins=True):
+            not_paused(access.ledger)
+            run = access.ledger.read_run()
             if run is not None and run.state in OPEN_STATES:
                 raise already_unfinished(run)
             self._fence(hosts)
@@ -146,16 +165,13 @@ class RestoreRun(RecoverRun):
         self._record()
         try:
             for host in hosts.values():
-                host.fence.take(FenceHolder(self.recovery.run, self.attempt))
+                host.fence.take(self.holder)
         except BusyError:
             if not self.begun.moving:
                 self.give_up()
             raise
         self._advance(fenced=True)
 
-    def _advance(self, **reached: object) -> None:
-        self.begun = msgspec.structs.replace(self.begun, **reached)
-        self._record()
 
     def _checked_copy(self, first: Host) -> BackupCopy:
         """The backup on the first server's host, with unchanged checksums."""
@@ -168,20 +184,21 @@ class RestoreRun(RecoverRun):
             if not self.begun.moving:
                 self._send(first)
         self.meters.start("comparing checksums", first.name)
-        if wrong := copy.damaged_files():
-            other = "put an undamaged copy there, or restore another backup"
-            remedy = other if self.begun.moving else "zkprov abort    ends the restore"
-            raise NotHealthyError(f"{copy.folder} is damaged: {wrong[0]}", place=first.name, remedy=remedy)
+        if damaged := copy.damaged_files():
+            if self.begun.moving:
+                remedy = manual_step("put an undamaged copy there, or restore another backup")
+            else:
+                remedy = Suggestion("zkprov abort", "ends the restore")
+            raise NotHealthyError(f"{copy.folder} is damaged: {damaged[0]}", place=first.name, remedy=remedy)
         return copy
 
     def _send(self, first: Host) -> None:
         backup = self.restore.backup
         folder = self.restore.folder
-        source = (
-            BackupCopy(backup.name, folder)
-            if folder
-            else BackupCopy.made_on(self.ensemble.host(backup.host), backup.name)
-        )
+        if folder:
+            source = BackupCopy(backup.name, folder)
+        else:
+            source = BackupCopy.made_on(self.ensemble.host(backup.host), backup.name)
         self.say(f"{first.name}: copy the backup from {folder or backup.host}")
         meter = self.meters.start("copying the backup", first.name)
 
@@ -198,8 +215,9 @@ class RestoreRun(RecoverRun):
         leaders = {facts.name for facts in before.servers if leads(facts)}
         for name in sorted(hosts, key=lambda name: name in leaders):
             self.checkpoint()
-            hosts[name].fence.take(FenceHolder(self.recovery.run, self.attempt))
-            self._stop_server(hosts[name], name)
+            hosts[name].fence.take(self.holder)
+            self._stop_server(hosts[name])
+
         after = self.ensemble.survey(clients=False)
         if running := [facts.name for facts in after.servers if facts.name in hosts and facts.up]:
             raise NotHealthyError("its server still answers", place=running[0], remedy="stop it there")
@@ -214,7 +232,8 @@ class RestoreRun(RecoverRun):
             # also without folders: a disk that is mounted later must not start a server
             host.service.disable()
             if host.data.has_folders():
-                self.say(f"{name}: data moved to {host.data.set_aside(self.begun.label)}")
+                where = host.data.set_aside(self.begun.label)
+                self.say(f"{name}: data moved to {where}")
         self._advance(moved=True)
 
     def _load(self, first: Host, copy: BackupCopy, files: dict[str, str]) -> None:
@@ -223,31 +242,31 @@ class RestoreRun(RecoverRun):
             where = first.data.set_aside(f"unfinished-{self.attempt}")
             self.say(f"{first.name}: files of an earlier attempt were moved to {where}")
         self.say(f"{first.name}: install, configure, restore the data of {copy.name}")
-        self.meters.start("installing", first.name)
-        first.new_server.install()
-        first.new_server.configure(files, FenceHolder(self.recovery.run, self.attempt))
-        first.fence.take(FenceHolder(self.recovery.run, self.attempt))
+        self._install(first, files)
         self.meters.start("restoring its data", first.name)
         copy.restore(self.restore.epoch)
         self._advance(restored=True)
 
-    def _write_ledger(self, hosts: dict[str, Host]) -> None:
+    def _write_ledger(self, first: Host) -> None:
         """Replace what the backup's ledger says about runs and servers. Its UUID remains."""
         recovery = self.recovery
-        founder = self.recovery.founder
-        season_s = self.begun.season_s
+        founder = recovery.founder
         self.meters.start("writing the ledger")
-        with first_ledger(self, recovery.host, founder) as (topology, live, ledger):
-            mark = hosts[recovery.host].data.mark_disk()
+        with self.first_session(recovery.host, founder) as (topology, live, ledger):
+            mark = first.data.mark_disk()
             ledger.forget_runs()
-            ledger.ensure(live, live.voters, {founder.id: mark}, season_s, confirmed=live.voters)
+            ledger.ensure(live, live.voters, {founder.id: mark}, self.begun.season_s, confirmed=live.voters)
             ledger.end_founding()
+
             saved = ledger_in(topology)
-            for server_id in saved.members if saved else ():
-                ledger.remove_member(server_id)
-            ledger.add_member(founder.id, LedgerMember(0, mark, live.version, seasoned=True, season_s=season_s))
-            for retired in saved.retired if saved and self.restore.retired is not None else ():
-                ledger.clear_retired(retired.id)
+            if saved:
+                for server_id in saved.members:
+                    ledger.remove_member(server_id)
+            ledger.add_member(founder.id, self._first_member(mark, live))
+
+            if saved and self.restore.retired is not None:
+                for retired in saved.retired:
+                    ledger.clear_retired(retired.id)
             for retired in self._retired():
                 ledger.retire(retired)
             ledger.clear_retired(founder.id)
@@ -255,24 +274,24 @@ class RestoreRun(RecoverRun):
 
     def _retired(self) -> Iterator[Retired]:
         """The ledger's entries for all servers without a vote now. Of two with one id, the later one counts."""
-        base = self.recovery.base
-        by = self.begun.by
         yield from self.restore.retired or ()
-        for gone in self.recovery.gone:
-            line = gone.server
-            why = f"restore: {gone.why} ({by})"
-            yield Retired(line.id, gone.host, client_of(line), 0, "", gone.fate, base, why)
+        for lost in self.recovery.gone:
+            yield self._retired_entry(lost.server, lost.host, f"restore: {lost.why}", fate=lost.fate)
         labels = self.begun.emptied
-        for name, line in reversed(self.restore.cleared):
+        for name, server in reversed(self.restore.cleared):
             if name not in labels:
                 continue
             where = place_aside(self.ensemble.inventory_host(name), labels[name])
-            why = f"restore: its data was moved aside, and must not be put back ({by})"
-            yield Retired(line.id, name, client_of(line), 0, where, "wiped", base, why)
+            reason = "restore: its data was moved aside, and must not be put back"
+            yield self._retired_entry(server, name, reason, fate="wiped", where=where)
 
 
 def continuation(recovery: Recovery) -> str:
-    return f"{recovery.command}  continues from here"
+    """The line that says what continues the restore."""
+    return NarrowSuggestion(recovery.command, "continues from here").line()
+
+
+
 
 
 def restore(
@@ -283,15 +302,10 @@ def restore(
     Raises BusyError, BadInput, StaleError, and InterruptedRun for all else that stops it.
     """
     begun = _begin(runner, recovery, options) if isinstance(recovery, Recovery) else recovery
-    with recorded(runner, begun.id, begun.recovery, options) as record, resumable(continuation(begun.recovery)):
-
-        def act(line: str) -> None:
-            record(line)
-            say(line)
-
-        run = RestoreRun(runner, begun, act)
+    with recorded(runner, begun, options, say) as announce, resumable(continuation(begun.recovery)):
+        run = RestoreRun(runner, begun, announce)
         run.recover()
-        act(RESTART_CLIENTS)
+        announce(RESTART_CLIENTS)
     return _add_members(runner, begun.recovery, run.unreachable, options)
 
 
@@ -299,9 +313,13 @@ def _begin(runner: Runner, recovery: Recovery, options: Options) -> UnfinishedRe
     """Its fence ends with its id, which tells it from another operator's restore with the same first server."""
     run = runner.ensemble.ids.token(3)
     inherited = recovery.restored_from.fence
-    fenced = msgspec.structs.replace(recovery.restored_from, fence=inherited or f"{recovery.run}-{run}")
-    name = name_of(runner.clock.now(), f"restore-{run}")
-    begun = UnfinishedRecovery(msgspec.structs.replace(recovery, restore=fenced), name, runner.who, options.season_s)
+    with_fence = msgspec.structs.replace(recovery.restored_from, fence=inherited or f"{recovery.run}-{run}")
+    begun = UnfinishedRecovery(
+        recovery=msgspec.structs.replace(recovery, restore=with_fence),
+        backup=name_of(runner.clock.now(), f"restore-{run}"),
+        by=runner.who,
+        season_s=options.season_s,
+    )
     if inherited:
         _replace_record(runner, begun)
     return begun
@@ -325,13 +343,17 @@ def _add_members(runner: Runner, recovery: Recovery, unreachable: tuple[str, ...
     for name, server in recovery.restored_from.cleared:
         if name in recovery.others:
             replace_host(ensemble, msgspec.structs.replace(ensemble.inventory_host(name), id=server.id))
-    accepted = tuple(risk for risk in options.accepted if risk != OTHER_HISTORY)
+
     reachable = tuple(name for name in recovery.others if name not in unreachable)
     joins = joins_of(msgspec.structs.replace(recovery, others=reachable), ensemble.inventory, wait=options.wait)
     voters = joins_of(recovery, ensemble.inventory, wait=True).voters
     joins = joins._replace(later=tuple(name for name in voters if name not in joins.voters))
+
+    accepted = tuple(risk for risk in options.accepted if risk != OTHER_HISTORY)
     result = add_others(runner, joins, msgspec.structs.replace(options, accepted=accepted))
     if result is None:
         return None
-    check = "zkprov status  the data is restored; add each member that is still missing with add-node"
-    return msgspec.structs.replace(result, next=(*result.next, check if result.exit_code else RESTART_CLIENTS))
+    if result.exit_code:
+        advice = NarrowSuggestion("zkprov status", "the data is restored; add each member that is still missing with add-node")
+        return msgspec.structs.replace(result, next=(*result.next, advice.line()))
+    return msgspec.structs.replace(result, next=(*result.next, RESTART_CLIENTS))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.model.suggestion import Suggestion
 from collections.abc import Mapping
 
 import msgspec
@@ -11,6 +12,7 @@ from zkprov.model.survey.facts import Identity
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
+from zkprov.plan.refusals import AGAIN
 
 OTHER_HISTORY = "other-history"
 """The word for `--accept` that allows a backup of another ensemble."""
@@ -51,6 +53,14 @@ class RestoreRequest(msgspec.Struct, frozen=True):
     @property
     def command(self) -> str:
         """The command that asks for this restore."""
-        dead = (shell_command(" --dead {}={:text}", *said) for said in self.attested.dead.items())
-        wiped = (shell_command(" --wiped {}={:text}", *said) for said in self.attested.wiped.items())
-        return "".join((self.unconfirmed_command, *dead, *wiped))
+        command = self.unconfirmed_command
+        for server, why in self.attested.dead.items():
+            command += shell_command(" --dead {}={:text}", server, why)
+        for server, why in self.attested.wiped.items():
+            command += shell_command(" --wiped {}={:text}", server, why)
+        return command
+
+    @property
+    def again(self) -> Suggestion:
+        """The suggestion that repeats this request after a refusal."""
+        return Suggestion(self.command, AGAIN)

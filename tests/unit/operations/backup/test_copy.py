@@ -15,7 +15,7 @@ from tests.pace import in_time, patient
 from tests.support.fake_ensemble import fake_ensemble, inventory_of
 from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.operations.backup.on_all_hosts import PLAYS_AT_ONCE, at_once, copy_disks
+from zkprov.operations.backup.on_all_hosts import PLAYS_AT_ONCE, BackupOfRun, copies_at_once, copy_disks
 
 SAVED = {"size": 1, "zxid": 0, "snapshot": 0}
 
@@ -63,7 +63,7 @@ class Hosts(dict[str, Any]):
 
 
 def copy(hosts: Hosts, most: int, stop: threading.Event | None = None) -> None:
-    copy_disks(hosts, "20270115T080000Z-4f1c", "4f1c", most, stop or threading.Event())
+    copy_disks(hosts, BackupOfRun("20270115T080000Z-4f1c", "4f1c"), most, stop or threading.Event())
 
 
 def test_four_at_a_time_and_in_order() -> None:
@@ -127,7 +127,7 @@ def test_the_thread_that_waits_hears_of_signals() -> None:
 
 def test_how_many_at_a_time() -> None:
     def of(hosts: Hosts, hooks: tuple[str, ...] = ()) -> int:
-        return at_once(fake_ensemble(inventory_of(), hooks=hooks), hosts)
+        return copies_at_once(fake_ensemble(inventory_of(), hooks=hooks), hosts)
 
     assert of(Hosts(7)) == PLAYS_AT_ONCE == 4 and of(Hosts(2)) == 2
     assert of(Hosts(7, connection="local")) == 7

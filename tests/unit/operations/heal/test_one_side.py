@@ -10,7 +10,7 @@ from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents.recognize import Incident, IncidentFindings, Shape, incidents_gate
 from zkprov.checks.verdict import Evidence, Purpose
 from zkprov.model.errors import NotHealthyError
-from zkprov.operations.heal.request import one_side
+from zkprov.operations.heal.request import has_no_incident
 
 
 def showing(found: IncidentFindings) -> Health:
@@ -20,15 +20,15 @@ def showing(found: IncidentFindings) -> Health:
 
 
 def test_a_healthy_ensemble_is_one_side() -> None:
-    assert one_side(check_health(healthy(3).survey))
+    assert has_no_incident(check_health(healthy(3).survey))
 
 
 def test_a_leader_that_cannot_commit_is_not_nothing() -> None:
     stuck = Incident(Shape.CANNOT_COMMIT, "leader 3 commits nothing", next=("look at its disk", "stop it"))
     with pytest.raises(NotHealthyError, match="commits nothing; there is no other side to fence") as told:
-        one_side(showing(IncidentFindings((stuck,))))
+        has_no_incident(showing(IncidentFindings((stuck,))))
     assert told.value.remedy == "look at its disk\nstop it"
 
 
 def test_what_is_suspected_is_looked_at_again() -> None:
-    assert not one_side(showing(IncidentFindings(suspected=(Evidence("zk1", "may have lost its history"),))))
+    assert not has_no_incident(showing(IncidentFindings(suspected=(Evidence("zk1", "may have lost its history"),))))

@@ -20,7 +20,7 @@ from zkprov.hosts.backups import DataHistory
 from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.survey.facts import Identity, Outcome
 from zkprov.operations.heal.fencing import HealRequest
-from zkprov.operations.heal.plan import other_sides, plan_heal
+from zkprov.operations.heal.plan import why_sides_differ, plan_heal
 from zkprov.operations.heal.proposal import propose
 from zkprov.operations.heal.request import with_disks
 from zkprov.operations.heal.set_aside_disks import SetAsideDisk, with_disk_notes
@@ -60,7 +60,7 @@ def test_the_sides_of_a_plan_are_known_again_and_others_are_named() -> None:
 
     def why(made) -> str:  # type: ignore[no-untyped-def]
         topology = topology_of(made.survey)
-        return other_sides(plan.split, [s for s in sides_of(topology) if s.leader], topology)
+        return why_sides_differ(plan.split, [s for s in sides_of(topology) if s.leader], topology)
 
     assert why(outage()) == ""
     assert why(outage().down(6, disk=True)) == "", "who has gone since is no other side"

@@ -1,0 +1,112 @@
+"""What `bootstrap`, `recover` and `backup restore` share: they start one server alone, without a plan or a quorum."""
+
+from __future__ import annotations
+
+from zkprov.engine.run.suggestions import NarrowSuggestion
+from zkprov.engine.run.suggestions import suggestions_for
+from zkprov.engine.run.suggestions import mentions
+from zkprov.model.suggestion import parse_suggestion
+from zkprov.model.suggestion import STATUS
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.ensemble.ledger.store import Ledger
+import contextlib
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.engine.run.active_run import BaseRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.time_limit import TimeLimit
+from zkprov.engine.runner import Runner
+from zkprov.engine.steps.server_start import GLANCE_S, StartWatch
+from zkprov.ensemble.hosts.server_files import render_first_server
+from zkprov.hosts.transport import FenceHolder
+from zkprov.model.errors import InterruptedRun, NotHealthyError
+from zkprov.model.survey.facts import Mode
+from zkprov.plan.plan import Refusal
+
+FOUNDER_S = 60.0
+"""How long the first server may take to lead. On a slow disk, Java alone takes some ten seconds."""
+JUST_STARTED_S = 10.0
+"""How long ago it may have been started, and have logged why it fails."""
+
+
+class FirstSession(NamedTuple):
+    """The ensemble while the first server is its only member, and its ledger."""
+
+    topology: Topology
+    live: Members
+    ledger: Ledger
+
+
+class FirstServerRun(BaseRun):
+    """A run that starts a first server.
+
+    `fence`: the name in the fence of each host
+    `say`: gets a line for each action
+    """
+
+    def __init__(self, runner: Runner, fence: str, say: Callable[[str], None]) -> None:
+        # a later attempt has a higher number, so it can take the hosts over
+        super().__init__(runner, attempt=int(runner.clock.now()))
+        self.holder = FenceHolder(fence, self.attempt)
+        self.say = say
+
+    def render_first_files(self, name: str, founder: Server) -> dict[str, str]:
+        """Its configuration has only itself, at version 0. ZooKeeper raises that above all earlier versions."""
+        release = self.ensemble.inventory_host(name).release or ""
+        return render_first_server(self.ensemble, name, founder, release)
+
+    def await_first_leader(self, name: str) -> None:
+        """Wait until the host's server leads. Raises NotHealthyError if it does not, InterruptedRun after a signal."""
+        limit = TimeLimit(self.clock, FOUNDER_S, self.ensemble.surveys.data_size())
+        watch = StartWatch(self, self.ensemble.host(name), limit, self.clock.monotonic() - JUST_STARTED_S)
+        while True:
+            facts = self.ensemble.probes.ask(name)
+            if facts.srvr.value is not None and facts.srvr.value.mode is Mode.LEADER:
+                return
+            self.checkpoint()
+            try:
+                watch.check(facts)
+            except GateFailed as failure:
+                causes = "".join(f"; {evidence.what}" for evidence in failure.gate.evidence)
+                problem = f"the first server does not lead: {facts.srvr}{causes}"
+                raise NotHealthyError(problem, place=name, remedy=failure.gate.next) from None
+            self.clock.wait(self.stop, limit.pause_s(GLANCE_S))
+
+    @contextlib.contextmanager
+    def first_session(self, name: str, founder: Server) -> Iterator[FirstSession]:
+        """A session on the first server. Raises NotHealthyError if that server is not the only member."""
+        topology = topology_of(self.ensemble.survey())
+        alone = Members.of(founder)
+        live = topology.live
+        if live is None or not live.same_list(alone):
+            raise NotHealthyError(f"the members are {live} instead of {alone}", place=name, remedy=STATUS)
+
+        client = self.ensemble.clients.connect((self.ensemble.inventory_host(name).client,), self.stop)
+        try:
+            yield FirstSession(topology, live, Ledger.of(self.ensemble, client, self.stop))
+        finally:
+            self.ensemble.servers.disconnect(client)
+
+
+@contextlib.contextmanager
+def resumable(again: str) -> Iterator[None]:
+    """Raises InterruptedRun instead of NotHealthyError, because hosts may have changed.
+
+    `again`: the line that says what continues the run, as in `BaseRun.again`
+    """
+    try:
+        yield
+    except NotHealthyError as error:
+        continuation = NarrowSuggestion(*parse_suggestion(again))
+        suggestions = suggestions_for(error)
+        if not mentions(suggestions, continuation.command):
+            suggestions = (*suggestions, continuation)
+        raise InterruptedRun(error.problem, place=error.place, remedy=suggestions) from None
+
+
+def refusal_text(refusal: Refusal) -> str:
+    """The refusal with its evidence in one line, for an error after hosts were changed."""
+    return f"{refusal} ({'; '.join(refusal.evidence)})"

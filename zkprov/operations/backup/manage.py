@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import STATUS
-from collections.abc import Iterator
 import contextlib
 import shutil
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -21,7 +19,7 @@ from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.repair.backup import Backup, LoadResult
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
 from zkprov.operations.backup.steps import make_backup
@@ -66,7 +64,9 @@ def create(
             evidence=(health.headline,),
             next=(
                 Suggestion("zkprov status", "shows both sides"),
-                Suggestion("zkprov backup create --data-of SERVER", "saves the data of SERVER; run it once for each side"),
+                Suggestion(
+                    "zkprov backup create --data-of SERVER", "saves the data of SERVER; run it once for each side"
+                ),
             ),
         )
 
@@ -194,8 +194,8 @@ def _new_private_folder(place: Path, within: Path) -> Iterator[Path]:
         unfinished.rename(place)
     except OSError as error:
         remedy = "free disk space there, or name another folder"
-        raise BadInput(f"cannot be written: {error.strerror}", place=str(error.filename or place), remedy=remedy) from None
+        raise BadInput(
+            f"cannot be written: {error.strerror}", place=str(error.filename or place), remedy=remedy
+        ) from None
     finally:
         shutil.rmtree(unfinished, ignore_errors=True)
-
-

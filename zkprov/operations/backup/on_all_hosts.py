@@ -2,22 +2,20 @@
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import RESUME
-from zkprov.system.waiting import Deadline
-from typing import NamedTuple
 import contextlib
 import threading
-import time
 from collections.abc import Callable, Mapping
 from functools import partial
 from queue import Empty, SimpleQueue
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, ZkprovError
+from zkprov.model.suggestion import RESUME
 from zkprov.system.tasks import THREADS, Tasks
+from zkprov.system.waiting import Deadline
 
 T = TypeVar("T")
 
@@ -111,5 +109,3 @@ def copy_disks(
         raise InterruptedRun("stopped by a signal", remedy=RESUME)
     if errors:
         raise errors[0]
-
-

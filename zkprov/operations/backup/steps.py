@@ -16,8 +16,6 @@ ones, and the digests in the log differ. So a copy with mismatches and such tran
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import RESUME
-from zkprov.checks.cluster.topology import Topology
 import threading
 from collections.abc import Mapping, Set
 from functools import partial
@@ -26,6 +24,7 @@ import msgspec
 
 from zkprov import __version__
 from zkprov.checks.changes.backups import data_source
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Health
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted
 from zkprov.engine.journal.progress import UNREAD, Meters
@@ -35,6 +34,7 @@ from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
 from zkprov.model.repair.backup import BY_HAND, Backup, BackupInfo, ServerFigures, name_of
+from zkprov.model.suggestion import RESUME
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import on_all
@@ -227,10 +227,6 @@ class _NewBackup:
             raise InterruptedRun("stopped by a signal", remedy=RESUME if self._run else "zkprov backup create")
 
 
-
-
-
-
 class _HostCopy:
     """The part of the backup `name` on one host, until it is sealed."""
 
@@ -261,8 +257,6 @@ class _HostCopy:
         except ZkprovError:
             return "unknown"
         return next((backup.state for backup in remaining if backup.name == self._name), "")
-
-
 
 
 def _with_figures(ensemble: Ensemble, info: BackupInfo, before: ServerFacts) -> BackupInfo:

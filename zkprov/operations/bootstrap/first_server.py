@@ -2,14 +2,6 @@
 
 from __future__ import annotations
 
-from zkprov.engine.run.suggestions import NarrowSuggestion
-from zkprov.engine.run.suggestions import suggestions_for
-from zkprov.engine.run.suggestions import mentions
-from zkprov.model.suggestion import parse_suggestion
-from zkprov.model.suggestion import STATUS
-from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Server
-from zkprov.ensemble.ledger.store import Ledger
 import contextlib
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
@@ -17,12 +9,17 @@ from typing import NamedTuple
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.engine.run.active_run import BaseRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.suggestions import NarrowSuggestion, mentions, suggestions_for
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.server_start import GLANCE_S, StartWatch
 from zkprov.ensemble.hosts.server_files import render_first_server
+from zkprov.ensemble.ledger.store import Ledger
 from zkprov.hosts.transport import FenceHolder
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
 from zkprov.model.errors import InterruptedRun, NotHealthyError
+from zkprov.model.suggestion import STATUS, parse_suggestion
 from zkprov.model.survey.facts import Mode
 from zkprov.plan.plan import Refusal
 

@@ -6,7 +6,6 @@ again.
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import manual_step
 from collections.abc import Sequence
 from enum import StrEnum
 
@@ -21,7 +20,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Outcome
 from zkprov.plan.admission import folders_text, why_not_empty
 from zkprov.plan.plan import Refusal
@@ -207,7 +206,9 @@ def _refuse_other_bootstrap(holder: str, host: str, refusal: Refusal) -> Refusal
         evidence=(fence, f"found: {refusal.headline}", *refusal.evidence),
         next=(
             Suggestion("zkprov status", "shows its progress"),
-            Suggestion("zkprov bootstrap", f"again, when it has ended; to continue it, list {other} as the first voter"),
+            Suggestion(
+                "zkprov bootstrap", f"again, when it has ended; to continue it, list {other} as the first voter"
+            ),
         ),
         exit_code=ExitCode.BUSY,
     )
@@ -266,15 +267,3 @@ def _refuse_unread(host: InventoryHost, why: str) -> Refusal:
         next=(manual_step(f"make {folders_text(host)} on {host.name} readable, then:"), Suggestion("zkprov bootstrap")),
         exit_code=ExitCode.NOT_HEALTHY,
     )
-
-
-
-
-
-
-
-
-
-
-
-

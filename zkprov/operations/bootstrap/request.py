@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-from zkprov.system.waiting import Deadline
-from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.operations.bootstrap.first_server import FOUNDER_S
 from zkprov.checks.health import check_health
 from zkprov.checks.security.certificates import founders_certificates
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_stores
 from zkprov.ensemble.hosts.server_files import with_super_user
 from zkprov.inventory.super_user import SETTING, credential_of
-from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.errors import BadInput, BusyError
+from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
+from zkprov.operations.bootstrap.first_server import FOUNDER_S
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_founding, starting_members
 from zkprov.plan.plan import Refusal
-from zkprov.plan.refusals import AGAIN, as_command
+from zkprov.plan.refusals import AGAIN
 from zkprov.system.clock import sleep
+from zkprov.system.waiting import Deadline
 
 SURVEY_EVERY_S = 0.5
 """Seconds between two surveys of servers that run, but do not serve yet."""
@@ -82,5 +81,3 @@ def _why_certificates_unfit(ensemble: Ensemble, now_s: float) -> Refusal | None:
         next=(*gate.next, Suggestion("zkprov bootstrap", AGAIN)),
         exit_code=ExitCode.NOT_HEALTHY,
     )
-
-

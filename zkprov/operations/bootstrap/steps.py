@@ -6,52 +6,30 @@ before each step (R1). An interrupted bootstrap finds out from the hosts and ser
 
 from __future__ import annotations
 
-from zkprov.engine.run.suggestions import NarrowSuggestion
-from zkprov.model.suggestion import manual_step
-from zkprov.model.suggestion import parse_suggestion
-from zkprov.model.suggestion import STATUS
-from zkprov.model.suggestion import RESUME
-from zkprov.operations.bootstrap.first_server import FirstServerRun
-from zkprov.operations.bootstrap.first_server import refusal_text
-from zkprov.operations.bootstrap.first_server import resumable
-import contextlib
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 
 import msgspec
 
 from zkprov.checks.cluster.newcomers import disks_of
-from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import check_health
 from zkprov.engine.journal.result import Result
-from zkprov.engine.run.active_run import BaseRun
-from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.texts import remedy_of
-from zkprov.engine.run.time_limit import TimeLimit
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.runner import Runner
-from zkprov.engine.steps.server_start import GLANCE_S, StartWatch
-from zkprov.ensemble.hosts.server_files import render_first_server
-from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.write_session import ledger_writer
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
-from zkprov.hosts.transport import FenceHolder
-from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Role, Server
-from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import Mode
+from zkprov.model.cluster.server import Role
+from zkprov.model.errors import BusyError, NotHealthyError
+from zkprov.model.suggestion import RESUME, STATUS, Suggestion, manual_step, parse_suggestion
 from zkprov.operations.add_node.request import hosts_to_add, request_add
+from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_founding
 from zkprov.plan.plan import Options, Refusal
 
 AGAIN = NarrowSuggestion("zkprov bootstrap", "continues from here").line()
 CHECK_AGAIN = NarrowSuggestion("zkprov bootstrap", "checks the hosts again")
 ADD_NODE = "zkprov add-node"
-
-
-
-
 
 
 class BootstrapRun(FirstServerRun):
@@ -122,8 +100,6 @@ class BootstrapRun(FirstServerRun):
         host.new_server.install()
         self.checkpoint()
         host.new_server.configure(files, self.holder)
-
-
 
     def _start(self, host: Host) -> None:
         self.say(f"{self.plan.host}: start the first server")
@@ -206,5 +182,3 @@ def _continued_by_bootstrap(result: Result) -> Result:
         is_replaced = parse_suggestion(line).command.startswith((RESUME.command, ADD_NODE))
         lines.append(AGAIN if is_replaced else line)
     return msgspec.structs.replace(result, next=tuple(dict.fromkeys((*lines, AGAIN))))
-
-

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.system.waiting import Deadline
-from zkprov.system.waiting import attempts
-from collections.abc import Iterable
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 import msgspec
 
@@ -72,7 +69,3 @@ def _registered_again(survey: Survey, brokers: Mapping[str, RegisteredBroker]) -
                 if broker is not None and czxid != broker.czxid:
                     paths.add(broker.path)
     return paths
-
-
-
-

@@ -7,10 +7,8 @@ older data than that side, so it cannot lead.
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import manual_step
-from typing import NamedTuple
 from collections.abc import Iterator, Sequence, Set
-from itertools import chain
+from typing import NamedTuple
 
 import msgspec
 
@@ -30,7 +28,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import SideSeen, SideServer
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.proposal import describe_identity, identity_text
@@ -454,12 +452,6 @@ def _as_emptied(facts: ServerFacts) -> ServerFacts:
         address=facts.address,
         disk=ABSENT,
     )
-
-
-
-
-
-
 
 
 def prove_correction(topology: Topology, before: Members, after: Members, fenced_ids: Set[int | None]) -> Proof:

@@ -7,11 +7,7 @@ Nothing is merged or deleted.
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import manual_step
-from collections.abc import Iterator
-from zkprov.model.cluster.members import Members
-from zkprov.model.repair.split_brain import SideSeen
-from collections.abc import Sequence, Set
+from collections.abc import Iterator, Sequence, Set
 
 import msgspec
 
@@ -21,12 +17,13 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.sides import Side, possible_sides
+from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.repair.split_brain import Split, Weighed
+from zkprov.model.repair.split_brain import SideSeen, Split, Weighed
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.heal.fencing import Fencing, HealRequest, SideToKeep
@@ -104,8 +101,6 @@ def _find_named_side(name: str, sides: Sequence[Side], survey: Survey) -> Side |
         next=suggestions,
         exit_code=ExitCode.WRONG_USAGE,
     )
-
-
 
 
 def _why_on_no_side(facts: ServerFacts, possible: Sequence[Side]) -> str:
@@ -375,9 +370,3 @@ def _why_kept_side_changed(kept: SideSeen, survey: Survey) -> str:
         if histories_differ(identity, kept.identity):
             return f"{server.name} now has another history: {identity}"
     return ""
-
-
-
-
-
-

@@ -7,13 +7,13 @@ they are sent. So does an epoch, which grows with each election.
 
 from __future__ import annotations
 
-from zkprov.model.cluster.members import Members
 from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.sides import Side
+from zkprov.model.cluster.members import Members
 from zkprov.model.repair.split_brain import Weighed
 from zkprov.model.survey.facts import LASTING, Identity
 from zkprov.model.text.durations import utc
@@ -188,17 +188,3 @@ def _only_highest(numbers: Mapping[str, int]) -> str:
     highest = max(numbers.values(), default=0)
     names = [name for name, number in numbers.items() if number == highest]
     return names[0] if len(names) == 1 and len(numbers) > 1 else ""
-
-
-
-
-
-
-
-
-
-
-
-
-
-

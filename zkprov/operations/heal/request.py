@@ -2,11 +2,6 @@
 
 from __future__ import annotations
 
-from zkprov.engine.run.suggestions import NarrowSuggestion
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.suggestion import manual_step
-from zkprov.model.suggestion import NARROW_GAP
-from zkprov.model.suggestion import STATUS
 import contextlib
 from collections.abc import Mapping, Sequence, Set
 
@@ -24,6 +19,7 @@ from zkprov.checks.incidents.recognize import Shape
 from zkprov.checks.incidents.sides import LETTERS, Side, by_data, sides_of
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.store import Journal
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.dependents import watch_brokers
@@ -32,6 +28,7 @@ from zkprov.hosts import backups
 from zkprov.hosts.backups import DataHistory
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.repair.split_brain import BY_DATA
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 from zkprov.model.survey.facts import Identity, ServerFacts, Survey
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
@@ -290,24 +287,6 @@ def histories_known(journal: Journal, ensemble: str) -> frozenset[str]:
         return frozenset()
 
 
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
 def request_heal(  # noqa: PLR0913, PLR0917 - the arguments of every `request_â€¦`, and the two options of `heal`
     ensemble: Ensemble,
     survey: HealSurvey,
@@ -317,5 +296,7 @@ def request_heal(  # noqa: PLR0913, PLR0917 - the arguments of every `request_â€
     made_by: str | None = None,
 ) -> Plan | Refusal:
     """Plan to repair the split. For `keep` and `attested`, see `HealRequest`."""
-    request = HealRequest(new_provenance(ensemble, made_by), options, keep=keep, attested=dict(attested), told_by=survey.told_by)
+    request = HealRequest(
+        new_provenance(ensemble, made_by), options, keep=keep, attested=dict(attested), told_by=survey.told_by
+    )
     return plan_heal(survey.health, survey.sides, survey.proposal, ensemble.inventory, request)

@@ -2,27 +2,15 @@
 
 from __future__ import annotations
 
-from zkprov.engine.run.suggestions import RunError
-from zkprov.engine.run.suggestions import suggestions_for
-from zkprov.engine.run.suggestions import each_once
-from zkprov.model.suggestion import Suggestions
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.suggestion import suggestion_lines
-from zkprov.model.suggestion import STATUS
-from zkprov.model.suggestion import RESUME
-from zkprov.model.suggestion import ABORT
-from zkprov.system.waiting import Deadline
-from zkprov.checks.verdict import failed_gate
-from collections.abc import Sequence
-from zkprov.model.cluster.server import HostPort
 import contextlib
+from collections.abc import Sequence
 from functools import partial
 
 import msgspec
 
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import GateResult, Verdict
+from zkprov.checks.verdict import Verdict, failed_gate
 from zkprov.engine.admission.write_access import paused
 from zkprov.engine.handler import Handler, StepHandler, UndoCause, only_without_leader
 from zkprov.engine.journal.event_kinds import StepFailed
@@ -30,14 +18,17 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
 from zkprov.engine.run.texts import describe_stop, time_limit_evidence
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, suggestion_lines
 from zkprov.operations.heal.brokers import record_brokers_to_restart
 from zkprov.operations.heal.request import HEAL_AGAIN, look_at_sides
 from zkprov.operations.heal.set_aside_disks import nothing_to_heal, set_aside_by, with_disk_notes_at_end
@@ -45,6 +36,7 @@ from zkprov.operations.heal.steps import HealSteps
 from zkprov.operations.replace_node.new_disk_steps import bring_back
 from zkprov.plan.run_state import State
 from zkprov.plan.step import SPLIT_STEPS, Step, StepKind
+from zkprov.system.waiting import Deadline
 
 DIGEST_S = 2.0
 """How long the servers may take to record a digest."""
@@ -113,7 +105,6 @@ class HealRun(HealSteps):
             evidence=tuple(f"data moved to {disk}" for disk in moved),
             stands=state,
         )
-
 
     def _end_in_ledger(self, record: Run) -> bool:
         """Returns False without a quorum. The run must end even then, because it blocks the commands that restore one."""
@@ -186,7 +177,9 @@ def _with_ledger_advice(aborted: Result) -> Result:
     remains = "there is no quorum, so the ledger may still list this run as unfinished"
     suggestions = (
         Suggestion("zkprov status", "shows the way to a quorum"),
-        Suggestion(f"zkprov abort {aborted.run} --ledger-only", "when there is a quorum: ends the run in the ledger too"),
+        Suggestion(
+            f"zkprov abort {aborted.run} --ledger-only", "when there is a quorum: ends the run in the ledger too"
+        ),
         Suggestion("zkprov heal", "afterwards"),
     )
     return msgspec.structs.replace(aborted, evidence=(remains, *aborted.evidence), next=suggestion_lines(suggestions))
@@ -197,10 +190,6 @@ def _how_to_continue(error: RunError) -> Suggestions:
         # the sides have changed, so this plan cannot continue
         return (ABORT, HEAL_AGAIN)
     return each_once(*suggestions_for(error), RESUME, ABORT)
-
-
-
-
 
 
 def confirm(run: ActiveRun, step: Step) -> str:
@@ -256,8 +245,6 @@ def _write_until_digest(run: ActiveRun) -> None:
     deadline = Deadline(run.gates.patience_s(DIGEST_S), run.clock)
     while run.gates.health().gate(Gate.DIGESTS).verdict is Verdict.UNKNOWN and deadline.left_s > 0:
         run.gates.pause(DIGEST_POLL_S)
-
-
 
 
 STEPS = {

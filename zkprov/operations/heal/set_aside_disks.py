@@ -9,26 +9,20 @@ machine.
 
 from __future__ import annotations
 
-from zkprov.engine.run.suggestions import NarrowSuggestion
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.suggestion import manual_step
-from zkprov.model.suggestion import NARROW_GAP
-from zkprov.model.suggestion import suggestion_lines
-from zkprov.model.suggestion import RESUME
-from typing import NamedTuple
-from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.engine.journal.event_kinds import Acting
 import contextlib
 import os
 import re
 from collections.abc import Iterable, Sequence
 from itertools import takewhile
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
+from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, Run
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.write_session import acting_session
@@ -36,7 +30,9 @@ from zkprov.hosts import backups, data_copy
 from zkprov.hosts.paths import checked_label, folders_of, place_aside
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import name_of
+from zkprov.model.suggestion import NARROW_GAP, RESUME, Suggestion, manual_step, suggestion_lines
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.plan import split_of
 from zkprov.operations.heal.proposal import histories_differ
@@ -81,7 +77,6 @@ class SetAsideDisk(msgspec.Struct, frozen=True):
         """The disk as an argument of `salvage`."""
         parts = (self.data, self.log) if self.local else (self.host, self.data, self.log)
         return ":".join(part for part in parts if part)
-
 
 
 class LostSide(msgspec.Struct, frozen=True):
@@ -181,8 +176,6 @@ def kept_copies(plan: Plan, ensemble: Ensemble) -> tuple[SetAsideDisk, ...]:
             folder = f"{host.backups}/{backup}"
             copies.append(SetAsideDisk(split.keep, host.name, data=folder, log="", local=host.is_local, id=server.id))
     return tuple(copies)
-
-
 
 
 # The disks of earlier repairs
@@ -346,8 +339,6 @@ def nothing_to_heal(headline: str, ensemble: Ensemble, journal: Journal, run: st
 # What `salvage from RUN` reads
 
 
-
-
 LAST = "last"
 _RUN = re.compile(rf"[0-9a-f]{{1,40}}|{LAST}")
 LIST_HEALS = Suggestion("zkprov history --kind heal")
@@ -408,7 +399,9 @@ def _with_copies(run: Run, side: LostSide, ensemble: Ensemble, journal: Journal)
     if run.state is State.DONE:
         present = {disk.host for disk in side.disks}
         gone = [disk for disk in expected if disk.side == side.side and disk.host not in present]
-        notes += [f"{disk.host}: its data is no longer at {disk.data}; writes that only it had are lost" for disk in gone]
+        notes += [
+            f"{disk.host}: its data is no longer at {disk.data}; writes that only it had are lost" for disk in gone
+        ]
     for copy in copies:
         if copy not in whole:
             notes.append(f"{copy.host}: its backup {copy.data} is gone; writes that it lost in the split are not found")
@@ -497,11 +490,3 @@ def _last_heal_in_ledger(ensemble: Ensemble) -> Run | None:
         head=entry.head,
         attempt=entry.attempt,
     )
-
-
-
-
-
-
-
-

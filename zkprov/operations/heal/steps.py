@@ -6,31 +6,25 @@ copied. No server comes back before one quorum is proved, because fenced servers
 
 from __future__ import annotations
 
-from zkprov.engine.run.active_run import StepReport
-from zkprov.model.suggestion import STATUS
-from zkprov.system.waiting import Deadline
-from zkprov.checks.verdict import failed_gate
-from zkprov.model.rules import Rule
-from collections.abc import Sequence
-from zkprov.checks.cluster.topology import Topology
 import contextlib
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 import msgspec
 
 from zkprov import __version__
 from zkprov.checks.changes.data_size import time_for_data_s
-from zkprov.checks.cluster.topology import release_of, topology_of
+from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import leaders_of
 from zkprov.checks.gates.one_quorum import one_quorum
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict
+from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, GateBlocking
 from zkprov.engine.quorumless_run import QuorumlessRun
+from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
@@ -46,6 +40,8 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
 from zkprov.model.repair.split_brain import Split
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.members_release import take_members_release
 from zkprov.operations.backup.copy_progress import copy_progress
@@ -58,6 +54,7 @@ from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.start_checks import PlannedStart
 from zkprov.plan.step import Step, StepKind
+from zkprov.system.waiting import Deadline
 
 SURVEY_EVERY_S = 0.2
 MOST_LOGS = 3
@@ -138,7 +135,6 @@ class HealSteps(QuorumlessRun):
             raise StaleError(why, place=f"plan {self.plan.id}", remedy=(STATUS, HEAL_AGAIN))
         return survey
 
-
     # Back up
 
     def _freeze(self, step: Step) -> str:
@@ -195,7 +191,6 @@ class HealSteps(QuorumlessRun):
         return self.ensemble.inventory_host(name).release or ""
 
     # Fence
-
 
     def _fence(self, step: Step) -> str:
         """Disable a server, so that nothing starts it again, then stop it and move its data aside."""
@@ -275,7 +270,6 @@ class HealSteps(QuorumlessRun):
         return one_quorum(topology, Purpose.CHANGE)
 
     # Elect a leader
-
 
     def _seed(self, step: Step) -> str:
         """Start an empty server that may vote. It cannot lead, because the kept side has newer data."""
@@ -420,10 +414,6 @@ class HealSteps(QuorumlessRun):
             if stop_first:
                 host.service.stop(STOP_S)
             host.service.start()
-
-
-
-
 
 
 MEMBER_LINE = re.compile(r"\s*(server|group|weight)\.")

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.suggestion import manual_step
-from zkprov.model.suggestion import STATUS
 from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
 from zkprov.engine.journal.event_kinds import RunEnded
 from zkprov.engine.journal.events import Events
@@ -12,6 +9,7 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import BusyError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.recover.progress import hosts_moved_aside
 from zkprov.operations.recover.steps import RecoverRun
@@ -53,7 +51,9 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
     if record is not None:
         runner.journal.finish(record.id, State.ABORTED, runner.clock.now())
         events = Events(record.id, runner.clock.now, [runner.journal.record])
-        events.try_emit(RunEnded(state=str(result.state), exit_code=result.exit_code, headline=result.headline, next=[]))
+        events.try_emit(
+            RunEnded(state=str(result.state), exit_code=result.exit_code, headline=result.headline, next=[])
+        )
     return result
 
 

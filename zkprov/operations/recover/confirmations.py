@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.suggestion import NARROW_GAP
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
@@ -13,6 +11,7 @@ from zkprov.checks.gates.own_disk import is_blank
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.recovery import LostVoter
+from zkprov.model.suggestion import NARROW_GAP, Suggestion
 from zkprov.model.survey.facts import Outcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 
@@ -116,7 +115,3 @@ def confirming_options(confirmed: Iterable[LostVoter], missing: Iterable[Without
         option = WIPED if lost.fate == "wiped" else DEAD
         options += shell_command(" {:text} {}={:text}", option, lost.host, lost.why)
     return options
-
-
-
-

@@ -9,9 +9,7 @@ configuration could take it over.
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import manual_step
-from collections.abc import Iterable
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from itertools import combinations, islice
 from typing import NamedTuple
 
@@ -30,7 +28,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import LostVoter, Recovery, Survivor
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
@@ -45,8 +43,8 @@ from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 from zkprov.plan.server_lines import lost_address_notes
 from zkprov.proof import prove
-from zkprov.proof.prove import Proof
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
+from zkprov.proof.prove import Proof
 
 STATUS = Suggestion("zkprov status", "shows all servers")
 RECOVER = Suggestion("zkprov recover", AGAIN)
@@ -285,7 +283,9 @@ class _RecoveryPlanner:
             loss += f"; the last remaining write is from {utc(last_ms)}"
 
         behind = [other for other in ranked[1:] if self._rank(other).is_behind(self._rank(best))]
-        older = [f"{one.host} has older data (up to {one.reached.zxid:#x}); it is moved aside, not merged" for one in behind]
+        older = [
+            f"{one.host} has older data (up to {one.reached.zxid:#x}); it is moved aside, not merged" for one in behind
+        ]
         return [loss, *older]
 
 
@@ -347,7 +347,9 @@ def _refuse_unsafe(health: Health) -> Refusal:
 
 def _refuse_quorum_has_data(base: Members, survivors: list[Survivor]) -> Refusal:
     names = [survivor.host for survivor in survivors]
-    start = Suggestion(f"zkprov restart --only {','.join(names)}", f"starts those that are down; they are a quorum of {base}")
+    start = Suggestion(
+        f"zkprov restart --only {','.join(names)}", f"starts those that are down; they are a quorum of {base}"
+    )
     return Refusal(
         Rule.ASK_EVERY_SERVER,
         f"a quorum still has its data: {', '.join(names)}.",
@@ -424,32 +426,6 @@ def _state_after(
         servers.append(ServerUnderProof(f"{survivor.host} (moved aside)", survivor.id, configs, reconfig_enabled=True))
     servers += [ServerUnderProof(f"{lost.host} ({lost.fate})", lost.server.id, gone=True) for lost in gone]
     return tuple(servers)
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
-
 
 
 class Joins(NamedTuple):

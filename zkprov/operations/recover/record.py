@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from zkprov.model.exit_codes import ExitCode
-from zkprov.engine.journal.event_kinds import RecoveryBegun
 import contextlib
 from collections.abc import Callable, Iterator
 
 from zkprov import __version__
-from zkprov.engine.journal.event_kinds import Acting, RunEnded, RunResumed
+from zkprov.engine.journal.event_kinds import Acting, RecoveryBegun, RunEnded, RunResumed
 from zkprov.engine.journal.events import Events
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.repair.recovery import UNFINISHED, Recovery
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.kinds import PlanKind

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.suggestion import manual_step
-from zkprov.model.survey.facts import Survey
 import msgspec
 
 from zkprov.checks.health import check_health
@@ -16,6 +13,8 @@ from zkprov.model.errors import BusyError, NotHealthyError, NotSwitchable, Unrea
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE, Recovery
 from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, has_empty_disk
 from zkprov.operations.recover.plan import plan_recovery

@@ -7,16 +7,6 @@ starts, so that no higher configuration can take it over.
 
 from __future__ import annotations
 
-from zkprov.engine.run.suggestions import NarrowSuggestion
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.suggestion import manual_step
-from zkprov.model.suggestion import STATUS
-from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import Server
-from zkprov.model.repair.recovery import Survivor
-from zkprov.operations.bootstrap.first_server import FirstServerRun
-from zkprov.operations.bootstrap.first_server import refusal_text
-from zkprov.operations.bootstrap.first_server import resumable
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
 
@@ -27,24 +17,25 @@ from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal
-from zkprov.engine.run.active_run import BaseRun
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.runner import Runner
-from zkprov.ensemble.hosts.server_files import render_first_server
 from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import drop_received
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.paths import place_aside
-from zkprov.hosts.transport import FenceHolder
-from zkprov.model.cluster.server import Role
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
-from zkprov.model.repair.recovery import UNFINISHED, Recovery
+from zkprov.model.repair.recovery import UNFINISHED, Recovery, Survivor
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.add_node.request import hosts_to_add, request_add
 from zkprov.operations.backup.copy_progress import copy_progress
+from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.connect_string.after_change import clients_after
 from zkprov.operations.recover.plan import Joins, joins_of
@@ -162,9 +153,6 @@ class RecoverRun(FirstServerRun):
         self.begun = msgspec.structs.replace(self.begun, **progress)
         self._record()
 
-
-
-
     def _record(self) -> None:
         self.journal.keep(UNFINISHED, self.recovery.ensemble, msgspec.json.encode(self.begun))
 
@@ -276,11 +264,6 @@ class RecoverRun(FirstServerRun):
         first.new_server.install()
         first.new_server.configure(files, self.holder)
         first.fence.take(self.holder)
-
-
-
-
-
 
     def _start(self, host: Host) -> None:
         self.checkpoint()
@@ -394,5 +377,3 @@ def _plan_to_add(runner: Runner, names: Sequence[str], options: Options) -> Plan
         remedy = [NarrowSuggestion(command, purpose) for command, purpose in planned.next]
         raise InterruptedRun(problem, place=ensemble.inventory.ensemble, remedy=remedy or STATUS)
     return planned
-
-

@@ -8,8 +8,8 @@ a higher id than the members.
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import manual_step
 from collections.abc import Iterator
+
 import msgspec
 
 from zkprov.checks.cluster.electorate import servers_of
@@ -25,7 +25,7 @@ from zkprov.model.release.upgrade_path import may_step
 from zkprov.model.repair.backup import BackupContent
 from zkprov.model.repair.recovery import Recovery, Restore
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Identity, Survey
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
@@ -47,10 +47,9 @@ from zkprov.operations.restore.seats import (
 )
 from zkprov.operations.restore.wish import RestoreRequest
 from zkprov.plan.plan import Refusal
-from zkprov.plan.refusals import AGAIN
 from zkprov.plan.server_lines import lost_address_notes
 from zkprov.proof import prove
-from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
+from zkprov.proof.possible_configs import ServerUnderProof
 
 RESERVE = 100_000_000
 """Bytes that must stay free, because a full disk can cause a split (ZOOKEEPER-3701)."""
@@ -67,7 +66,9 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
 
     base = todays_members(health, request, is_foreign=is_foreign)
     if base is None:
-        return Refusal(Rule.ASK_EVERY_SERVER, "neither a disk nor the backup names the members.", next=(STATUS, OTHER_BACKUPS))
+        return Refusal(
+            Rule.ASK_EVERY_SERVER, "neither a disk nor the backup names the members.", next=(STATUS, OTHER_BACKUPS)
+        )
     if base.hierarchical:
         return Refusal(
             Rule.DYNAMIC_CONFIG,
@@ -196,9 +197,8 @@ class _RestorePlanner:
 
         without_data = seat_ids | {server.id for server in known if server.gone}
         without_data -= {server.id for server in servers}
-        for server_id in sorted(without_data):
-            servers.append(ServerUnderProof(f"server {server_id} (no data)", server_id, gone=True))
-        return tuple(servers)
+        gone = [ServerUnderProof(f"server {gone_id} (no data)", gone_id, gone=True) for gone_id in sorted(without_data)]
+        return (*servers, *gone)
 
     def _backup_notes(self) -> Iterator[str]:
         """The first note says what is lost."""
@@ -359,7 +359,3 @@ def _why_no_space(returning: list[Seat], request: RestoreRequest) -> Refusal | N
         next=(manual_step("free disk space there; the present data is kept, and frees none"), request.again),
         exit_code=ExitCode.NOT_HEALTHY,
     )
-
-
-
-

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from zkprov.model.survey.facts import ServerFacts
-from zkprov.model.repair.recovery import LostVoter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 import msgspec
 
 from zkprov.checks.health import Health, check_health
 from zkprov.model.errors import BadInput
-from zkprov.model.repair.recovery import Recovery
-from zkprov.model.survey.facts import Survey
+from zkprov.model.repair.recovery import LostVoter, Recovery
+from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.recover.confirmations import Attested, WithoutData, has_empty_disk, match_confirmations
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.seats import may_be_running, present_members, serves, was_read
@@ -133,5 +130,3 @@ def _with_lost(recovery: Recovery, dead: Sequence[LostVoter]) -> Recovery:
         others=tuple(name for name in recovery.others if name not in names),
         restore=msgspec.structs.replace(recovery.restored_from, cleared=cleared),
     )
-
-

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import Suggestion
 import contextlib
 
 import msgspec
@@ -19,6 +18,7 @@ from zkprov.ensemble.write.write_session import acting_session
 from zkprov.hosts import backups
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.repair.recovery import Recovery
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Identity, Survey
 from zkprov.operations.recover.release import with_release
 from zkprov.operations.recover.request import fenced_error, release_on

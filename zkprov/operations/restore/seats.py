@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import manual_step
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
@@ -16,7 +15,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.repair.recovery import LostVoter
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.recover.confirmations import (
@@ -29,7 +28,6 @@ from zkprov.operations.recover.confirmations import (
 from zkprov.operations.recover.plan import newest_on
 from zkprov.operations.restore.wish import RestoreRequest
 from zkprov.plan.plan import Refusal
-from zkprov.plan.refusals import AGAIN
 
 REACH_CLIENT_PORT = manual_step("let zkprov reach its client port; if the server hangs, stop it")
 
@@ -145,7 +143,9 @@ def is_unrelated(facts: ServerFacts | None, topology: Topology) -> bool:
     return topology.standing[facts.name] is ServerStanding.STRANGER
 
 
-def why_other_ensemble_on_host(seats: Iterable[Seat], base: Members, topology: Topology, request: RestoreRequest) -> Refusal | None:
+def why_other_ensemble_on_host(
+    seats: Iterable[Seat], base: Members, topology: Topology, request: RestoreRequest
+) -> Refusal | None:
     """Refuse to stop a server that belongs to another ensemble now."""
     evidence = []
     for seat in seats:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.suggestion import manual_step
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -13,6 +11,7 @@ from zkprov.hosts.backup_copies import BackupCopy, fetched_backups
 from zkprov.model.errors import BadInput, NotHealthyError, Remedy
 from zkprov.model.repair.backup import Backup, BackupContent
 from zkprov.model.repair.recovery import Recovery
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.backup.manage import find
 
@@ -55,7 +54,9 @@ def is_other_source(recovery: Recovery, name: str | None, fetched: Path | None, 
     return is_other_folder or name not in (None, restore.backup.name) or data_of not in ("", restore.backup.host)
 
 
-def _parts_with_data(parts: Sequence[Backup], name: str | None, data_of: str, where: str, remedy: Remedy) -> list[Backup]:
+def _parts_with_data(
+    parts: Sequence[Backup], name: str | None, data_of: str, where: str, remedy: Remedy
+) -> list[Backup]:
     """Those of one backup. `parts`: newest first. `where`: ends the message if there is no such part."""
     named = [part for part in parts if name in (None, part.name)]
     if name is not None and not named:

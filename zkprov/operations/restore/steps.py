@@ -7,31 +7,29 @@ end the restore until then. Each attempt looks at the ensemble again, because it
 
 from __future__ import annotations
 
-from zkprov.engine.run.suggestions import NarrowSuggestion
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.suggestion import manual_step
-from zkprov.operations.bootstrap.first_server import resumable
 from collections.abc import Callable, Iterator
 
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
-from zkprov.checks.cluster.server_reports import client_of, leads
+from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.health import Health
 from zkprov.engine.admission.write_access import acting_on, locked, not_paused
 from zkprov.engine.journal.result import Result
 from zkprov.engine.resume.ledger_run import already_unfinished
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.runner import Runner
 from zkprov.hosts.backup_copies import BackupCopy, drop_received
 from zkprov.hosts.host import Host
 from zkprov.hosts.paths import place_aside
-from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, StaleError
 from zkprov.model.repair.backup import name_of
 from zkprov.model.repair.recovery import UNFINISHED, Recovery, Restore
-from zkprov.model.survey.ledger_entries import LedgerMember, Retired
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host
+from zkprov.operations.bootstrap.first_server import resumable
 from zkprov.operations.recover.plan import joins_of
 from zkprov.operations.recover.record import recorded
 from zkprov.operations.recover.release import keeping_release
@@ -146,7 +144,6 @@ class RestoreRun(RecoverRun):
             raise NotHealthyError("its disk cannot be read", place=", ".join(missing), remedy=remedy)
         return {name: self.ensemble.host(name) for name in reachable}
 
-
     def _claim(self, hosts: dict[str, Host], health: Health) -> None:
         """Fence the hosts, under the lock if there is a quorum. The lock would end with the ensemble; the fences remain."""
         if self.begun.moving or not serves(health):
@@ -172,7 +169,6 @@ class RestoreRun(RecoverRun):
             raise
         self._advance(fenced=True)
 
-
     def _checked_copy(self, first: Host) -> BackupCopy:
         """The backup on the first server's host, with unchanged checksums."""
         backup = self.restore.backup
@@ -194,12 +190,11 @@ class RestoreRun(RecoverRun):
 
     def _send(self, first: Host) -> None:
         backup = self.restore.backup
-        folder = self.restore.folder
-        if folder:
-            source = BackupCopy(backup.name, folder)
+        if self.restore.folder:
+            source = BackupCopy(backup.name, self.restore.folder)
         else:
             source = BackupCopy.made_on(self.ensemble.host(backup.host), backup.name)
-        self.say(f"{first.name}: copy the backup from {folder or backup.host}")
+        self.say(f"{first.name}: copy the backup from {self.restore.folder or backup.host}")
         meter = self.meters.start("copying the backup", first.name)
 
         def copied(size: int) -> None:
@@ -291,9 +286,6 @@ def continuation(recovery: Recovery) -> str:
     return NarrowSuggestion(recovery.command, "continues from here").line()
 
 
-
-
-
 def restore(
     runner: Runner, recovery: Recovery | UnfinishedRecovery, options: Options, say: Callable[[str], None]
 ) -> Result | None:
@@ -354,6 +346,8 @@ def _add_members(runner: Runner, recovery: Recovery, unreachable: tuple[str, ...
     if result is None:
         return None
     if result.exit_code:
-        advice = NarrowSuggestion("zkprov status", "the data is restored; add each member that is still missing with add-node")
+        advice = NarrowSuggestion(
+            "zkprov status", "the data is restored; add each member that is still missing with add-node"
+        )
         return msgspec.structs.replace(result, next=(*result.next, advice.line()))
     return msgspec.structs.replace(result, next=(*result.next, RESTART_CLIENTS))

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from zkprov.model.suggestion import Suggestion
 from collections.abc import Mapping
 
 import msgspec
 
 from zkprov.model.repair.backup import BackupContent
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Identity
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.recover.confirmations import Attested

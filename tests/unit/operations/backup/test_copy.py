@@ -1,4 +1,4 @@
-"""The copies that a heal makes before it stops anybody: some at a time, whole on all hosts, or the heal ends there."""
+"""The copies that a heal makes before it stops a server: a few at a time, and complete on all hosts."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def copy(hosts: Hosts, most: int, stop: threading.Event | None = None) -> None:
     copy_disks(hosts, BackupOfRun("20270115T080000Z-4f1c", "4f1c"), most, stop or threading.Event())
 
 
-def test_four_at_a_time_and_in_order() -> None:
+def test_copies_four_hosts_at_a_time_in_order() -> None:
     hosts = Hosts(8, meet=4)
     copy(hosts, 4)
     assert hosts.most == 4 and sorted(hosts.of("ended")) == list(hosts)
@@ -76,7 +76,7 @@ def test_four_at_a_time_and_in_order() -> None:
     assert one.log == [(what, host) for host in one for what in ("began", "ended")]
 
 
-def test_one_that_fails_ends_it_and_is_named() -> None:
+def test_a_failed_copy_ends_the_backup_and_is_named() -> None:
     hosts = Hosts(8, meet=2, failing=("zk2",))
     with pytest.raises(NotHealthyError, match="zk2: no room"):
         copy(hosts, 2)
@@ -84,12 +84,12 @@ def test_one_that_fails_ends_it_and_is_named() -> None:
     assert sorted(hosts.of("began")) == sorted(hosts.of("ended")), "nobody writes any more when it is told"
 
 
-def test_of_several_that_fail_the_first_is_told() -> None:
+def test_the_first_of_several_failures_is_reported() -> None:
     with pytest.raises(NotHealthyError, match="zk2: no room"):
         copy(Hosts(4, meet=4, failing=("zk4", "zk2", "zk3")), 4)
 
 
-def test_stopped_none_is_begun_any_more() -> None:
+def test_no_copy_begins_after_a_signal() -> None:
     stop = threading.Event()
     hosts = Hosts(6)
     hosts.while_copying = stop.set
@@ -98,7 +98,7 @@ def test_stopped_none_is_begun_any_more() -> None:
     assert hosts.of("began") == ["zk1"]
 
 
-def test_what_nobody_foresaw_is_not_taken_for_a_copy() -> None:
+def test_an_unexpected_exception_is_raised() -> None:
     hosts = Hosts(3)
     hosts.while_copying = lambda: 1 / 0
     with pytest.raises(ZeroDivisionError):
@@ -106,7 +106,7 @@ def test_what_nobody_foresaw_is_not_taken_for_a_copy() -> None:
     assert hosts.of("began") == ["zk1"]
 
 
-def test_the_thread_that_waits_hears_of_signals() -> None:
+def test_the_waiting_thread_receives_signals() -> None:
     """A signal is heard in the main thread alone, which waits for the copies meanwhile."""
     import os
     import signal
@@ -125,7 +125,7 @@ def test_the_thread_that_waits_hears_of_signals() -> None:
         signal.signal(signal.SIGUSR1, before)
 
 
-def test_how_many_at_a_time() -> None:
+def test_connections_and_hooks_limit_the_copies_at_a_time() -> None:
     def of(hosts: Hosts, hooks: tuple[str, ...] = ()) -> int:
         return copies_at_once(fake_ensemble(inventory_of(), hooks=hooks), hosts)
 

@@ -1,4 +1,4 @@
-"""Ctrl-C while hosts are asked for their backups, and one of them hangs: it ends soon, and what it says of what is left is true."""
+"""Ctrl-C ends a backup command soon even if a host hangs, and the message says correctly what remains."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def folders(world: Here, name: str) -> list[Path]:
     return list(Path(world.host(name).host.backups).glob("2*")) or [Path("none")]
 
 
-def test_what_was_copied_by_then_is_removed_and_who_hangs_is_named(tmp_path: Path, free: threading.Event) -> None:
+def test_a_signal_removes_the_copies_and_names_the_hanging_host(tmp_path: Path, free: threading.Event) -> None:
     worlds = list[Here]()
     worlds.append(hanging(tmp_path, "copy", free, lambda: stop_once_copied(worlds)))
     began = time.monotonic()
@@ -89,7 +89,7 @@ def test_what_was_copied_by_then_is_removed_and_who_hangs_is_named(tmp_path: Pat
     assert not any(backups.list_backups(worlds[0].host(n)) for n in ("zk1", "zk2"))
 
 
-def test_stopped_while_all_answer_nothing_is_left(tmp_path: Path) -> None:
+def test_a_signal_leaves_nothing_if_all_hosts_answer(tmp_path: Path) -> None:
     world = Here(tmp_path, healthy(3), 3)
     world.stop.set()
     with pytest.raises(
@@ -99,7 +99,7 @@ def test_stopped_while_all_answer_nothing_is_left(tmp_path: Path) -> None:
     assert not any(backups.list_backups(world.host(f"zk{i}")) for i in (1, 2, 3))
 
 
-def test_who_is_listed_waits_for_nobody_after_a_signal(tmp_path: Path, free: threading.Event) -> None:
+def test_a_listing_waits_for_no_host_after_a_signal(tmp_path: Path, free: threading.Event) -> None:
     world = hanging(tmp_path, "list", free, lambda: os.kill(os.getpid(), signal.SIGINT))
     began = time.monotonic()
     with pytest.raises(KeyboardInterrupt):
@@ -107,7 +107,7 @@ def test_who_is_listed_waits_for_nobody_after_a_signal(tmp_path: Path, free: thr
     assert in_time(time.monotonic() - began, SOON_S)
 
 
-def test_a_host_that_lets_us_in_and_says_nothing_does_not_hold_the_command_up(tmp_path: Path) -> None:
+def test_a_host_that_connects_but_is_silent_does_not_block_the_command(tmp_path: Path) -> None:
     """The process itself: its threads are not waited for either."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
         silent.settimeout(60)
@@ -131,7 +131,7 @@ def test_a_host_that_lets_us_in_and_says_nothing_does_not_hold_the_command_up(tm
     assert in_time(took_s, SOON_S)
 
 
-def test_each_answer_in_order_and_what_nobody_foresaw_is_raised() -> None:
+def test_answers_are_in_order_and_unexpected_exceptions_are_raised() -> None:
     stop = threading.Event()
     problem = NotHealthyError("no")
 

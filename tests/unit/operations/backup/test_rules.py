@@ -1,4 +1,4 @@
-"""Whose data is saved, what a plan says of its backup, and what is found when one is loaded."""
+"""Which server's data is saved, what a plan says about its backup, and how a loaded backup is judged."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def source(
 
 
 class TestWhoseData:
-    def test_of_a_follower_that_stays_and_is_furthest(self) -> None:
+    def test_saves_the_most_recent_follower_that_stays(self) -> None:
         five = ensemble(members((1, 2, 3, 4, 5)), 5)
         assert source(five) == "zk1"
         assert source(five, frozenset({1})) == "zk2"

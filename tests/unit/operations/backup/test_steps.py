@@ -1,4 +1,4 @@
-"""A backup over several hosts: sealed on all of them, or on none; told who has none."""
+"""A backup on several hosts is sealed on all of them or on none, and names the members without one."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from zkprov.model.survey.facts import Fact, Outcome
 __all__ = ["room"]
 
 
-def test_on_every_host_and_the_data_of_one(tmp_path: Path) -> None:
+def test_backs_up_every_host_and_the_data_of_one(tmp_path: Path) -> None:
     world = Here(tmp_path, healthy(3), 4)
     made = make(world, leaving=frozenset({1}))
     assert [(b.host, b.server, b.data) for b in made.backups] == [
@@ -37,7 +37,7 @@ def test_on_every_host_and_the_data_of_one(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("failing", ["zk1", "zk2"])
-def test_what_one_host_cannot_do_is_done_on_none(tmp_path: Path, failing: str) -> None:
+def test_a_failure_on_one_host_leaves_no_backup_on_any(tmp_path: Path, failing: str) -> None:
     """`zk1` has the data, `zk2` the configs alone."""
     world = Here(tmp_path, healthy(3), 3)
     folder = Path(world.host(failing).host.backups)
@@ -62,7 +62,7 @@ class SealedBy(LocalHost):
         return super().backup(act, **given)
 
 
-def test_what_cannot_be_sealed_is_removed_and_where_it_is_whole_is_told(tmp_path: Path) -> None:
+def test_unsealed_parts_are_removed_and_complete_ones_are_named(tmp_path: Path) -> None:
     def full(host: LocalHost) -> None:
         raise NotHealthyError("no space left on the disk", place=host.name)
 
@@ -104,7 +104,7 @@ def test_two_machines_may_make_one_in_the_same_second(tmp_path: Path) -> None:
         }  # fmt: skip
 
 
-def test_who_is_down_and_cannot_be_reached_has_none_and_that_is_told(tmp_path: Path) -> None:
+def test_an_unreachable_member_that_is_down_is_reported_as_missing(tmp_path: Path) -> None:
     made = healthy(3).down(2).having(2, disk=Fact("disk", Outcome.TIMEOUT, detail="no answer in time"))
     world = Here(tmp_path, made, 3)
     found = make(world)
@@ -112,12 +112,12 @@ def test_who_is_down_and_cannot_be_reached_has_none_and_that_is_told(tmp_path: P
     assert "; no backup of zk2: disk: no answer in time" in str(found)
 
 
-def test_who_is_down_has_one_where_its_host_can_be_reached(tmp_path: Path) -> None:
+def test_a_member_that_is_down_is_backed_up_if_its_host_answers(tmp_path: Path) -> None:
     live = members((1, 2, 3))
     world = Here(tmp_path, healthy(3).down(2).having(2, disk=disk_of(2, live, active=False)), 3)
     assert [b.host for b in make(world).backups] == ["zk1", "zk2", "zk3"]
 
 
-def test_a_member_that_is_no_host_of_the_inventory_is_told(tmp_path: Path) -> None:
+def test_a_member_outside_the_inventory_is_reported_as_missing(tmp_path: Path) -> None:
     world = Here(tmp_path, healthy(3), 2)
     assert "; no backup of server 3: not a host of the inventory" in str(make(world))

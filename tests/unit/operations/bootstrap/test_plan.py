@@ -1,4 +1,4 @@
-"""What a bootstrap makes of what it sees: found, go on, or refuse. Real hosts, killed at any instant, are in tests/real."""
+"""When a bootstrap begins, continues or refuses. Tests that kill it on real hosts are in tests/real."""
 
 from __future__ import annotations
 
@@ -55,17 +55,17 @@ def founded(founding: bool) -> FakeSurvey:
         ((("zkprov add-node zk3 --wait", "waits"),), "zkprov status"),
     ],
 )
-def test_what_to_do_before_a_bootstrap_continues(ways: tuple[tuple[str, str], ...], said: str) -> None:
+def test_the_advice_after_a_refusal_leaves_out_add_node(ways: tuple[tuple[str, str], ...], said: str) -> None:
     assert first_advice(Refusal("R8", "no", next=ways)) == said
 
 
-def test_bare_hosts() -> None:
+def test_empty_hosts_begin_with_the_first_one() -> None:
     plan = of(BARE)
     assert isinstance(plan, BootstrapPlan)
     assert (plan.founder.id, plan.host, plan.others, plan.stage) == (1, "zk1", ("zk2", "zk3"), Stage.BARE)
 
 
-def test_the_founder_votes_and_observers_come_last() -> None:
+def test_the_first_server_is_a_voter_and_observers_come_last() -> None:
     roles = {n: host(n, release="3.9.5", role=Role.OBSERVER if n < 3 else Role.PARTICIPANT) for n in (1, 2, 3)}
     plan = of(BARE, None, inventory(3, **{f"zk{n}": h for n, h in roles.items()}))
     assert isinstance(plan, BootstrapPlan) and (plan.host, plan.others) == ("zk3", ("zk1", "zk2"))
@@ -80,13 +80,13 @@ def test_the_founder_votes_and_observers_come_last() -> None:
         ({"release": "3.9.5", "quorum_weight": 0}, "cannot create quorum groups"),
     ],
 )
-def test_a_group_that_cannot_found(changed: dict[str, object], said: str) -> None:
+def test_an_unsuitable_group_is_rejected(changed: dict[str, object], said: str) -> None:
     with pytest.raises(BadInput, match=said) as wrong:
         of(BARE, None, inventory(3, **{f"zk{n}": host(n, **changed) for n in (1, 2, 3)}))
     assert wrong.value.remedy
 
 
-def test_anything_that_lies_or_answers_is_refused() -> None:
+def test_a_host_with_files_or_a_running_server_is_refused() -> None:
     assert "zk2" in refused(BARE.having("zk2", disk=disk_of(2, ALONE, active=False)), None, "R5", 3)
     other = msgspec.structs.replace(
         ensemble(members((9,)), 9).servers[0], name="zk3", client=HostPort("10.0.0.3", 2181)
@@ -94,7 +94,7 @@ def test_anything_that_lies_or_answers_is_refused() -> None:
     assert "zk3" in refused(FakeSurvey((*BARE.without(3).servers, other), ALONE), None, "R6", 3)
 
 
-def test_what_another_founding_has_begun_is_its_own() -> None:
+def test_the_hosts_of_another_bootstrap_are_refused() -> None:
     """Neither a leader without a ledger yet nor files that were just laid are for an `add-node`, or to be set aside."""
     theirs = "bootstrap-zk2"
     leads = healthy(1).spare("zk2", "zk3").having(1, ledger=Outcome.ABSENT)
@@ -107,12 +107,12 @@ def test_what_another_founding_has_begun_is_its_own() -> None:
 
 @pytest.mark.parametrize("name", ["zk1", "zk3"])
 @pytest.mark.parametrize("outcome", [Outcome.DENIED, Outcome.TIMEOUT, Outcome.NOT_ASKED])
-def test_a_disk_that_was_not_seen_is_not_bare(name: str, outcome: Outcome) -> None:
+def test_an_unread_disk_does_not_count_as_empty(name: str, outcome: Outcome) -> None:
     assert name in refused(BARE.having(name, disk=outcome), None, "R5", 4)
     assert name in refused(BARE.having(name, disk=outcome), OURS, "R5", 4)
 
 
-def test_what_an_earlier_attempt_left_may_go_only_as_long_as_there_is_no_data() -> None:
+def test_files_of_an_earlier_attempt_are_replaced_only_without_data() -> None:
     configured = disk_of(1, ALONE, has_data=False, active=False, initialize=True)
     assert stage(BARE.having("zk1", disk=configured), OURS) is Stage.BEGUN
     assert stage(BARE, OURS) is Stage.BEGUN
@@ -138,12 +138,12 @@ def test_servers_that_have_just_been_started_are_waited_for() -> None:
 
 
 @pytest.mark.parametrize("listed", [members((1, 2), version=0), None])
-def test_data_of_another_list_is_refused_though_the_host_is_ours(listed: object) -> None:
+def test_data_of_other_members_is_refused_despite_our_fence(listed: object) -> None:
     disk = disk_of(1, members((1, 2), version=0), active=False) if listed else Disk(1, {}, None, None, has_data=True)
     assert "has data that no bootstrap has created" in refused(BARE.having("zk1", disk=disk), OURS, "R5", 3)
 
 
-def test_a_founder_that_leads() -> None:
+def test_continues_with_a_first_server_that_leads() -> None:
     leads = healthy(1).spare("zk2", "zk3")
     assert stage(leads, OURS) is Stage.LEADS
     assert "already exists" in refused(leads, None, "R10", 3), "nobody's fence: it is not ours to go on with"
@@ -155,7 +155,7 @@ def test_missing_hosts_are_added_by_one_command_for_each_role() -> None:
     assert isinstance(plan, Refusal) and [c for c, _ in plan.next] == ["zkprov add-node zk3", "zkprov add-node zk2"]
 
 
-def test_a_founding_that_goes_on_and_one_that_is_over() -> None:
+def test_tells_an_unfinished_bootstrap_from_a_finished_one() -> None:
     assert stage(founded(True)) is Stage.FOUNDED
     told = refused(founded(False), None, "R10", 3)
     assert "the ensemble already exists" in told and "not a member: zk2, zk3" in told
@@ -164,7 +164,7 @@ def test_a_founding_that_goes_on_and_one_that_is_over() -> None:
     assert "zkprov did not create" in refused(healthy(3), None, "R10", 3)
 
 
-def test_a_founder_that_fell_silent_is_no_bare_host() -> None:
+def test_a_silent_first_server_does_not_count_as_an_empty_host() -> None:
     """Its ports do not answer and its disk cannot be read: nothing may be concluded."""
     silent = facts("zk1", HostPort("10.0.0.1", 2181), srvr=Outcome.TIMEOUT, disk=Outcome.TIMEOUT)
     refused(FakeSurvey((silent, *BARE.without(1).servers), ALONE), OURS, "R5", 4)

@@ -1,4 +1,4 @@
-"""What a heal or a recovery will take from a backup is read while everybody still has his disk, and runs."""
+"""A heal or a recovery reads what it needs from a backup before it stops a server or moves a disk."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def step(made: heal_steps.HealSteps, kind: StepKind) -> Any:
     return next(s for s in made.plan.steps if s.kind is kind)
 
 
-def test_nobody_of_the_kept_side_is_stopped_for_a_list_that_cannot_be_laid(
+def test_no_kept_server_is_stopped_if_a_configuration_cannot_be_written(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     hosts = Hosts(tmp_path, "zk1", "zk2", "zk3")
@@ -84,7 +84,7 @@ def test_nobody_of_the_kept_side_is_stopped_for_a_list_that_cannot_be_laid(
     assert "server.3" not in Path(hosts["zk3"].host.config_dir, "zoo.cfg").read_text()
 
 
-def test_what_cannot_have_another_list_is_told_before_anybody_is_fenced(tmp_path: Path) -> None:
+def test_an_uncorrectable_zoo_cfg_is_reported_before_any_fencing(tmp_path: Path) -> None:
     hosts = Hosts(tmp_path, "zk1", "zk2", "zk3")
     with Path(hosts["zk2"].host.config_dir, "zoo.cfg").open("ab") as file:
         file.write("# für die Umstellung\n".encode("latin-1"))
@@ -97,7 +97,7 @@ WHY = {"damaged": "is damaged", "gone": "recover-1", "no files for the founder":
 
 
 @pytest.mark.parametrize("wrong", WHY)
-def test_no_disk_is_moved_before_the_founder_s_backup_was_looked_through(
+def test_no_disk_is_moved_before_the_first_backup_is_checked(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, wrong: str
 ) -> None:
     hosts = Hosts(tmp_path, "zk1", "zk2")

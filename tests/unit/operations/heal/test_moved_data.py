@@ -34,7 +34,7 @@ def two_sides(ident: str) -> Plan:
     return msgspec.structs.replace(plan, split=split(plan, sides=(split(plan).kept, *sides)))
 
 
-def test_what_names_a_run_and_what_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_tells_the_id_of_a_run_from_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     assert [run_named([Path(text)]) for text in ("ff9aa3", "last", "data", "zk4:/data")] == ["ff9aa3", "last", "", ""]
     assert run_named([Path("aa"), Path("bb")]) == ""
@@ -42,7 +42,7 @@ def test_what_names_a_run_and_what_a_folder(tmp_path: Path, monkeypatch: pytest.
     assert run_named([Path("last")]) == "", "a folder with this name"
 
 
-def test_by_its_id_the_beginning_of_it_or_last(journal: Journal) -> None:
+def test_finds_a_heal_by_its_id_a_prefix_or_last(journal: Journal) -> None:
     ended(journal, a_heal("aaa1"), State.DONE, 9, at=1)
     ended(journal, a_heal("aab2"), State.DONE, 9, at=2)
     ended(journal, a_heal("ccc3"), State.ABORTED, 1, at=3)
@@ -69,7 +69,7 @@ def test_disks_and_backups_that_are_gone_are_named(journal: Journal) -> None:
         find_moved_data("aaa", "", world(), journal)
 
 
-def test_with_the_disks_of_aborted_heals_before_it(journal: Journal, tmp_path: Path) -> None:
+def test_includes_the_disks_of_earlier_aborted_heals(journal: Journal, tmp_path: Path) -> None:
     """The suggestion of the last heal stays right, whatever was saved or repaired since."""
     ended(journal, a_heal("aaa"), State.ABORTED, 2, at=1)
     ended(journal, a_heal("bbb"), State.DONE, 9, at=2)
@@ -81,7 +81,7 @@ def test_with_the_disks_of_aborted_heals_before_it(journal: Journal, tmp_path: P
         journal.keep("salvaged", found.side.disks[-1].source, b"{}")
 
 
-def test_one_of_several_sides(journal: Journal) -> None:
+def test_one_of_several_sides_must_be_chosen(journal: Journal) -> None:
     ended(journal, two_sides("aaa"), State.DONE, 9, at=1)
     here = everything("aaa")
     with pytest.raises(BadInput, match="fenced 2 sides") as refused:
@@ -92,13 +92,13 @@ def test_one_of_several_sides(journal: Journal) -> None:
     assert [d.host for d in found.side.disks] == ["zk6", "zk7"] and found.side.file == "stranded-aaa-C"
 
 
-def test_an_unfinished_heal(journal: Journal) -> None:
+def test_an_unfinished_heal_is_refused(journal: Journal) -> None:
     journal.begin(a_heal("aaa"), "inventory.yml", "you@here", 1.0)
     with pytest.raises(BusyError, match="heal aaa is unfinished"):
         find_moved_data("last", "", everything("aaa"), journal)
 
 
-def test_without_a_record_of_a_heal(journal: Journal) -> None:
+def test_a_heal_without_a_record_is_an_error(journal: Journal) -> None:
     with pytest.raises(BadInput, match=r"^this machine .* no record of a heal") as raised:
         find_moved_data("last", "", everything("aaa"), journal)
     assert raised.value.remedy.startswith("zkprov heal --plan")

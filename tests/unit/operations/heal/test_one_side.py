@@ -1,4 +1,4 @@
-"""What is "nothing to heal", and what only looks like it."""
+"""Which ensembles have nothing to heal, and which only seem to."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ def test_a_healthy_ensemble_is_one_side() -> None:
     assert has_no_incident(check_health(healthy(3).survey))
 
 
-def test_a_leader_that_cannot_commit_is_not_nothing() -> None:
+def test_a_leader_that_cannot_commit_is_reported() -> None:
     stuck = Incident(Shape.CANNOT_COMMIT, "leader 3 commits nothing", next=("look at its disk", "stop it"))
     with pytest.raises(NotHealthyError, match="commits nothing; there is no other side to fence") as told:
         has_no_incident(showing(IncidentFindings((stuck,))))
     assert told.value.remedy == "look at its disk\nstop it"
 
 
-def test_what_is_suspected_is_looked_at_again() -> None:
+def test_a_suspected_incident_needs_another_survey() -> None:
     assert not has_no_incident(showing(IncidentFindings(suspected=(Evidence("zk1", "may have lost its history"),))))

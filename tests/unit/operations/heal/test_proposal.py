@@ -1,4 +1,4 @@
-"""Which side of a split the evidence speaks for; and that it is a tie where nothing tells."""
+"""Which side of a split the evidence supports, and when it is a tie."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def decided(*sides: Side, **more: object) -> tuple[str, str]:
     return made.side, made.by
 
 
-def test_two_of_the_same_size_and_age_are_a_tie() -> None:
+def test_two_sides_of_the_same_size_and_age_are_a_tie() -> None:
     assert decided(side("A"), side("B")) == ("", "")
 
 
@@ -55,7 +55,7 @@ def test_two_of_the_same_size_and_age_are_a_tie() -> None:
         ),
     ],
 )
-def test_the_first_kind_of_evidence_that_tells_them_apart(
+def test_the_first_kind_of_evidence_that_differs_decides(
     a: dict[str, object], b: dict[str, object], expected: tuple[str, str]
 ) -> None:
     assert decided(side("A", **a), side("B", **b)) == expected
@@ -65,12 +65,12 @@ def test_equal_identities_prove_nothing() -> None:
     assert decided(side("A", identity=OURS), side("B", identity=OURS)) == ("", "")
 
 
-def test_what_an_earlier_run_knew_is_ours() -> None:
+def test_a_history_known_from_an_earlier_run_wins() -> None:
     both = side("A", identity=OTHERS), side("B", identity=OURS)
     assert decided(*both, remembered={identity_text(OTHERS)}) == ("A", "identity")
 
 
-def test_a_side_that_was_not_read_is_not_decided_against_by_clients_or_epoch() -> None:
+def test_clients_and_epoch_do_not_decide_against_an_unread_side() -> None:
     a = side("A", identity=APP, epoch=9, clients=sessions("zk1", "0x1"))
     b = side("B")
     assert decided(a, b) == ("A", "history")
@@ -78,7 +78,7 @@ def test_a_side_that_was_not_read_is_not_decided_against_by_clients_or_epoch() -
     assert decided(a, side("B", members=members((4, 5), version=7)), unread={"B"}) == ("B", "config")
 
 
-def test_after_a_merge_whoever_is_a_quorum_comes_before_clients() -> None:
+def test_after_a_merge_a_quorum_counts_more_than_clients() -> None:
     five = members(range(1, 6))
     few = side("A", ids=(1, 2), members=five, clients=sessions("zk1", "0x1"))
     assert decided(few, side("B", ids=(3, 4, 5), members=five), by_data=True) == ("B", "servers")

@@ -1,4 +1,4 @@
-"""Disks that heals have set aside: of which side they are when a later heal ends, and until when they are named."""
+"""Disks that aborted heals have moved aside: to which side they belong, and how long they are listed."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def hosts(lost: tuple[LostSide, ...]) -> dict[str, list[str]]:
     return {one.salvage.removeprefix("zkprov salvage from "): [d.host for d in one.disks] for one in lost}
 
 
-def test_what_a_heal_had_fenced_that_was_given_up(journal: Journal) -> None:
+def test_lists_the_disks_that_an_aborted_heal_has_fenced(journal: Journal) -> None:
     ended(journal, a_heal("aaa"), State.ABORTED, 3, at=1)
     # 5 was in hand: as far as it lies there
     assert hosts(still_lost(world(*lying("aaa", 4)), journal)) == {"aaa": ["zk4"]}
@@ -107,13 +107,13 @@ def test_what_a_heal_had_fenced_that_was_given_up(journal: Journal) -> None:
     assert still_lost(world(), journal) == ()
 
 
-def test_in_a_mount_point_and_not_written_down_any_more(journal: Journal) -> None:
+def test_finds_an_unrecorded_disk_within_a_mount_point(journal: Journal) -> None:
     ended(journal, a_heal("aaa"), State.ABORTED, 2, at=1)
     ((one,),) = (x.disks for x in still_lost(world(("zk4", "/var/lib/zookeeper/zkprov-aside.heal-aaa")), journal))
     assert one.data == "/var/lib/zookeeper/zkprov-aside.heal-aaa" and not one.log
 
 
-def test_a_host_that_is_in_the_inventory_no_more(journal: Journal) -> None:
+def test_lists_the_disk_of_a_host_that_left_the_inventory(journal: Journal) -> None:
     plan = ended(journal, a_heal("aaa"), State.ABORTED, 2, at=1)
     assert still_lost(world(count=3), journal) == ()
     act: dict[str, Any] = {"what": "x", "host": "zk4", "where": "/data.heal-aaa"}
@@ -122,7 +122,7 @@ def test_a_host_that_is_in_the_inventory_no_more(journal: Journal) -> None:
     assert one.source == "zk4:/data.heal-aaa"
 
 
-def test_since_the_last_heal_that_came_to_its_end(journal: Journal) -> None:
+def test_lists_only_disks_since_the_last_successful_heal(journal: Journal) -> None:
     ended(journal, a_heal("aaa"), State.ABORTED, 3, at=1)
     ended(journal, a_heal("bbb"), State.DONE, 9, at=2)
     ended(journal, a_heal("ccc"), State.ABORTED, 1, at=3)
@@ -132,7 +132,7 @@ def test_since_the_last_heal_that_came_to_its_end(journal: Journal) -> None:
     assert hosts(still_lost(everything, journal, done)) == {"aaa": ["zk4", "zk5"]}, "seen from that one"
 
 
-def test_what_is_salvaged_is_named_no_more(journal: Journal, tmp_path: Path) -> None:
+def test_a_salvaged_disk_is_no_longer_listed(journal: Journal, tmp_path: Path) -> None:
     ended(journal, a_heal("aaa"), State.ABORTED, 3, at=1)
     here = world(*lying("aaa", 4, 5))
     note_salvaged(journal.path, [Path("/var/lib/zookeeper.heal-aaa")], tmp_path / "letters")
@@ -141,7 +141,7 @@ def test_what_is_salvaged_is_named_no_more(journal: Journal, tmp_path: Path) -> 
     assert not (tmp_path / "none.db").exists()
 
 
-def test_folders_of_this_machine_are_noted_in_full(
+def test_local_folders_are_recorded_with_absolute_paths(
     journal: Journal, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in ("data", "log"):
@@ -153,7 +153,7 @@ def test_folders_of_this_machine_are_noted_in_full(
     assert all(journal.documents("salvaged", d.source) for d in (here, there))
 
 
-def test_of_one_side_in_one_command(journal: Journal) -> None:
+def test_the_disks_of_one_side_get_one_salvage_command(journal: Journal) -> None:
     """A letter of 4 alone could not have been acknowledged by itself: on how many disks it is, is counted over all of its side."""
     first = a_heal("aaa")
     second = a_heal("bbb")
@@ -176,7 +176,7 @@ def test_of_one_side_in_one_command(journal: Journal) -> None:
     assert hosts(lost_sides(now, twice, before)) == {"bbb": ["zk5", "zk6", "zk7", "zk4"], "aaa": ["zk4"]}
 
 
-def test_two_that_were_given_up(journal: Journal) -> None:
+def test_combines_the_disks_of_two_aborted_heals(journal: Journal) -> None:
     ended(journal, a_heal("aaa"), State.ABORTED, 2, at=1)
     second = ended(journal, a_heal("bbb"), State.ABORTED, 5, at=2)
     lost = still_lost(world(*lying("aaa", 4), *lying("bbb", 5, 6, 7)), journal)
@@ -188,7 +188,7 @@ def test_two_that_were_given_up(journal: Journal) -> None:
     assert nothing_to_heal("nothing to heal", world(), journal).next == ()
 
 
-def test_a_journal_that_cannot_be_read_takes_nothing_from_what_was_done(journal: Journal) -> None:
+def test_an_unreadable_journal_does_not_fail_a_finished_heal(journal: Journal) -> None:
     plan = ended(journal, a_heal("aaa"), State.ABORTED, 2, at=1)
     last = a_heal("bbb")
     done = Result(last.id, State.DONE, 0, "done")

@@ -1,4 +1,4 @@
-"""What a heal decides and lays without a quorum to ask, and how it ends where something comes in between."""
+"""What a heal plans and writes without a quorum, what it refuses, and what its result says."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from zkprov.hosts.backups import DataHistory
 from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.survey.facts import Identity, Outcome
 from zkprov.operations.heal.fencing import HealRequest
-from zkprov.operations.heal.plan import why_sides_differ, plan_heal
+from zkprov.operations.heal.plan import plan_heal, why_sides_differ
 from zkprov.operations.heal.proposal import propose
 from zkprov.operations.heal.request import with_disks
 from zkprov.operations.heal.set_aside_disks import SetAsideDisk, with_disk_notes
@@ -40,7 +40,7 @@ def planned(made=None, **more: object) -> Plan | Refusal:  # type: ignore[no-unt
     return plan_heal(health, sides, propose(sides), inventory(9), request)
 
 
-def test_who_has_clients_is_fenced_first_and_nobody_before_the_copies() -> None:
+def test_fences_after_the_backup_and_servers_with_clients_first() -> None:
     from zkprov.model.cluster.server import HostPort
     from zkprov.model.survey.facts import ClientSession
 
@@ -54,7 +54,7 @@ def test_who_has_clients_is_fenced_first_and_nobody_before_the_copies() -> None:
     assert plan.format == 3 and plan.hosts == tuple(f"zk{i}" for i in range(1, 8))
 
 
-def test_the_sides_of_a_plan_are_known_again_and_others_are_named() -> None:
+def test_recognizes_the_planned_sides_and_reports_changed_ones() -> None:
     plan = planned()
     assert isinstance(plan, Plan) and plan.split is not None
 
@@ -68,7 +68,7 @@ def test_the_sides_of_a_plan_are_known_again_and_others_are_named() -> None:
     assert "another history" in why(outage().having(2, identity=later))
 
 
-def test_who_looks_for_a_leader_and_holds_another_history_is_a_side_by_its_disk() -> None:
+def test_a_leaderless_server_with_another_history_is_a_side() -> None:
     """The loop of epochs: the files of 1 to 3 say seven by now, and what they hold is older than what 4 to 7 have."""
     seven = members(range(1, 8), version=0)
     old = Identity("/app", 0x100000002, 1_772_323_200_000)
@@ -88,7 +88,7 @@ def test_who_looks_for_a_leader_and_holds_another_history_is_a_side_by_its_disk(
     assert len(with_disks(sides_of(topology), topology, set(disks), same)) == 1
 
 
-def test_a_list_is_laid_into_zoo_cfg_and_nothing_else_changes() -> None:
+def test_writing_members_into_zoo_cfg_changes_nothing_else() -> None:
     text = "tickTime=500\nserver.1=a:1:2;3\nserver.2=b:1:2\n server.4=x:1:2\nweight.4=2\ndataDir=/d\n"
     three = msgspec.structs.replace(members((1, 2), version=0))
     assert with_members(text, three) == "tickTime=500\ndataDir=/d\nserver.1=a:1:2;3\nserver.2=b:1:2\n"
@@ -96,7 +96,7 @@ def test_a_list_is_laid_into_zoo_cfg_and_nothing_else_changes() -> None:
     assert with_members("tickTime=500\n", members(()).with_server(lone)).splitlines()[1].startswith("server.3=c:1:2")
 
 
-def test_who_comes_back_to_a_static_list_has_it_in_zoo_cfg_and_no_flag() -> None:
+def test_a_returning_server_gets_a_static_configuration_in_zoo_cfg() -> None:
     host = inventory(1).hosts[0]
     files = {
         "zoo.cfg": "reconfigEnabled=true\ndb.autocreate=false\ndynamicConfigFile=/c/zoo.cfg.dynamic.0\n",
@@ -145,7 +145,7 @@ def history(folder: Path, snap: bytes, log: bytes = b"") -> dict[str, object]:
     return answer({**given, "data_dir": str(folder), "data_log_dir": str(folder)})
 
 
-def test_the_history_is_told_by_the_snapshot_and_the_log_after_it(tmp_path: Path) -> None:
+def test_the_history_is_read_from_the_snapshot_and_the_later_log(tmp_path: Path) -> None:
     snap = snapshot(("", 0, 0, 0), ("/zookeeper", 0, 0, 0), ("/eph", 5, 6, 77), ("/b", 0x100000002, 1000, 0))
     found_ = history(tmp_path, snap)["ok"]
     assert found_ == {"path": "/b", "czxid": 0x100000002, "ctime_ms": 1000, "zxid": 0x100000000}
@@ -168,7 +168,7 @@ def test_the_history_is_told_by_the_snapshot_and_the_log_after_it(tmp_path: Path
     }
 
 
-def test_no_permanent_znode_and_what_cannot_be_read(tmp_path: Path) -> None:
+def test_the_history_of_data_that_is_unreadable_or_has_no_permanent_znode(tmp_path: Path) -> None:
     empty = history(tmp_path, snapshot(("", 0, 0, 0)))["ok"]
     assert isinstance(empty, dict) and empty["path"] == ""
     broken = history(tmp_path, snapshot(("/a", 1, 1, 0))[:30] + b"\0\0\0\1/")
@@ -189,7 +189,7 @@ def test_a_disk_of_the_side_to_keep_that_cannot_be_copied_is_refused() -> None:
     assert isinstance(refused, Refusal) and (refused.rule, refused.exit_code) == ("R8", 4)
 
 
-def test_the_end_names_the_disks_and_the_command_that_reads_them() -> None:
+def test_the_result_names_the_disks_and_the_salvage_command() -> None:
     plan = planned()
     assert isinstance(plan, Plan)
     here = SetAsideDisk("B", "zk4", "/srv/data.heal-4f1c", "/srv/log.heal-4f1c", True)

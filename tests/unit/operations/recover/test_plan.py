@@ -1,4 +1,4 @@
-"""Who founds an ensemble anew whose quorum is lost for good; and everything that must not be taken for it."""
+"""Which server starts a rebuilt ensemble after a lost quorum, and when a recovery is refused."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def planned(
 ALL_DEAD = Attested(dead={"zk3": "burnt", "4": "burnt", "zk5": "the disk is scrap"})
 
 
-def test_the_best_of_those_that_are_left_founds_it_anew() -> None:
+def test_the_survivor_with_the_newest_data_starts_first() -> None:
     found = planned(lost(1, 2), {1: FARTHER, 2: FAR}, ALL_DEAD)
     assert isinstance(found, Recovery)
     assert (found.host, found.founder.id, [s.id for s in found.survivors]) == ("zk1", 1, [1, 2])
@@ -56,13 +56,13 @@ def test_the_best_of_those_that_are_left_founds_it_anew() -> None:
     assert "after zxid 0x700000200" in found.notes[0] and "zk2 has older data (up to 0x700000100)" in found.notes[1]
 
 
-def test_an_epoch_goes_before_a_zxid() -> None:
+def test_a_higher_epoch_wins_over_a_higher_zxid() -> None:
     later = DataExtent(8, 8, 0x700000001, 0, 0)
     found = planned(lost(1, 2), {1: FARTHER, 2: later}, ALL_DEAD)
     assert isinstance(found, Recovery) and found.host == "zk2"
 
 
-def test_the_wiped_are_told_from_the_dead() -> None:
+def test_wiped_and_dead_servers_are_treated_differently() -> None:
     attested = Attested(dead={"zk5": "scrap"}, wiped={"zk3": "new disk", "zk4": "new disk"})
     found = planned(lost(1, 2, wiped=(3, 4)), {1: FAR, 2: FAR}, attested)
     assert isinstance(found, Recovery)
@@ -76,14 +76,14 @@ def test_the_wiped_are_told_from_the_dead() -> None:
             planned(lost(1, 2, wiped=(3, 4)), {1: FAR, 2: FAR}, wrong)
 
 
-def test_each_is_named_or_nothing_is_done() -> None:
+def test_every_lost_voter_must_be_confirmed() -> None:
     refused = planned(lost(1, 2, wiped=(3,)), {1: FAR, 2: FAR}, Attested(dead={"zk5": "scrap"}))
     assert isinstance(refused, Refusal) and (refused.rule, refused.exit_code) == ("R1", 3)
     assert refused.next[0][0] == "zkprov recover --dead zk5=scrap --wiped zk3=WHY --dead zk4=WHY"
     assert any(line.startswith("zk3: its host answers, but its disk is empty") for line in refused.evidence)
 
 
-def test_a_quorum_that_serves_is_nothing_to_recover() -> None:
+def test_a_serving_quorum_needs_no_recovery() -> None:
     assert planned(healthy(5), {}) is None
     assert planned(healthy(5).down(4, 5), {}) is None
 
@@ -95,7 +95,7 @@ def test_a_quorum_that_is_only_down_is_started() -> None:
     assert refused.next[0][0].startswith("zkprov restart --only ")
 
 
-def test_somebody_who_serves_stands_in_the_way() -> None:
+def test_a_server_that_still_serves_is_refused() -> None:
     made = lost(1, 2)
     alone = healthy(5).servers[2]
     made = msgspec.structs.replace(made, servers=tuple(alone if s.name == "zk3" else s for s in made.servers))
@@ -103,14 +103,14 @@ def test_somebody_who_serves_stands_in_the_way() -> None:
     assert isinstance(refused, Refusal) and "a server still serves" in refused.headline
 
 
-def test_one_that_reaches_furthest_under_an_older_list_is_a_person_s_affair() -> None:
+def test_the_newest_data_with_an_older_configuration_is_refused() -> None:
     made = lost(1, 2).having(2, disk=disk_of(2, members(range(1, 6), version=0x700000099)))
     refused = planned(made, {1: FARTHER, 2: FAR}, ALL_DEAD)
     assert isinstance(refused, Refusal) and refused.rule == "R8"
     assert refused.headline.startswith("zk1 has the newest data, but an older configuration than zk2")
 
 
-def test_a_list_that_was_about_to_be_counts() -> None:
+def test_an_uncommitted_configuration_counts() -> None:
     coming = members(range(1, 5), version=0x700000099)
     made = lost(1, 2).having(1, disk=disk_of(1, FIVE, coming))
     found = planned(made, {1: FARTHER, 2: FAR}, Attested(dead={"zk3": "burnt", "zk4": "burnt"}))
@@ -118,7 +118,7 @@ def test_a_list_that_was_about_to_be_counts() -> None:
 
 
 @pytest.mark.parametrize("why", ["zk2: Permission denied", DataExtent(7, 7, 1, 0, 0, "log.1: damaged at byte 16")])
-def test_a_disk_that_cannot_be_read_through_is_looked_at_first(why: DataExtent | str) -> None:
+def test_a_disk_that_cannot_be_read_to_its_end_is_refused(why: DataExtent | str) -> None:
     refused = planned(lost(1, 2), {1: FAR, 2: why}, ALL_DEAD)
     assert isinstance(refused, Refusal) and refused.exit_code == 4
     assert "cannot determine the last write on the disk of zk2" in refused.headline
@@ -127,14 +127,14 @@ def test_a_disk_that_cannot_be_read_through_is_looked_at_first(why: DataExtent |
 
 
 @pytest.mark.parametrize("my_id", [None, 4])
-def test_half_a_disk_is_a_person_s_affair(my_id: int | None) -> None:
+def test_a_disk_with_only_part_of_its_files_is_refused(my_id: int | None) -> None:
     made = lost(1, 2, 3).having(3, disk=msgspec.structs.replace(disk_of(3, FIVE), my_id=my_id, acting=None))
     refused = planned(made, {1: FAR, 2: FAR}, ALL_DEAD)
     assert isinstance(refused, Refusal) and refused.headline.startswith("zk3 has data of another server")
     assert refused.next[-1] == RECOVER
 
 
-def test_nothing_is_left() -> None:
+def test_refuses_if_no_voter_has_data() -> None:
     refused = planned(lost(wiped=(1, 2)), {}, ALL_DEAD)
     assert isinstance(refused, Refusal) and "no disk has a readable configuration" in refused.headline
     assert refused.next[-2:] == (RECOVER, BACKUPS)
@@ -148,12 +148,12 @@ def test_nothing_is_left() -> None:
         (Attested(dead={**ALL_DEAD.dead, "zk3": " "}), "no reason"),
     ],
 )
-def test_what_is_attested_must_fit(attested: Attested, what: str) -> None:
+def test_a_confirmation_must_fit_the_survey(attested: Attested, what: str) -> None:
     with pytest.raises(BadInput, match=what):
         planned(lost(1, 2), {1: FAR, 2: FAR}, attested)
 
 
-def test_a_list_with_groups_is_done_by_hand() -> None:
+def test_quorum_groups_must_be_rebuilt_manually() -> None:
     grouped = msgspec.structs.replace(FIVE, groups=((1, (1, 2)), (2, (3, 4)), (3, (5,))))
     made = lost(1, 2).having(1, disk=disk_of(1, grouped)).having(2, disk=disk_of(2, grouped))
     refused = planned(made, {1: FAR, 2: FAR}, ALL_DEAD)
@@ -164,7 +164,7 @@ def test_a_list_with_groups_is_done_by_hand() -> None:
     assert 'docs/recover.md, "A list with groups"' in refused.next[-1][1]
 
 
-def test_a_list_with_groups_that_has_its_quorum_is_only_started() -> None:
+def test_quorum_groups_that_still_have_a_quorum_are_only_started() -> None:
     grouped = msgspec.structs.replace(FIVE, groups=((1, (1, 2)), (2, (3, 4)), (3, (5,))))
     made = lost(1, 2, 5)
     for i in (1, 2, 5):
@@ -173,14 +173,14 @@ def test_a_list_with_groups_that_has_its_quorum_is_only_started() -> None:
     assert isinstance(refused, Refusal) and refused.headline.startswith("a quorum still has its data: zk1, zk2, zk5")
 
 
-def test_an_unsafe_ensemble_is_not_nothing_to_recover() -> None:
+def test_an_unsafe_ensemble_is_refused() -> None:
     refused = planned(outage(), {})
     assert isinstance(refused, Refusal) and (refused.rule, refused.exit_code) == ("R1", 3)
     assert "second-leader" in refused.headline and refused.evidence
     assert refused.next[0][0] == "zkprov heal --plan"
 
 
-def test_survivors_that_could_elect_without_the_founder_are_seen() -> None:
+def test_survivors_that_could_elect_another_leader_are_noticed() -> None:
     """A survivor whose own list is shorter than the newest: with its disk put back it would elect beside the founder."""
     short = members((2,), version=FIVE.version)
     made = lost(1, 2).having(2, disk=disk_of(2, short, FIVE.at_version(FIVE.version + 1)))

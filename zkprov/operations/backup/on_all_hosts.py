@@ -9,11 +9,11 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import NamedTuple, TypeVar
 
+from zkprov.engine.run.signals import signal_error
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
-from zkprov.model.errors import InterruptedRun, ZkprovError
-from zkprov.model.suggestion import RESUME
+from zkprov.model.errors import ZkprovError
 from zkprov.system.tasks import THREADS, Tasks
 from zkprov.system.waiting import Deadline
 
@@ -106,6 +106,6 @@ def copy_disks(
         if not isinstance(error, ZkprovError):
             raise error
     if stop.is_set():
-        raise InterruptedRun("stopped by a signal", remedy=RESUME)
+        raise signal_error()
     if errors:
         raise errors[0]

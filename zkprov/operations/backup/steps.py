@@ -29,12 +29,13 @@ from zkprov.checks.health import Health
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted
 from zkprov.engine.journal.progress import UNREAD, Meters
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.signals import signal_error
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
 from zkprov.model.repair.backup import BY_HAND, Backup, BackupInfo, ServerFigures, name_of
-from zkprov.model.suggestion import RESUME
+from zkprov.model.suggestion import RESUME, Suggestion
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import on_all
@@ -224,7 +225,7 @@ class _NewBackup:
 
     def _check_no_signal(self) -> None:
         if self._ensemble.stop.is_set():
-            raise InterruptedRun("stopped by a signal", remedy=RESUME if self._run else "zkprov backup create")
+            raise signal_error(RESUME if self._run else Suggestion("zkprov backup create"))
 
 
 class _HostCopy:

@@ -19,7 +19,7 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import InterruptedRun, NotHealthyError
-from zkprov.model.suggestion import STATUS, parse_suggestion
+from zkprov.model.suggestion import STATUS, Suggestion, parse_suggestion
 from zkprov.model.survey.facts import Mode
 from zkprov.plan.plan import Refusal
 
@@ -89,18 +89,16 @@ class FirstServerRun(BaseRun):
 
 
 @contextlib.contextmanager
-def resumable(again: str) -> Iterator[None]:
-    """Raises InterruptedRun instead of NotHealthyError, because hosts may have changed.
-
-    `again`: the line that says what continues the run, as in `BaseRun.again`
-    """
+def resumable(again: Suggestion | str) -> Iterator[None]:  # TRANSITION: use Suggestion
+    """Raises InterruptedRun instead of NotHealthyError, because hosts may have changed. `again`: what continues."""
+    if isinstance(again, str):  # TRANSITION: use Suggestion
+        again = NarrowSuggestion(*parse_suggestion(again))
     try:
         yield
     except NotHealthyError as error:
-        continuation = NarrowSuggestion(*parse_suggestion(again))
         suggestions = suggestions_for(error)
-        if not mentions(suggestions, continuation.command):
-            suggestions = (*suggestions, continuation)
+        if not mentions(suggestions, again.command):
+            suggestions = (*suggestions, again)
         raise InterruptedRun(error.problem, place=error.place, remedy=suggestions) from None
 
 

@@ -12,7 +12,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, parse_suggestion
 from zkprov.operations.bootstrap.first_server import FOUNDER_S
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_founding, starting_members
 from zkprov.plan.plan import Refusal
@@ -78,6 +78,6 @@ def _why_certificates_unfit(ensemble: Ensemble, now_s: float) -> Refusal | None:
         Rule.ASK_EVERY_SERVER,
         "these hosts cannot form an ensemble with their certificates.",
         evidence=tuple(map(str, gate.evidence)),
-        next=(*gate.next, Suggestion("zkprov bootstrap", AGAIN)),
+        next=(parse_suggestion(gate.remedy), Suggestion("zkprov bootstrap", AGAIN)),
         exit_code=ExitCode.NOT_HEALTHY,
     )

@@ -16,6 +16,7 @@ from zkprov.checks.health import check_health
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.runner import Runner
+from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.ensemble.write.write_session import ledger_writer
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
@@ -27,7 +28,8 @@ from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_tex
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_founding
 from zkprov.plan.plan import Options, Refusal
 
-AGAIN = NarrowSuggestion("zkprov bootstrap", "continues from here").line()
+CONTINUE = NarrowSuggestion("zkprov bootstrap", "continues from here")
+AGAIN = CONTINUE.line()  # TRANSITION: use CONTINUE
 CHECK_AGAIN = NarrowSuggestion("zkprov bootstrap", "checks the hosts again")
 ADD_NODE = "zkprov add-node"
 
@@ -35,7 +37,7 @@ ADD_NODE = "zkprov add-node"
 class BootstrapRun(FirstServerRun):
     """Creates the first server."""
 
-    again = AGAIN
+    again = CONTINUE
 
     def __init__(self, runner: Runner, plan: BootstrapPlan, say: Callable[[str], None]) -> None:
         super().__init__(runner, plan.run, say)
@@ -112,8 +114,15 @@ class BootstrapRun(FirstServerRun):
         self.meters.start("writing the ledger")
         with self.first_session(plan.host, plan.founder) as (topology, live, ledger):
             marks = disks_of(topology) | {plan.founder.id: self.ensemble.host(plan.host).data.mark_disk()}
-            up = serving_voters(topology)
-            uuid = ledger.ensure(live, up, marks, options.season_s, confirmed=live.voters, founding=True)
+            entries = FirstEntries(
+                live=live,
+                voting=serving_voters(topology),
+                disks=marks,
+                season_s=options.season_s,
+                confirmed=live.voters,
+                founding=True,
+            )
+            uuid = ledger.ensure_created(entries)
         self.say(f"{plan.ensemble} is created: members {live}, id {uuid}")
 
 
@@ -132,7 +141,7 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
         missing = hosts_to_add(ensemble)
         plan = msgspec.structs.replace(plan, others=tuple(name for name in plan.others if name in missing))
 
-    with resumable(AGAIN):
+    with resumable(CONTINUE):
         BootstrapRun(runner, plan, say).create_first_server(options)
         result = _add_others(runner, plan, options) or result
         if result is not None and result.exit_code:
@@ -180,5 +189,5 @@ def _continued_by_bootstrap(result: Result) -> Result:
     lines = []
     for line in result.next:
         is_replaced = parse_suggestion(line).command.startswith((RESUME.command, ADD_NODE))
-        lines.append(AGAIN if is_replaced else line)
-    return msgspec.structs.replace(result, next=tuple(dict.fromkeys((*lines, AGAIN))))
+        lines.append(CONTINUE.line() if is_replaced else line)
+    return msgspec.structs.replace(result, next=tuple(dict.fromkeys((*lines, CONTINUE.line()))))

@@ -10,7 +10,7 @@ import msgspec
 from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import member_at, own_list
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.cluster.unread_hosts import how_to_reach
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
@@ -28,7 +28,7 @@ from zkprov.hosts import backups
 from zkprov.hosts.backups import DataHistory
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.repair.split_brain import BY_DATA
-from zkprov.model.suggestion import STATUS, Suggestion, manual_step
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Identity, ServerFacts, Survey
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
@@ -95,7 +95,7 @@ def _check_no_one_sided_incident(health: Health) -> None:
     for incident in health.incidents:
         if incident.shape in ONE_SIDED:
             problem = f"{incident}; there is no other side to fence"
-            raise NotHealthyError(problem, place="sides", remedy="\n".join(incident.next))
+            raise NotHealthyError(problem, place="sides", remedy=incident.steps)
 
 
 def _survey_split(ensemble: Ensemble, earlier: Survey, health: Health, remembered: Set[str]) -> HealSurvey | None:
@@ -179,7 +179,7 @@ def _check_leaders_answer(without_leader: Set[str], survey: Survey) -> None:
             continue
         if leader := _silent_leader_of(facts, survey):
             problem = f"{facts.name} follows {leader}, which does not answer, so their side cannot be judged"
-            remedy = (*map(manual_step, how_to_reach([leader])), Suggestion("zkprov heal --plan"))
+            remedy = (*suggest_reaching([leader]), Suggestion("zkprov heal --plan"))
             raise NotHealthyError(problem, place="sides", remedy=remedy)
 
 

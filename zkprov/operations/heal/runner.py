@@ -34,6 +34,7 @@ from zkprov.operations.heal.request import HEAL_AGAIN, look_at_sides
 from zkprov.operations.heal.set_aside_disks import nothing_to_heal, set_aside_by, with_disk_notes_at_end
 from zkprov.operations.heal.steps import HealSteps
 from zkprov.operations.replace_node.new_disk_steps import bring_back
+from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import SPLIT_STEPS, Step, StepKind
 from zkprov.system.waiting import Deadline
@@ -79,7 +80,7 @@ class HealRun(HealSteps):
 
         result = self._aborted_result(record, unreached)
         if stays_in_ledger:
-            return _with_ledger_advice(result)
+            return _with_ledger_advice(result, self.plan)
         if self.touched:
             # `heal` needs a leader, and a member that was fenced may be all that is left to repair
             suggestions = (
@@ -172,14 +173,12 @@ class HealRun(HealSteps):
                 raise paused(ledger.paused)
 
 
-def _with_ledger_advice(aborted: Result) -> Result:
+def _with_ledger_advice(aborted: Result, plan: Plan) -> Result:
     """The result of an abort that could not be recorded in the ledger."""
     remains = "there is no quorum, so the ledger may still list this run as unfinished"
     suggestions = (
         Suggestion("zkprov status", "shows the way to a quorum"),
-        Suggestion(
-            f"zkprov abort {aborted.run} --ledger-only", "when there is a quorum: ends the run in the ledger too"
-        ),
+        Suggestion(f"zkprov abort {plan.id} --ledger-only", "when there is a quorum: ends the run in the ledger too"),
         Suggestion("zkprov heal", "afterwards"),
     )
     return msgspec.structs.replace(aborted, evidence=(remains, *aborted.evidence), next=suggestion_lines(suggestions))

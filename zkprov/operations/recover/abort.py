@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
+from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.engine.journal.event_kinds import RunEnded
 from zkprov.engine.journal.events import Events
 from zkprov.engine.journal.result import Result
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import BusyError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import STATUS, Suggestion, manual_step
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.recover.progress import hosts_moved_aside
 from zkprov.operations.recover.steps import RecoverRun
@@ -60,7 +60,7 @@ def abort_recovery(runner: Runner, begun: UnfinishedRecovery, only: str = "", *,
 def _too_late_error(begun: UnfinishedRecovery, survey: Survey) -> BusyError:
     recovery = begun.recovery
     unread = unread_hosts(survey, begun.needed_hosts)
-    remedy = [*map(manual_step, how_to_reach(unread)), Suggestion(recovery.command, "continues it")]
+    remedy = [*suggest_reaching(unread), Suggestion(recovery.command, "continues it")]
     if recovery.restore:
         remedy.append(Suggestion("zkprov backup list", "shows other backups; a restore of one replaces it"))
     problem = f"its {recovery.noun} has moved data aside, and cannot be aborted"

@@ -14,11 +14,12 @@ import msgspec
 
 from zkprov import __version__
 from zkprov.checks.cluster.server_reports import client_of
-from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
+from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.runner import Runner
+from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import drop_received
 from zkprov.hosts.host import Host
@@ -29,7 +30,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
 from zkprov.model.repair.recovery import UNFINISHED, Recovery, Survivor
-from zkprov.model.suggestion import STATUS, Suggestion, manual_step
+from zkprov.model.suggestion import STATUS, Suggestion, manual_step, suggestion_lines
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.operations.add_node.members_release import replace_host
@@ -47,7 +48,7 @@ from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import OPEN_STATES, State
 
-AGAIN = NarrowSuggestion("zkprov recover", "continues from here").line()
+CONTINUE = NarrowSuggestion("zkprov recover", "continues from here")
 
 
 def unfinished_recovery(journal: Journal, ensemble: str) -> UnfinishedRecovery | None:
@@ -65,7 +66,7 @@ def unfinished_recovery(journal: Journal, ensemble: str) -> UnfinishedRecovery |
 class RecoverRun(FirstServerRun):
     """Restores and starts the first server."""
 
-    again = AGAIN
+    again: Suggestion = CONTINUE
 
     def __init__(self, runner: Runner, begun: UnfinishedRecovery, say: Callable[[str], None]) -> None:
         super().__init__(runner, begun.recovery.run, say)
@@ -277,7 +278,6 @@ class RecoverRun(FirstServerRun):
     def _write_ledger(self, first: Host) -> None:
         """Record the first server and the lost ones, and abort the run that the lost quorum interrupted."""
         recovery = self.recovery
-        season_s = self.begun.season_s
         self.meters.start("writing the ledger")
         with self.first_session(recovery.host, recovery.founder) as (_, live, ledger):
             mark = first.data.mark_disk()
@@ -285,12 +285,22 @@ class RecoverRun(FirstServerRun):
             if run is not None and run.state in OPEN_STATES:
                 ledger.claim(msgspec.structs.replace(run, state=State.ABORTED))
                 self.say(f"run {run.run}, unfinished since the quorum was lost, is aborted")
-            ledger.ensure(live, live.voters, {recovery.founder.id: mark}, season_s, confirmed=live.voters)
+            ledger.ensure_created(self._first_entries(mark, live))
             ledger.update_member(recovery.founder.id, self._first_member(mark, live))
             for retired in self._retired():
                 ledger.retire(retired)
                 ledger.remove_member(retired.id)
         self.say(f"{recovery.ensemble} is rebuilt: members {live}, config {live.version_hex}")
+
+    def _first_entries(self, disk_mark: str, live: Members) -> FirstEntries:
+        """What the ledger begins with if the restored data has none."""
+        return FirstEntries(
+            live=live,
+            voting=live.voters,
+            disks={self.recovery.founder.id: disk_mark},
+            season_s=self.begun.season_s,
+            confirmed=live.voters,
+        )
 
     def _first_member(self, disk_mark: str, live: Members) -> LedgerMember:
         """The ledger's entry for the first server. It has all data, so it is no newcomer."""
@@ -330,7 +340,7 @@ def recover(
     Raises BusyError, BadInput, StaleError, and InterruptedRun for all else that stops it after the hosts are fenced.
     """
     begun = _begin(runner, recovery, options) if isinstance(recovery, Recovery) else recovery
-    with recorded(runner, begun, options, say) as announce, resumable(AGAIN):
+    with recorded(runner, begun, options, say) as announce, resumable(CONTINUE):
         RecoverRun(runner, begun, announce).recover()
     joins = joins_of(begun.recovery, runner.ensemble.inventory, wait=options.wait)
     return add_others(runner, joins, options)
@@ -363,7 +373,8 @@ def _with_later_voters(runner: Runner, plan: Plan, result: Result, later: Sequen
     clients = msgspec.structs.replace(clients_after(runner.ensemble, plan), members_changed=False, connect_string=None)
     unread = unread_hosts(runner.ensemble.survey(clients=False), later)
     add = NarrowSuggestion(f"zkprov add-node {' '.join(later)} --wait", "waits for the newcomer period (R2)")
-    return msgspec.structs.replace(result, clients=clients, next=(*how_to_reach(unread), add.line(), *result.next))
+    lines = suggestion_lines((*suggest_reaching(unread), add))
+    return msgspec.structs.replace(result, clients=clients, next=(*lines, *result.next))
 
 
 def _plan_to_add(runner: Runner, names: Sequence[str], options: Options) -> Plan:

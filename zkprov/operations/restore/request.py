@@ -12,8 +12,8 @@ from zkprov.engine.admission.open_run import unfinished
 from zkprov.engine.admission.write_access import paused
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_capacities
-from zkprov.ensemble.write import reconfig
-from zkprov.ensemble.write.reconfig_rights import rights_remedy
+from zkprov.ensemble.write.reconfig import Reconfigurer
+from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.hosts import backups
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
@@ -118,7 +118,7 @@ def _check_may_change(ensemble: Ensemble, health: Health, recovery: Recovery) ->
     if ledger is not None and ledger.open_run is not None:
         raise unfinished(ledger.open_run)
     with acting_session(ensemble, health.topology.survey) as client:
-        refused = reconfig.why_no_reconfig(client, recovery.founder, ensemble.clock)
-    if refused:
-        problem = f"zkprov could not add the members again: {refused}"
-        raise NotHealthyError(problem, place=recovery.ensemble, remedy=rights_remedy(refused, ensemble))
+        blocker = Reconfigurer(client, clock=ensemble.clock).find_blocker(recovery.founder)
+    if blocker is not None:
+        problem = f"zkprov could not add the members again: {blocker.why}"
+        raise NotHealthyError(problem, place=recovery.ensemble, remedy=remedy_for_blocker(blocker, ensemble))

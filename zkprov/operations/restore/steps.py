@@ -250,7 +250,7 @@ class RestoreRun(RecoverRun):
         with self.first_session(recovery.host, founder) as (topology, live, ledger):
             mark = first.data.mark_disk()
             ledger.forget_runs()
-            ledger.ensure(live, live.voters, {founder.id: mark}, self.begun.season_s, confirmed=live.voters)
+            ledger.ensure_created(self._first_entries(mark, live))
             ledger.end_founding()
 
             saved = ledger_in(topology)
@@ -281,9 +281,8 @@ class RestoreRun(RecoverRun):
             yield self._retired_entry(server, name, reason, fate="wiped", where=where)
 
 
-def continuation(recovery: Recovery) -> str:
-    """The line that says what continues the restore."""
-    return NarrowSuggestion(recovery.command, "continues from here").line()
+def continuation(recovery: Recovery) -> Suggestion:
+    return NarrowSuggestion(recovery.command, "continues from here")
 
 
 def restore(

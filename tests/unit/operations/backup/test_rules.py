@@ -46,32 +46,32 @@ class TestWhoseData:
         behind = five.reading(1, zxid=ZXID - 5).reading(2, zxid=ZXID - 7)
         assert source(behind) == "zk3"
 
-    def test_whom_the_plan_names_as_long_as_it_is_able(self) -> None:
+    def test_saves_the_planned_server_while_it_is_suitable(self) -> None:
         five = ensemble(members((1, 2, 3, 4, 5)), 5).reading(2, zxid=ZXID - 7)
         assert source(five, planned="zk2") == "zk2"
         assert source(five, planned="zk9") == source(five, planned="zk5") == "zk1", "it leads, or is nobody"
         assert source(five, frozenset({2}), planned="zk2") == source(five.down(2), planned="zk2") == "zk1"
 
-    def test_of_no_member_without_a_snapshot(self) -> None:
+    def test_skips_a_member_without_a_snapshot(self) -> None:
         of = members((1, 2, 3))
         three = ensemble(of, 3).having(1, disk=disk_of(1, of, history=History(logs=(1,))))
         assert source(three) == "zk2"
 
-    def test_of_no_observer_where_there_is_a_voter(self) -> None:
+    def test_prefers_a_voter_to_an_observer(self) -> None:
         assert source(healthy(2, observers=(3,)), frozenset({1})) == "zk3", "the leader has enough to do"
         assert source(healthy(3, observers=(4,))) == "zk1"
 
-    def test_of_the_leader_where_there_is_no_other(self) -> None:
+    def test_saves_the_leader_if_there_is_no_other_server(self) -> None:
         assert source(healthy(1)) == "zk1"
         # one that leaves has the data too
         assert source(healthy(2), frozenset({1})) == "zk2"
 
-    def test_of_nobody_who_is_no_host_of_the_inventory_or_serves_not(self) -> None:
+    def test_skips_servers_that_are_unlisted_or_do_not_serve(self) -> None:
         assert source(healthy(3), hosts=frozenset({"zk3"})) == "zk3"
         assert source(healthy(3), hosts=frozenset()) == ""
         assert source(healthy(3).down(1, 2, 3)) == ""
 
-    def test_named_by_a_person(self) -> None:
+    def test_the_operator_names_a_server_by_name_or_id(self) -> None:
         topology = healthy(3).health().topology
         for wanted in ("zk2", "2"):
             found = named_source(topology, wanted)
@@ -90,7 +90,7 @@ def plan(made: FakeSurvey, *names: str, without: str = "", backup: bool = True) 
 
 
 class TestPlans:
-    def test_it_comes_first_and_changes_nothing(self) -> None:
+    def test_the_backup_comes_first_and_changes_nothing(self) -> None:
         made = plan(healthy(5), "zk1", "zk2")
         first, *rest = made.steps
         assert (first.kind, first.server, first.host) == (StepKind.BACKUP, 3, "zk3")
@@ -102,11 +102,11 @@ class TestPlans:
         assert made.hosts == bare.hosts, "what it acts on is taken by no run"
 
     @pytest.mark.parametrize("unwell", ["down", "behind"])
-    def test_who_need_not_be_well_in_the_first_step_of_leaving_need_not_in_this(self, unwell: str) -> None:
+    def test_a_leaver_may_be_unhealthy_during_the_backup(self, unwell: str) -> None:
         made = healthy(5).down(2) if unwell == "down" else healthy(5).reading(2, zxid=1)
         assert excused_ids(plan(made, "zk2"), 1) == {2} == excused_ids(plan(made, "zk2"), 2)
 
-    def test_of_several_that_leave_each_is_well_until_it_is_its_turn(self) -> None:
+    def test_only_the_first_of_several_leavers_may_be_unhealthy(self) -> None:
         made = plan(healthy(5), "zk1", "zk2")
         assert excused_ids(made, 1) == excused_ids(made, 2) == {1}
 
@@ -119,17 +119,17 @@ class TestPlans:
 class TestByHand:
     ensemble = fake_ensemble(inventory(9))
 
-    def test_of_two_ensembles_a_person_says_which(self) -> None:
+    def test_during_a_split_the_operator_must_name_the_source(self) -> None:
         refused = create(self.ensemble, outage().health(), "op@host")
         assert isinstance(refused, Refusal) and (refused.rule, refused.exit_code) == ("R8", 3)
         assert "--data-of SERVER" in refused.next[1][0]
 
     @pytest.mark.parametrize("wanted", ["zk77", "77"])
-    def test_whose_data_is_named_wrongly(self, wanted: str) -> None:
+    def test_an_unknown_source_is_rejected(self, wanted: str) -> None:
         with pytest.raises(BadInput, match="no server"):
             create(self.ensemble, healthy(3).health(), "op@host", wanted)
 
-    def test_the_newest_is_the_last_one_made_whatever_a_clock_says(self) -> None:
+    def test_the_newest_backup_is_the_last_one_made_regardless_of_clocks(self) -> None:
         def part(name: str, host: int, number: int, **more: Any) -> Backup:
             return Backup(name, host=f"zk{host}", number=number, **more)
 
@@ -142,11 +142,11 @@ class TestByHand:
         assert order == ["2026-d", "2026-c", "2026-c", "2027-b", "2027-b", "2025-a", "2025-unnumbered"]
         assert choose_parts(FoundBackups(newest_first([*a, *b, *c])), self.ensemble, None, ()) == (c[1], c[0])
 
-    def test_two_that_were_made_at_once_go_by_name(self) -> None:
+    def test_simultaneous_backups_are_ordered_by_name(self) -> None:
         made = [Backup(n, host=h, number=i) for n, h, i in (("a", "1", 1), ("b", "1", 2), ("a", "2", 2), ("b", "2", 1))]
         assert [p.name for p in newest_first(made)] == ["b", "b", "a", "a"]
 
-    def test_which_is_meant(self) -> None:
+    def test_chooses_the_named_backup_or_the_newest_with_data(self) -> None:
         new = [Backup("20270101T000000Z-a", host=f"zk{i}", data=i == 2) for i in (1, 2)]
         newest = Backup("20270102T000000Z-b", host="zk1")
         found = FoundBackups((newest, *new))
@@ -181,7 +181,7 @@ def checks(loaded: LoadResult = SOUND, saved: Backup = SAVED, **changed: Any) ->
 
 
 class TestLoaded:
-    def test_all_is_as_it_was(self) -> None:
+    def test_an_intact_backup_passes_all_checks(self) -> None:
         found = checks()
         assert [(c.what, c.ok) for c in found.values()] == [
             (w, True) for w in ("checksums", "loads", "zxid", "znodes", "digest")
@@ -199,11 +199,11 @@ class TestLoaded:
             ({"mismatches": 3}, "digest", "3 transactions did not result in the digest that the log has for them"),
         ],
     )
-    def test_what_is_not_sound(self, changed: dict[str, Any], what: str, said: str) -> None:
+    def test_each_kind_of_damage_fails_its_check(self, changed: dict[str, Any], what: str, said: str) -> None:
         found = checks(**changed)
         assert found[what].ok is False and said in found[what].said
 
-    def test_transactions_that_stand_in_the_log_twice_are_no_damage(self) -> None:
+    def test_transactions_that_are_logged_twice_are_no_damage(self) -> None:
         """At the second time they find a tree that holds later ones, and what the log says of it cannot be."""
         twice = {"mismatches": 3, "twice": 4, "once": SOUND}
         found = checks(**twice)["digest"]
@@ -225,7 +225,7 @@ class TestLoaded:
             ({"digests": {str(0x100000100): 23}}, "change the data at 0x100000100"),
         ],
     )
-    def test_beside_them_damage_is_damage(self, once: dict[str, Any], said: str) -> None:
+    def test_damage_is_found_despite_transactions_logged_twice(self, once: dict[str, Any], said: str) -> None:
         found = checks(mismatches=3, twice=4, once=msgspec.structs.replace(SOUND, **once))["digest"]
         assert found.ok is False and said in found.said
 
@@ -243,7 +243,7 @@ class TestLoaded:
             ({}, {"digests": {}, "mismatches": None}, "digest", "this release has none"),
         ],
     )
-    def test_what_cannot_be_compared_is_said(
+    def test_an_impossible_comparison_is_reported_as_unknown(
         self, saved: dict[str, Any], changed: dict[str, Any], what: str, said: str
     ) -> None:
         found = checks(saved=msgspec.structs.replace(SAVED, **saved), **changed)
@@ -259,7 +259,7 @@ class TestInventory:
     def host(self, **variables: object) -> InventoryHost:
         return host_of("zk1", {f"zkprov_{name}": value for name, value in variables.items()}, "inventory.yml")
 
-    def test_beside_the_data_unless_said_otherwise(self) -> None:
+    def test_backups_are_next_to_the_data_by_default(self) -> None:
         host = self.host(data_dir="/data/zk")
         assert (host.backups, host.backup_keep) == ("/data/zk.backups", 5)
         host = self.host(backup_dir="/backup/zk", backup_keep="9")
@@ -278,7 +278,7 @@ class TestInventory:
             ({"backup_keep": "many"}, "zkprov_backup_keep: not a whole number"),
         ],
     )
-    def test_what_is_refused(self, variables: dict[str, object], said: str) -> None:
+    def test_invalid_backup_settings_are_rejected(self, variables: dict[str, object], said: str) -> None:
         with pytest.raises(BadInput, match=said):
             self.host(**variables)
 

@@ -10,6 +10,7 @@ from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents.recognize import Incident, IncidentFindings, Shape, incidents_gate
 from zkprov.checks.verdict import Evidence, Purpose
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import manual_step
 from zkprov.operations.heal.request import has_no_incident
 
 
@@ -24,7 +25,9 @@ def test_a_healthy_ensemble_is_one_side() -> None:
 
 
 def test_a_leader_that_cannot_commit_is_reported() -> None:
-    stuck = Incident(Shape.CANNOT_COMMIT, "leader 3 commits nothing", next=("look at its disk", "stop it"))
+    stuck = Incident(
+        Shape.CANNOT_COMMIT, "leader 3 commits nothing", steps=(manual_step("look at its disk"), manual_step("stop it"))
+    )
     with pytest.raises(NotHealthyError, match="commits nothing; there is no other side to fence") as told:
         has_no_incident(showing(IncidentFindings((stuck,))))
     assert told.value.remedy == "look at its disk\nstop it"

@@ -173,24 +173,27 @@ def fetch(
             say(f"{place} exists already")
             continue
 
-        with _new_private_folder(place, within=into) as folder:
+        unfinished = place.with_name(f".{part.host}.part")
+        with _building_folder(unfinished, place, within=into):
             say(f"{part.host}: {part.name}, {part.what}")
             meter = meters.start("fetching", part.host)
             report_bytes = partial(meter.report, "fetching", total=part.size, unit="bytes")
-            backups.fetch(ensemble.host(part.host), part.name, folder, report_bytes)
+            backups.fetch(ensemble.host(part.host), part.name, unfinished, report_bytes)
     return places
 
 
 @contextlib.contextmanager
-def _new_private_folder(place: Path, within: Path) -> Iterator[Path]:
-    """Yields an empty folder that becomes `place` if the block succeeds. Raises BadInput instead of OSError."""
-    unfinished = place.with_name(f".{place.name}.part")
+def _building_folder(unfinished: Path, place: Path, within: Path) -> Iterator[None]:
+    """Creates the empty folder `unfinished`, which becomes `place` if the block succeeds.
+
+    Raises BadInput instead of OSError.
+    """
     try:
         for folder in (within, place.parent):
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         shutil.rmtree(unfinished, ignore_errors=True)
         unfinished.mkdir(mode=0o700)
-        yield unfinished
+        yield
         unfinished.rename(place)
     except OSError as error:
         remedy = "free disk space there, or name another folder"

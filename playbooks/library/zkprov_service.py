@@ -14,9 +14,10 @@ from ansible.module_utils.zkprov.process.command_user import ServerFiles
 from ansible.module_utils.zkprov.process.fence import check_fence
 from ansible.module_utils.zkprov.process.service import at_rest, expect_server
 from ansible.module_utils.zkprov.server.data_folders import content_of_folder, set_aside
+from ansible.module_utils.zkprov.server.disabled_marker import check_enabled, is_disabled, is_disabled_by_repair
 from ansible.module_utils.zkprov.server.host_actions import disable
 from ansible.module_utils.zkprov.server.operator_commands import OperatorCommands
-from ansible.module_utils.zkprov.server.unit_start import check_enabled, start_unit
+from ansible.module_utils.zkprov.server.unit_start import start_unit
 from ansible.module_utils.zkprov.server.unit_stop import stop_unit
 from ansible.module_utils.zkprov_failure import failing_on_problem
 
@@ -48,8 +49,8 @@ def retire(params: "dict[str, Any]", check: bool) -> bool:
     """Disables the server before it stops it, so that it does not start again whatever happens in between."""
     paths = outermost_paths(params)
     if check:
-        is_disabled = os.path.exists(f"{params['control']}/disabled")
-        return stop(params, check=True) or not is_disabled or any(map(needs_move, paths))
+        is_retired = is_disabled(params["control"]) and not is_disabled_by_repair(params["control"])
+        return stop(params, check=True) or not is_retired or any(map(needs_move, paths))
 
     changed = disable(params["control"], params["unit"])
     changed |= stop(params, check=False)

@@ -165,11 +165,15 @@ class SimulatedService(_SimulatedPart, Service):
     def restart(self, timeout_s: float) -> None:
         self._act("restart", host_state.restart, self._world, self._fence.holder)
 
-    def disable(self) -> None:
-        self._act("disable", partial(host_state.set_disabled, disabled=True))
+    def disable(self, *, for_repair: bool = False) -> None:
+        self._act("disable", host_state.disable, for_repair)
 
     def enable(self) -> None:
-        self._act("enable", partial(host_state.set_disabled, disabled=False))
+        self._act("enable", host_state.enable)
+
+    def enable_after_repair(self) -> None:
+        if self._read(lambda machine: machine.disabled_by_repair):
+            self._act("enable", host_state.enable_after_repair, self._fence.holder)
 
 
 class SimulatedNewServer(_SimulatedPart, NewServer):

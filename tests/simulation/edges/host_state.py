@@ -9,8 +9,10 @@ from tests.simulation.world.unit import control_dir, unit_path
 from tests.simulation.world.world import World
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.host.boot import Boot
+from zkprov.model.host.disk_facts import CONTROL
 from zkprov.remote.problem import Problem
 from zkprov.remote.process.fence import fence_lost
+from zkprov.remote.server import disabled_marker
 from zkprov.remote.server.boot import DELAY_S
 
 
@@ -52,20 +54,39 @@ def check_stopped(machine: Machine, remedy: str = "stop it first") -> None:
         raise Problem("unhealthy", "a server is running here", remedy)
 
 
-def check_enabled(machine: Machine) -> None:
+def check_enabled(machine: Machine, holder: FenceHolder) -> None:
+    """A run that has the fence enables a server that a repair has disabled."""
+    if holder.run and machine.disabled_by_repair:
+        enable(machine)
+    if machine.disabled_by_repair:
+        raise disabled_marker.disabled_by_repair()
     if machine.disabled:
-        raise Problem("unhealthy", "this server was disabled when it was removed", "enable it first")
+        host = machine.host
+        control = f"{host.config_dir}.zkprov" if host.is_local else f"{CONTROL}/{host.name}"
+        raise disabled_marker.disabled_by_removal(disabled_marker.marker_in(control))
 
 
-def set_disabled(machine: Machine, disabled: bool) -> None:
-    machine.disabled = disabled
+def disable(machine: Machine, for_repair: bool) -> None:
+    was_removed = machine.disabled and not machine.disabled_by_repair
+    machine.disabled = True
+    machine.disabled_by_repair = for_repair and not was_removed
+
+
+def enable(machine: Machine) -> None:
+    machine.disabled = False
+    machine.disabled_by_repair = False
+
+
+def enable_after_repair(machine: Machine, holder: FenceHolder) -> None:
+    check_fence(machine, holder)
+    enable(machine)
 
 
 def start(machine: Machine, world: World, holder: FenceHolder) -> None:
     """As with systemd, the start succeeds even if the server ends a moment later."""
     if holder.run:
         check_fence(machine, holder)
-    check_enabled(machine)
+    check_enabled(machine, holder)
     host = machine.host
     if unit_path(host) not in machine.files:
         raise Problem("unhealthy", f"no unit {host.unit}.service", "install first, or correct zkprov_unit")
@@ -82,7 +103,7 @@ def stop(machine: Machine, world: World, holder: FenceHolder) -> None:
 def restart(machine: Machine, world: World, holder: FenceHolder) -> None:
     """One program, so that the server starts again even if zkprov is killed."""
     check_fence(machine, holder)
-    check_enabled(machine)
+    check_enabled(machine, holder)
     world.stop(machine)
     start(machine, world, holder)
 

@@ -77,10 +77,11 @@ class DiskImage:
     files: dict[str, str]
     data: Data | None
     disabled: bool
+    disabled_by_repair: bool
 
 
 def back_up(machine: Machine) -> DiskImage:
-    return DiskImage(dict(machine.files), copy(machine.data), machine.disabled)
+    return DiskImage(dict(machine.files), copy(machine.data), machine.disabled, machine.disabled_by_repair)
 
 
 def restore(world: World, machine: Machine, image: DiskImage) -> None:
@@ -89,6 +90,7 @@ def restore(world: World, machine: Machine, image: DiskImage) -> None:
     machine.files = dict(image.files)
     machine.data = copy(image.data)
     machine.disabled = image.disabled
+    machine.disabled_by_repair = image.disabled_by_repair
     if machine.host.zoo_cfg in machine.files:
         start(world, machine)
 

@@ -79,6 +79,8 @@ class Machine:
     boots: int = 1
     fence: tuple[str, int] | None = None
     disabled: bool = False
+    disabled_by_repair: bool = False
+    """Only while it is `disabled`: whether a start by a run enables it."""
     release: str = ""
     releases: tuple[str, ...] = ()
     written_at: float = 0.0

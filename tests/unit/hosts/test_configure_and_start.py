@@ -84,7 +84,7 @@ def test_configure_and_start_are_one_act_unless_a_hook_is_between(
     connections = Asked(plays.told)
     bring_up(plays, connections)
     assert plays.told == told
-    acts = [x for x in connections.asked if x not in ("disabled", "enable")]
+    acts = [x for x in connections.asked if x not in ("disabled", "enable", "enable_after_repair")]
     assert acts == ([] if by_play else [x for x in told if not x.startswith(("before", "after"))])
 
 

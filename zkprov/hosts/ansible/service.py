@@ -49,11 +49,14 @@ class SystemdService(Service):
         if self._host.is_active_command and self.is_active():
             raise NotHealthyError("a server is running here", place=self._host.name, remedy="stop it first")
 
-    def disable(self) -> None:
-        self._transport.act("disable")
+    def disable(self, *, for_repair: bool = False) -> None:
+        self._transport.act("disable", for_repair=for_repair)
 
     def enable(self) -> None:
         self._transport.act("enable")
+
+    def enable_after_repair(self) -> None:
+        self._transport.act("enable_after_repair", self._fence.holder)
 
     # -- the start
 
@@ -68,6 +71,9 @@ class SystemdService(Service):
 
         self._plays.run_hooks("before", phases[0])
         if self._host.start_command or any(self._plays.is_changed(name) for name in (*phases, playbook)):
+            if phases == ("start",) and self._fence.holder.run:
+                # the operator's playbook may not know the marker
+                self.enable_after_repair()
             self._plays.run(playbook, files=files)
         else:
             arguments = self._transport.arguments(playbook, self._fence.holder, **_start_arguments(self._host, files))

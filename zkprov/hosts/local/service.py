@@ -21,6 +21,7 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.text.shell import shell_command
 from zkprov.remote.files.file_changes import make_folders, remove_file, write_file
 from zkprov.remote.process.fence import control_locked
+from zkprov.remote.server import disabled_marker
 from zkprov.remote.server.data_folders import holds_data
 
 
@@ -32,7 +33,7 @@ class LocalService(Service):
         self._fence = fence
         self._server = server
         self._host = transport.host
-        self._disabled_file = Path(transport.control, "disabled")
+        self._control = str(transport.control)
 
     def is_active(self) -> bool:
         return self._server.is_active()
@@ -46,8 +47,10 @@ class LocalService(Service):
 
     def start(self) -> None:
         name = self._host.name
-        if self._disabled_file.exists():
-            raise NotHealthyError("this server was disabled when it was removed", place=name, remedy="enable it first")
+        if self._fence.holder != NO_HOLDER:
+            self.enable_after_repair()
+        with disk_of(self._host):
+            disabled_marker.check_enabled(self._control)
         self._check_fence()
 
         if self._host.start_command:
@@ -77,15 +80,22 @@ class LocalService(Service):
         self.start()
 
     @logged("disable the server")
-    def disable(self) -> None:
+    def disable(self, *, for_repair: bool = False) -> None:
         with disk_of(self._host):
-            make_folders(self._transport.control)
-            write_file(self._disabled_file, b"")
+            make_folders(self._control)
+            disabled_marker.write_marker(self._control, for_repair)
 
     @logged("enable the server")
     def enable(self) -> None:
-        with disk_of(self._host), suppress(FileNotFoundError):
-            remove_file(self._disabled_file)
+        with disk_of(self._host):
+            disabled_marker.enable(self._control, self._host.unit)
+
+    def enable_after_repair(self) -> None:
+        with disk_of(self._host):
+            is_disabled = disabled_marker.is_disabled_by_repair(self._control)
+        if is_disabled:
+            self._transport.check_fence(self._fence.holder)
+            self.enable()
 
     def _check_fence(self) -> None:
         """Raises `InterruptedRun` if the fence was taken and is lost, for example while zkprov was frozen."""

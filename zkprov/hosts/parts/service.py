@@ -37,7 +37,10 @@ class Service(Protocol):
         """Called before an act that needs a stopped server. Raises `NotHealthyError` for a running one that the act would not notice."""
 
     def start(self) -> None:
-        """Start the server. Returns when the process runs, not when it serves. Raises `NotHealthyError` if it is disabled."""
+        """Start the server. Returns when the process runs, not when it serves. Raises `NotHealthyError` if it is disabled.
+
+        A run takes the host's fence and passes its gates (R1, R5) before a start. So with the fence, `enable_after_repair` comes first.
+        """
 
     def run_hook_before_stop(self) -> bool:
         """Run the operator's hook before the stop of a running server. Returns whether it ran now.
@@ -58,8 +61,11 @@ class Service(Protocol):
     def restart(self, timeout_s: float) -> None:
         """`stop` and `start`. Raises like both."""
 
-    def disable(self) -> None:
-        """Keep the server from starting, by `start` or by itself."""
+    def disable(self, *, for_repair: bool = False) -> None:
+        """Keep the server from starting, by `start` or by itself. `for_repair`: only until a run starts it."""
 
     def enable(self) -> None:
         """Undo `disable`."""
+
+    def enable_after_repair(self) -> None:
+        """Undo `disable` only if it was for a repair. A server that was removed or fenced stays disabled."""

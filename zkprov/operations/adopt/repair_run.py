@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
+
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
@@ -19,6 +21,7 @@ from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, suggestion_lines
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.obstacles import COMMAND
 from zkprov.operations.adopt.repair_request import request_repair
 from zkprov.operations.adopt.repair_steps import RepairSteps
@@ -65,6 +68,7 @@ class RepairRun(RepairSteps):
         result = Result(self.plan.id, State.ABORTED, ExitCode.DONE, f"Aborted run {self.plan.id}.")
         survey = self.ensemble.survey(clients=False)
         if not evidence and check_health(survey).condition is Condition.SAFE:
+            self._enable_serving_members(survey)
             return emit_run_ended(self, msgspec.structs.replace(result, stands="zoo.cfg is repaired on all members"))
 
         serving = {facts.name for facts in survey.servers if facts.serving}
@@ -82,6 +86,14 @@ class RepairRun(RepairSteps):
             next=suggestion_lines(suggestions),
         )
         return emit_run_ended(self, incomplete)
+
+    def _enable_serving_members(self, survey: Survey) -> None:
+        """Enable the members that were disabled but not stopped. No further repair will follow that could do it."""
+        for facts in survey.servers:
+            if facts.serving and facts.name in self.disabled_hosts:
+                # after an error, the next start by zkprov enables it
+                with contextlib.suppress(ZkprovError):
+                    self.ensemble.host(facts.name).service.enable_after_repair()
 
     def _restart_to_complete(self, head: int) -> Step | None:
         """The restart of all members, if it has begun, or if it is all that remains of the repair.

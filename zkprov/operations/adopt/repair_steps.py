@@ -86,7 +86,7 @@ class RepairSteps(QuorumlessRun):
             raise StaleError(f"{', '.join(returned)}: it serves now, but did not when the plan was made")
         for name in serving:
             self._hosts[name].service.run_hook_before_stop()
-        self._on_hosts(step.hosts, "disable", lambda host: host.service.disable())
+        self._on_hosts(step.hosts, "disable", lambda host: host.service.disable(for_repair=True))
         self._on_hosts(step.hosts, "stop", lambda host: host.service.stop(STOP_S))
         return "stopped, and disabled until all start together"
 
@@ -209,6 +209,9 @@ class RepairSteps(QuorumlessRun):
             if member.server.id in self.plan.lacks:
                 # ZooKeeper may have replaced the file, with permissions by its umask
                 self._hosts[member.host].files.edit_zoo_cfg(self._settings_of(member.host), self.holder)
+        # an aborted repair may have disabled a member that kept running, and that this one has not restarted
+        for name in step.hosts:
+            self._hosts[name].service.enable_after_repair()
         topology = topology_of(survey)
         return agreement(topology.live or self.plan.base, len(not_serving(topology)))
 

@@ -3,11 +3,9 @@
 `zkprov.hosts.parts` and `zkprov.hosts.ansible` have the arguments, and `result_of` the form of the answer.
 """
 
-import contextlib
 import json
 import os
 
-from ..files.file_changes import sync_folder
 from ..files.records import own_zoo_cfg, write
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
@@ -17,6 +15,7 @@ from ..process.programs import answer_of
 from ..process.service import at_rest, expect_server, is_active
 from ..process.systemd import systemctl, unit_state
 from .data_folders import content_of_folder, holds_data, set_aside
+from .disabled_marker import enable, enable_after_repair, is_disabled, marker_in, note_unit_was_enabled, write_marker
 from .operator_commands import OperatorCommands
 from .repair_files import logged_transaction, newest_dynamic_file, write_dynamic_file
 from .server_files import (
@@ -36,14 +35,10 @@ if TYPE_CHECKING:
     from typing import Any, Callable, Dict
 
 
-def disable(control: str, unit: str) -> bool:
+def disable(control: str, unit: str, for_repair: bool = False) -> bool:
     """Keeps the unit from starting, with a marker file that it checks. Returns whether anything changed."""
-    marker = os.path.join(control, "disabled")
-    changed = False
-    if not os.path.exists(marker):
-        os.makedirs(control, mode=0o700, exist_ok=True)
-        write(marker, b"")
-        changed = True
+    marker = marker_in(control)
+    changed = write_marker(control, for_repair)
     state = unit_state(unit)
     if state.get("LoadState") != "loaded":
         return changed
@@ -52,6 +47,7 @@ def disable(control: str, unit: str) -> bool:
         add_start_condition(unit, marker)
         changed = True
     if state.get("UnitFileState") in ("enabled", "enabled-runtime"):
+        note_unit_was_enabled(control)
         systemctl("disable", "--quiet", unit + ".service")
         changed = True
     return changed
@@ -70,17 +66,17 @@ def add_start_condition(unit: str, marker: str) -> None:
     systemctl("daemon-reload")
 
 
-def enable(control: str) -> bool:
-    """Undoes `disable`. Returns whether anything changed."""
-    with contextlib.suppress(FileNotFoundError):
-        os.unlink(os.path.join(control, "disabled"))
-        sync_folder(control)
-        return True
-    return False
-
-
 FENCED = frozenset(
-    ["check_files", "drop_former", "edit_zoo_cfg", "lay_files", "put_back", "lay_list", "write_dynamic_file"]
+    [
+        "check_files",
+        "drop_former",
+        "edit_zoo_cfg",
+        "lay_files",
+        "put_back",
+        "lay_list",
+        "write_dynamic_file",
+        "enable_after_repair",
+    ]
 )
 """Acts for which the run must have the fence."""
 
@@ -133,9 +129,10 @@ def run_act(arguments: "Dict[str, Any]") -> "Any":
         "is_active": lambda: is_active(zoo_cfg, unit),
         "at_rest": lambda: at_rest(zoo_cfg, unit),
         "succeeds": command_succeeds,
-        "disabled": lambda: os.path.exists(os.path.join(control, "disabled")),
-        "enable": lambda: enable(control),
-        "disable": lambda: disable(control, unit),
+        "disabled": lambda: is_disabled(control),
+        "enable": lambda: enable(control, unit),
+        "enable_after_repair": lambda: enable_after_repair(control, unit),
+        "disable": lambda: disable(control, unit, arguments.get("for_repair", False)),
         # the data
         "exists": lambda: os.path.isfile(zoo_cfg) or any(content_of_folder(folder) for folder in folders),
         "has_data": lambda: any(holds_data(folder) for folder in folders),

@@ -24,6 +24,7 @@ from ..process.systemd import systemctl, unit_state
 from ..secrets.disclosure import HIDDEN, public_value
 from ..secrets.disclosure_files import masked_lines, masked_markup
 from .data_folders import holds_data
+from .disabled_marker import enable_after_repair
 from .server_files import forget_layout, mark_disk, read_file
 from .unit_start import start_unit
 
@@ -265,6 +266,7 @@ def bring_up(arguments: "dict[str, Any]") -> None:
         expect_server(arguments["user"], ())
         if arguments["run"]:
             check_fence(arguments["control"], arguments["run"], arguments["attempt"])
+            enable_after_repair(arguments["control"], arguments["unit"])
         start_unit(arguments, check=False)
 
 

@@ -14,7 +14,8 @@ from ..process.fence import check_fence
 from ..process.programs import answer_of
 from ..process.service import expect_server
 from ..waiting import wait_until
-from .unit_start import check_enabled, start_unit
+from .disabled_marker import check_enabled, enable_after_repair
+from .unit_start import start_unit
 from .unit_stop import runs, stop_unit
 
 TYPE_CHECKING = False
@@ -38,6 +39,8 @@ def stop(arguments: "dict[str, Any]") -> bool:
     expect_server(arguments["user"], arguments["data_folders"])
     check_own_fence()
     if arguments["starts"]:
+        if arguments["run"]:
+            enable_after_repair(control, arguments["unit"])
         check_enabled(control)
     zoo_cfg = own_zoo_cfg(control, zoo_cfg_in_use(arguments))
     may_stop = "observer" not in arguments

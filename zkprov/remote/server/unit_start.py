@@ -10,16 +10,11 @@ from ..process.programs import run_program
 from ..process.service import servers
 from ..process.systemd import systemctl, unit_state
 from .bound_units import start_bound_units
+from .disabled_marker import check_enabled
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
-
-
-def check_enabled(control: str) -> None:
-    """Raises `Problem` if the server was removed, so that it must not start."""
-    if os.path.exists(f"{control}/disabled"):
-        raise Problem("unhealthy", "this server was disabled when it was removed", "enable it first")
 
 
 def start_unit(arguments: "dict[str, Any]", check: bool) -> bool:

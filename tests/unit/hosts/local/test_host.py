@@ -229,6 +229,15 @@ class TestServer:
         process = started(local)
         assert b"hidden" not in Path(f"/proc/{process.pid}/environ").read_bytes()
 
+    def test_only_a_run_starts_a_server_that_a_repair_has_disabled(self, local: LocalHost) -> None:
+        configure(local, FILES, "r1")
+        local.service.disable(for_repair=True)
+        with pytest.raises(NotHealthyError, match="disabled by a repair"):
+            LocalHost(local.host).service.start()
+        local.fence.take(FenceHolder("r1"))
+        local.service.start()
+        assert local.service.is_active()
+
     def test_without_files_or_when_disabled_it_does_not_start(self, local: LocalHost) -> None:
         with pytest.raises(NotHealthyError, match=r"no .*zoo\.cfg"):
             local.service.start()

@@ -213,6 +213,9 @@ SYSTEMCTL = """#!/bin/sh
 cd {folder}
 echo $1 >>asked
 case $1 in
+enable) echo UnitFileState=enabled >>state ;;
+disable) echo UnitFileState=disabled >>state ;;
+cat) echo 'ConditionPathExists=!{folder.parent}/control/zk1/disabled' ;;
 show) cat state ;;
 stop) printf 'LoadState=loaded\\nActiveState={after_stop}\\n' >state ;;
 start) printf 'LoadState=loaded\\nActiveState=active\\n' >state ;;
@@ -345,6 +348,73 @@ def test_a_restart_does_not_stop_a_server_that_may_not_start(
     with pytest.raises((NotHealthyError, InterruptedRun), match=why):
         remote.service.restart(0.1)
     assert "stop" not in systemd.asked
+
+
+@pytest.fixture
+def marker(tmp_path: Path) -> Path:
+    return tmp_path / "control" / "zk1" / "disabled"
+
+
+def give_unit(systemd: Systemd, file_state: str) -> None:
+    """A unit that is stopped."""
+    systemd.acts("inactive")
+    (systemd.folder / "state").write_text(f"LoadState=loaded\nActiveState=inactive\nUnitFileState={file_state}\n")
+
+
+@pytest.mark.parametrize("act", ["start", "restart"])
+def test_a_run_enables_and_starts_a_unit_that_a_repair_has_disabled(
+    remote: AnsibleHost, host: InventoryHost, systemd: Systemd, marker: Path, act: str
+) -> None:
+    put(host.config_dir, {"zoo.cfg": "x"})
+    give_unit(systemd, "enabled")
+    remote.service.disable(for_repair=True)
+    remote.service.disable(for_repair=True)
+    with pytest.raises(NotHealthyError, match="disabled by a repair"):
+        remote.service.start()
+
+    remote.fence.take(FenceHolder("r2"))
+    if act == "start":
+        remote.service.start()
+    else:
+        remote.service.restart(0.1)
+    assert [word for word in systemd.asked if word in ("disable", "enable", "start")] == ["disable", "enable", "start"]
+    assert not marker.exists()
+
+
+@pytest.mark.parametrize("file_state", ["enabled", "disabled"])
+def test_the_unit_is_as_before_the_repair_when_the_operator_s_command_starts_the_server(
+    remote: AnsibleHost, systemd: Systemd, marker: Path, monkeypatch: pytest.MonkeyPatch, file_state: str
+) -> None:
+    own = msgspec.structs.replace(remote.host, start_command="true", stop_command="true", is_active_command="false")
+    with_commands = AnsibleHost(own, Here(), plays_of(remote))
+    disabled_at_start: list[bool] = []
+    monkeypatch.setattr(with_commands._host_plays, "run", lambda *_, **__: disabled_at_start.append(marker.exists()))
+    give_unit(systemd, file_state)
+    with_commands.service.disable(for_repair=True)
+
+    with_commands.fence.take(FenceHolder("r2"))
+    with_commands.service.start()
+    assert disabled_at_start == [False]
+    assert ("enable" in systemd.asked) is (file_state == "enabled")
+
+
+@pytest.mark.parametrize("for_repair", [(False,), (False, True), (True, False)], ids=str)
+def test_a_removed_server_stays_disabled_before_and_after_a_repair(either: Host, for_repair: tuple[bool, ...]) -> None:
+    for reason in for_repair:
+        either.service.disable(for_repair=reason)
+    either.fence.take(FenceHolder("r2"))
+    either.service.enable_after_repair()
+    with pytest.raises(NotHealthyError, match="disabled when it was removed"):
+        either.service.start()
+
+
+def test_the_empty_marker_of_an_earlier_release_counts_as_a_removal(remote: AnsibleHost, marker: Path) -> None:
+    remote.fence.take(FenceHolder("r2"))
+    marker.touch()
+    with pytest.raises(NotHealthyError, match="disabled when it was removed") as refused:
+        remote.service.start()
+    assert refused.value.remedy.endswith(f"rm {marker}")
+    assert marker.exists()
 
 
 class Programs:

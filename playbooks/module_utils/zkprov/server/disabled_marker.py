@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/disabled_marker.py

@@ -16,6 +16,7 @@ from zkprov.checks.changes.data_size import data_size
 from zkprov.checks.changes.leader_handover import NEEDED, transfer_proofs, why_election_is_better, why_no_transfer
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, configuration_unknown, member_named, voters_in_sync
+from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_leader, overwritten
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.gate_names import Gate
@@ -292,9 +293,30 @@ def _refuse_reboots(asked: Sequence[Leaver], request: RestartRequest) -> Refusal
 def _refuse_unstartable(topology: Topology, live: Members, asked: Sequence[Leaver], command: str) -> Refusal | None:
     """R5: a member that is down is started with its own data only."""
     for member in as_restarted(asked, live):
-        if not member.up and (refusal := _why_not_startable(topology, member, command)):
+        if member.up:
+            continue
+        if refusal := _why_not_startable(topology, member, command) or _refuse_before_repair(topology, member.host):
             return refusal
     return None
+
+
+def _refuse_before_repair(topology: Topology, name: str) -> Refusal | None:
+    """A server with a dynamic configuration cannot join a static leader.
+
+    The gates do not see that the others have lost theirs, because they leave out a member that is to be started.
+    """
+    disk = topology.survey.disk(name)
+    is_dynamic = disk is not None and disk.acting is not None and bool(disk.acting.members.version)
+    lost = overwritten(topology)
+    if not (is_dynamic and lost and has_static_leader(topology)):
+        return None
+    return Refusal(
+        Rule.ASK_EVERY_SERVER,
+        f"{name} is down and cannot be started safely.",
+        evidence=(f"{', '.join(lost)}: the dynamic configuration is lost (R10), so {name} could not join the leader",),
+        next=(REPAIR_ZOO_CFG,),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _why_not_startable(topology: Topology, member: Restarted, command: str) -> Refusal | None:

@@ -179,7 +179,7 @@ class StartRun(QuorumlessRun):
             headline = f"Started {', '.join(self.plan.hosts)}, but the ensemble still has no quorum."
             result = msgspec.structs.replace(result, exit_code=ExitCode.NOT_HEALTHY, headline=headline)
 
-        suggestions = ways_to_quorum(topology) or (STATUS,)
+        suggestions = [Suggestion(*pair) for pair in ways_to_quorum(topology)] or [STATUS]
         return msgspec.structs.replace(
             result,
             unchecked=self.plan.unchecked,

@@ -8,7 +8,7 @@ import contextlib
 import os
 import shlex
 
-from ..files.file_changes import remove_file
+from ..files.file_changes import remove_file, sync_folder
 from ..files.records import text_in, write
 from ..problem import Problem
 from ..process.systemd import systemctl, unit_state
@@ -52,6 +52,7 @@ def enable(control: str, unit: str) -> bool:
         systemctl("enable", "--quiet", unit + ".service")
     with contextlib.suppress(FileNotFoundError):
         remove_file(marker_in(control))
+        sync_folder(control)
         return True
     return False
 

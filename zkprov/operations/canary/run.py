@@ -41,7 +41,7 @@ def watch_writes(
     with acting_session(ensemble, survey) as client:
         acl = Ledger.of(ensemble, client).acl
     numbers = NumberedWrites(ensemble, acl, folder)
-    canary = Canary(lambda: ensemble.connect(endpoints_of(survey)), acl, numbers)
+    canary = Canary(lambda: ensemble.clients.connect(endpoints_of(survey)), acl, numbers)
     began = looked = time.monotonic()
 
     def now() -> Watched:
@@ -63,10 +63,10 @@ def watch_writes(
                 if time.monotonic() - looked > SURVEY_S:
                     with contextlib.suppress(ZkprovError):
                         if endpoints := endpoints_of(ensemble.survey(clients=False)):
-                            ensemble.use_endpoints(endpoints)
+                            ensemble.clients.use_endpoints(endpoints)
                     looked = time.monotonic()
         last = now()
-        ensemble.forget_survey()  # another program may just have removed a member
+        ensemble.surveys.forget_recent()  # another program may just have removed a member
         return last._replace(account=canary.finish(max(PATIENCE_S, 4 * timeout_s)) or last.account)
     except KeyboardInterrupt:
         raise KeyboardInterrupt("stopped before all writes were verified") from None

@@ -23,14 +23,14 @@ ALL_PART = 2 / 3
 
 
 def clients_after(ensemble: Ensemble, plan: Plan) -> Clients:
-    """The clients after the run of `plan`, whose last survey is `ensemble.last`. Call it when its sessions are closed."""
+    """The clients after the run of `plan`, whose last survey is `ensemble.surveys.last`. Call it when its sessions are closed."""
     changed = client_addresses_differ(plan.base, plan.final)
     limit_s = ensemble.timeout_s * ALL_PART
     found = [Clients(members_changed=changed, why=f"no answer within {limit_s:.2g} s (--timeout)")]
 
     def look() -> None:
         try:
-            health = check_health(ensemble.last or ensemble.survey(clients=False))
+            health = check_health(ensemble.surveys.last or ensemble.survey(clients=False))
             found.append(_with_connect_string(found[-1], ensemble, health, plan))
             servers = _count_sessions(ensemble, health.topology)
             why = "" if found[-1].connect_string else found[-1].why

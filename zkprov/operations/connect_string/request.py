@@ -52,8 +52,8 @@ def wanted_by(ensemble: Ensemble, health: Health, *, tls: bool = False, voters_o
     """What the user asked for, with what the inventory and the connection say about TLS."""
     hosts = ensemble.inventory.hosts
     secure = {h.name: HostPort(h.address, h.secure_client_port) for h in hosts if h.posture.has_secure_port}
-    by_tls = ensemble.tls or any(h.posture.clients for h in hosts)
-    if ensemble.tls:
+    by_tls = ensemble.credentials.uses_tls or any(h.posture.clients for h in hosts)
+    if ensemble.credentials.uses_tls:
         named = (f for f in health.topology.survey.servers if "connect" in f.known_as and f.client)
         secure |= {f.name: f.client for f in named if f.client is not None}
     return Wanted(tls or by_tls, voters_only, secure)

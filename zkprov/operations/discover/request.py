@@ -52,7 +52,7 @@ def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> Found:
     `access`: Ansible's variables for SSH; if it is empty, only servers on this machine are read. Raises `NotHealthyError` if no server
     was found, or if every host refuses the login.
     """
-    topology = topology_of(ensemble.whole_survey())
+    topology = topology_of(ensemble.surveys.take_patiently())
     live = topology.live if topology.live and topology.live.servers else None
     asked = [f for f in topology.survey.servers if "connect" in f.known_as]
     lines = _lines(topology, live) if live else [(None, f) for f in asked]
@@ -95,7 +95,7 @@ def _asked_again(ensemble: Ensemble, members: tuple[Member, ...]) -> tuple[Membe
         for m in members
         if known and m.reach and not (m.facts and m.facts.up)
     }
-    if not at or ensemble.tls:
+    if not at or ensemble.credentials.uses_tls:
         return members
     with Ensemble.connected(tuple(at.values()), timeout_s=ensemble.timeout_s) as again:
         found = {f.client: f for f in again.survey().servers}
@@ -143,7 +143,7 @@ def find_hosts(ensemble: Ensemble) -> tuple[Found, dict[str, InventoryHost]]:
     hosts = ensemble.inventory.hosts
     with ThreadPoolExecutor(1) as pool:
         reading = pool.submit(read_hosts, ensemble, [(host, _as_listed(host)) for host in hosts])
-        topology = topology_of(ensemble.whole_survey())
+        topology = topology_of(ensemble.surveys.take_patiently())
         there = reading.result()
     live = topology.live if topology.live and topology.live.servers else None
     live = live or members_on_disks(one for host in there.values() for one in host.servers)

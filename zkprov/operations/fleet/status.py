@@ -112,7 +112,7 @@ def _round(
     at_once: list[_WatchedEnsemble] = []
     later: list[_WatchedEnsemble] = []
     for look, survey in zip(pending, surveys, strict=True):
-        if look.ensemble.knows_more_retired(survey):
+        if not look.ensemble.surveys.accept(survey):
             at_once.append(look)
             continue
         try:
@@ -132,4 +132,4 @@ async def _end(looks: Sequence[_WatchedEnsemble]) -> None:
 
 
 def _request(ensemble: Ensemble) -> SurveyRequest:
-    return SurveyRequest(sessions=ensemble.sessions, **ensemble.questions(clients=False)._asdict())
+    return SurveyRequest(sessions=ensemble.sessions, **ensemble.surveys.questions(clients=False)._asdict())

@@ -130,7 +130,7 @@ class GrantRun:
         self.ensemble = ensemble
         self.client = client
         self._command = "zkprov grant"
-        self._survey = ensemble.last or ensemble.survey()
+        self._survey = ensemble.surveys.last or ensemble.survey()
 
     def plan_changes(self, to: Identity | None, *, replace: bool = False) -> GrantRequest:
         """The changes for `to`, by default zkprov's own identity.
@@ -187,7 +187,7 @@ class GrantRun:
 
     def why_not_granted(self, granting: GrantRequest) -> str:
         """Why zkprov, as `granting.who` only, still cannot change members; empty if it can."""
-        client = self.ensemble.connect_as(granting.who, endpoints_of(self._survey))
+        client = self.ensemble.clients.connect_as(granting.who, endpoints_of(self._survey))
         try:
             return reconfig.why_no_reconfig(client, self._members.servers[0], self.ensemble.clock)
         finally:

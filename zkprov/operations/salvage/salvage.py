@@ -116,9 +116,9 @@ def kept_live(ensemble: Ensemble) -> KeptSide:
         raise NotHealthyError(
             "no member of the kept side serves", place=ensemble.inventory.ensemble, remedy="zkprov status"
         )
-    client = ensemble.connect(endpoints)
+    client = ensemble.clients.connect(endpoints)
     try:
-        tree, unread = read_tree(client, acls=ensemble.is_known)
+        tree, unread = read_tree(client, acls=ensemble.credentials.has_identity)
     finally:
         ensemble.servers.disconnect(client)
     return KeptSide(ensemble.inventory.ensemble, tree, None, tuple(unread))
@@ -256,8 +256,8 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
             safe_to_write(watcher.watch_until_clear())
 
         look()
-        survey = self._ensemble.last or self._ensemble.survey(clients=False)
-        client = self._ensemble.connect(endpoints_of(survey), stop)
+        survey = self._ensemble.surveys.last or self._ensemble.survey(clients=False)
+        client = self._ensemble.clients.connect(endpoints_of(survey), stop)
         ledger = Ledger.of(self._ensemble, client, stop)
         applied = Applied([], Counter(), 0, 0, "")
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 
 import msgspec
 
@@ -25,8 +26,11 @@ class CanaryDocument(msgspec.Struct, frozen=True):
     format: int = 1
 
 
-def canary_lines(document: CanaryDocument) -> list[str]:
-    """The result as text, with the verdict in the first line."""
+_NEXT_COMMAND = {Verdict.FAIL: "zkprov check --trees", Verdict.UNKNOWN: "zkprov status"}
+
+
+def canary_lines(document: CanaryDocument, complete: Callable[[str], str]) -> list[str]:
+    """The result as text, with the verdict in the first line. `complete` adds the typed options to a suggestion."""
     writes = document.writes
     head = f"{document.ensemble}  writes paused {document.longest_pause_s:.1f} s, {account_text(writes, reasons=False)}"
     totals = f"  {counted(writes.acknowledged, 'write')} acknowledged in {document.took_s:.0f} s"
@@ -35,8 +39,9 @@ def canary_lines(document: CanaryDocument) -> list[str]:
     lines = [head, totals]
     lines += [f"  {reason}" for reason in writes.reasons]
     lines += [f"  {name} was only read: it is not listed, so it got no password" for name in writes.only_read]
-    following = {Verdict.PASS: [], Verdict.FAIL: ["zkprov check --trees"], Verdict.UNKNOWN: ["zkprov status"]}
-    return lines + [f"next  {command}" for command in following[writes.verdict]]
+    if command := _NEXT_COMMAND.get(writes.verdict):
+        lines.append(f"next  {complete(command)}")
+    return lines
 
 
 class CanaryProgress(LiveLine):

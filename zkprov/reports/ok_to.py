@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import msgspec
 
 from zkprov.checks.changes.stop_or_remove import Leave, Leaver, Reason
@@ -41,8 +43,8 @@ def leave_document(ensemble: str, act: str, leave: Leave) -> LeaveDocument:
     )
 
 
-def leave_lines(ensemble: str, act: str, leave: Leave) -> list[str]:
-    """The answer as text, with the result in the first line."""
+def leave_lines(ensemble: str, act: str, leave: Leave, complete: Callable[[str], str] = str) -> list[str]:
+    """The answer as text, with the result in the first line. `complete` adds the typed options to a suggestion."""
     names = ", ".join(leaver.name for leaver in leave.leavers)
     notes = [f"note  {note}" for note in leave.notes]
     if leave.ok:
@@ -57,7 +59,7 @@ def leave_lines(ensemble: str, act: str, leave: Leave) -> list[str]:
         lines.append(f"and {reason}" if number else f"{ensemble}  NOT OK to {act} {names}: {reason}")
         lines += [f"  {line}" for line in reason.evidence]
     suggestion = commented(next_line(*_suggestion(act, leave)))
-    return [*lines, *notes, f"next  {suggestion}"]
+    return [*lines, *notes, f"next  {complete(suggestion)}"]
 
 
 def _suggestion(act: str, leave: Leave) -> Suggestion:  # noqa: PLR0911 - a table with one case for each rule

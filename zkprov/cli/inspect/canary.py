@@ -62,7 +62,7 @@ def canary(args: CanaryArguments) -> None:
     if args.output == "json":
         print_json(document)
     else:
-        lines([completed(line) if line.startswith("next") else line for line in canary_lines(document)])
+        lines(canary_lines(document, complete=completed))
     exit_with(_EXIT_CODES[str(document.writes.verdict)])
 
 

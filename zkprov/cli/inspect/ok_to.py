@@ -93,5 +93,5 @@ def _print_and_exit(health: Health, verb: str, answer: Leave, output: str) -> No
     if output == "json":
         print_json(leave_document(name, verb, answer))
     else:
-        lines([completed(line) if line.startswith("next") else line for line in leave_lines(name, verb, answer)])
+        lines(leave_lines(name, verb, answer, complete=completed))
     exit_with(ExitCode.DONE if answer.ok else ExitCode.UNSAFE)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -17,7 +18,10 @@ from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.errors import ZkprovError
+from zkprov.system.waiting import Deadline
 
+REPORT_S = 1.0
+START_POLL_S = 0.02
 SURVEY_S = 5.0
 """How often the canary looks for new members."""
 
@@ -31,44 +35,53 @@ class Watched(NamedTuple):
 
 
 def watch_writes(
-    ensemble: Ensemble, folder: Path, for_s: float | None, tell: Callable[[Watched], None], *, timeout_s: float = 3.0
+    ensemble: Ensemble, folder: Path, for_s: float | None, report: Callable[[Watched], None], *, timeout_s: float = 3.0
 ) -> Watched:
     """Write until Ctrl-C or for `for_s` seconds, or until the canary cannot continue; then verify all writes.
 
-    `folder`: where the dead letter file is. `tell` gets the state every second. Raises `NotHealthyError` if no member serves.
+    `folder`: where the canary records its writes. `report` gets the state every second. Raises `NotHealthyError` if no member serves.
     """
     survey = ensemble.survey(clients=False)
     with acting_session(ensemble, survey) as client:
         acl = Ledger.of(ensemble, client).acl
     numbers = NumberedWrites(ensemble, acl, folder)
     canary = Canary(lambda: ensemble.clients.connect(endpoints_of(survey)), acl, numbers)
-    began = looked = time.monotonic()
+    began = time.monotonic()
+    end = Deadline(math.inf if for_s is None else for_s)
+    next_survey = Deadline(SURVEY_S)
 
-    def now() -> Watched:
+    def state() -> Watched:
         canary.take_longest()
         return Watched(numbers.account(), canary.total, time.monotonic() - began)
 
-    def left() -> bool:
-        return not numbers.problem and (for_s is None or time.monotonic() < began + for_s)
+    def may_continue() -> bool:
+        return not numbers.problem and end.left_s > 0
 
     try:
         with contextlib.suppress(KeyboardInterrupt):
             numbers.start()
-            while left() and not numbers.begun:  # it creates the znode that the other client writes
-                time.sleep(0.02)
+            while may_continue() and not numbers.begun:  # it creates the znode that the other client writes
+                time.sleep(START_POLL_S)
             canary.start()
-            while left():
-                tell(now())
-                time.sleep(min(1.0, max(0.0, began + (for_s or 1e9) - time.monotonic())))
-                if time.monotonic() - looked > SURVEY_S:
-                    with contextlib.suppress(ZkprovError):
-                        if endpoints := endpoints_of(ensemble.survey(clients=False)):
-                            ensemble.clients.use_endpoints(endpoints)
-                    looked = time.monotonic()
-        last = now()
+            while may_continue():
+                report(state())
+                time.sleep(min(REPORT_S, end.left_s))
+                if next_survey.is_over:
+                    _follow_members(ensemble)
+                    next_survey = Deadline(SURVEY_S)
+
+        last = state()
         ensemble.surveys.forget_recent()  # another program may just have removed a member
-        return last._replace(account=canary.finish(max(PATIENCE_S, 4 * timeout_s)) or last.account)
+        verified = canary.finish(max(PATIENCE_S, 4 * timeout_s))
+        return last._replace(account=verified or last.account)
     except KeyboardInterrupt:
         raise KeyboardInterrupt("stopped before all writes were verified") from None
     finally:
         canary.finish(BRIEF_S)
+
+
+def _follow_members(ensemble: Ensemble) -> None:
+    """Let the clients use the present members. If the survey fails, they keep their endpoints."""
+    with contextlib.suppress(ZkprovError):
+        if endpoints := endpoints_of(ensemble.survey(clients=False)):
+            ensemble.clients.use_endpoints(endpoints)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from typing import NamedTuple
 
 import msgspec
 
@@ -38,11 +39,12 @@ def assume(inventory: Inventory, host: InventoryHost, *, has_password: bool) -> 
     """
     ids = _ids_of(inventory)
     members = _members_of(inventory, ids)
-    release, of_release = assume_release(host)
+    release = assume_release(host)
+
     assumptions = [f"all hosts of the inventory are members: {', '.join(ids)}"]
-    if chosen := [f"{one.name} is {ids[one.name]}" for one in inventory.hosts if one.id is None]:
+    if chosen := [f"{other.name} is {ids[other.name]}" for other in inventory.hosts if other.id is None]:
         assumptions.append(f"hosts without zkprov_id get the lowest free ids: {', '.join(chosen)}")
-    assumptions.append(of_release)
+    assumptions.append(release.assumption)
     assumptions.append(f"{host.name} has no files yet; a member would keep its own configuration")
     if kept := [key for key in host.kept_settings if key not in host.settings]:
         assumptions.append(f"settings whose values come from the members are left out: {', '.join(kept)}")
@@ -57,20 +59,36 @@ def assume(inventory: Inventory, host: InventoryHost, *, has_password: bool) -> 
         assumptions.append(f"{host.sasl_user} is the only SASL user; zkprov_sasl_users was not read")
 
     server = next(server for server in members.servers if server.id == ids[host.name])
-    return Assumed(host.able_to_read(members), server, members, release, _jaas_of(host), tuple(assumptions))
+    return Assumed(
+        host=host.able_to_read(members),
+        server=server,
+        members=members,
+        release=release.release,
+        jaas=_jaas_of(host),
+        assumptions=tuple(assumptions),
+    )
 
 
 def listed_release(host: InventoryHost) -> str:
     """The release in the inventory, otherwise the one in the archive's name, as in the playbooks; empty without both."""
-    named = re.search(r"apache-zookeeper-([0-9.]+[0-9])-bin", host.archive)
-    return host.release or (named[1] if named else "")
+    if host.release:
+        return host.release
+    in_archive_name = re.search(r"apache-zookeeper-([0-9.]+[0-9])-bin", host.archive)
+    return in_archive_name[1] if in_archive_name else ""
 
 
-def assume_release(host: InventoryHost) -> tuple[str, str]:
-    """The release of a host if no server reports one, and the text of that assumption."""
+class AssumedRelease(NamedTuple):
+    """A release, and the sentence that says why it is assumed."""
+
+    release: str
+    assumption: str
+
+
+def assume_release(host: InventoryHost) -> AssumedRelease:
+    """The release of a host if no server reports one."""
     if listed := listed_release(host):
-        return listed, f"the release is {listed}, as in the inventory"
-    return RELEASE, f"the release is {RELEASE}, because the inventory has no zkprov_release"
+        return AssumedRelease(listed, f"the release is {listed}, as in the inventory")
+    return AssumedRelease(RELEASE, f"the release is {RELEASE}, because the inventory has no zkprov_release")
 
 
 def _ids_of(inventory: Inventory) -> dict[str, int]:

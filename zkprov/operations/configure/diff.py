@@ -39,6 +39,11 @@ _OF_SYSTEMD = frozenset(
 )
 
 
+_RELOADS_ITSELF = re.compile(r"<configuration\b[^<>]*\bscan\s*=\s*[\"']true[\"']")
+"""Matches a logback.xml that the server watches for changes."""
+_LONGEST_VALUE = 60
+
+
 class Kind(StrEnum):
     MISSING = "missing"
     DIFFERS = "differs"
@@ -63,13 +68,24 @@ class SettingDrift(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         if self.secret:
-            what = "not set" if self.there is None else "set manually" if self.extra else "differs"
-            return f"{self.key} {what}, {'a secret' if names_password(self.key) else 'value hidden'}"
+            return self._text_without_values()
         if self.there is None:
             return f"{self.key} not set → {self.wanted}"
         if self.extra:
-            return f"{self.key}{'=' if self.there else ''}{self.there} set manually"
-        return f"{self.key} {self.there} → {self.wanted}" if self.there else f"{self.key} → {self.wanted}"
+            setting = f"{self.key}={self.there}" if self.there else self.key
+            return f"{setting} set manually"
+        present = f"{self.key} {self.there}" if self.there else self.key
+        return f"{present} → {self.wanted}"
+
+    def _text_without_values(self) -> str:
+        if self.there is None:
+            difference = "not set"
+        elif self.extra:
+            difference = "set manually"
+        else:
+            difference = "differs"
+        why_hidden = "a secret" if names_password(self.key) else "value hidden"
+        return f"{self.key} {difference}, {why_hidden}"
 
 
 class FileDrift(msgspec.Struct, frozen=True):
@@ -87,8 +103,12 @@ class FileDrift(msgspec.Struct, frozen=True):
     note: str = ""
 
     def __str__(self) -> str:
-        settings = f" ({', '.join(str(s) for s in self.settings)})" if self.settings else ""
-        return f"{self.file} {self.kind}{settings}{f' [{self.note}]' if self.note else ''}"
+        text = f"{self.file} {self.kind}"
+        if self.settings:
+            text += f" ({', '.join(map(str, self.settings))})"
+        if self.note:
+            text += f" [{self.note}]"
+        return text
 
 
 class WantedFiles(msgspec.Struct, frozen=True):
@@ -117,149 +137,190 @@ def _drifts(wanted: WantedFiles, there: Installed, running: str) -> Iterator[Fil
     for name in (ZOO_CFG, FLAGS, JAAS, LOGBACK, LOG4J, MY_ID):
         if name not in wanted.files or name in there.unread:
             continue
-        want = wanted.files[name]
-        found = there.files.get(name)
-        if found is not None:
-            yield from _compared(name, want, found, flags_of_process=there.flags_of_process)
-        elif name not in wanted.stands_in and (name != FLAGS or flags_in(want)):
-            yield FileDrift(name, Kind.MISSING, True, diff=_by_text(name, "", want))
-    if wanted.unit is not None and there.unit is not None and not there.unit.problem:
-        if not there.unit.path:
-            yield FileDrift(UNIT, Kind.MISSING, True, diff=_by_text(UNIT, "", wanted.unit))
-        elif there.unit.text is not None:
-            yield from _unit(wanted.unit, there.unit.text)
-    yield from _release(wanted, there, running)
+        if name in there.files:
+            yield from _file_drift(name, wanted.files[name], there)
+        elif _must_exist(name, wanted):
+            yield _missing(name, wanted.files[name])
+
+    unit = there.unit
+    if wanted.unit is not None and unit is not None and not unit.problem:
+        if not unit.path:
+            yield _missing(UNIT, wanted.unit)
+        elif unit.text is not None:
+            yield from _unit_drift(unit.text, wanted.unit)
+    yield from _release_drift(wanted, there, running)
 
 
-def _compared(name: str, want: str, found: str, *, flags_of_process: bool) -> Iterator[FileDrift]:
+def _must_exist(name: str, wanted: WantedFiles) -> bool:
+    if name in wanted.stands_in:
+        return False
+    return name != FLAGS or bool(flags_in(wanted.files[name]))
+
+
+def _missing(name: str, wanted: str) -> FileDrift:
+    return FileDrift(name, Kind.MISSING, restart=True, diff=_text_diff(name, there="", wanted=wanted))
+
+
+def _file_drift(name: str, wanted: str, installed: Installed) -> Iterator[FileDrift]:
+    there = installed.files[name]
     if name == ZOO_CFG:
-        yield from _zoo_cfg(want, found)
+        yield from _zoo_cfg_drift(there, wanted)
     elif name == FLAGS:
-        there = flags_in(found)
-        wanted = flags_in(want)
-        if _OWN_FLAG not in wanted:
-            there.pop(_OWN_FLAG, None)
-        differ = tuple(_differences(there, wanted))
-        note = (
-            "there is no such file; compared with the flags that the server was started with"
-            if flags_of_process
-            else ""
-        )
-        if differ:
-            sorted_ = ("\n".join(sorted(_lines(text))) for text in (found, want))
-            yield FileDrift(name, Kind.DIFFERS, True, differ, _by_text(name, *sorted_), note)
+        yield from _flags_drift(there, wanted, flags_of_process=installed.flags_of_process)
     elif name in (LOGBACK, LOG4J):
-        if _lines(want) != _lines(found):
-            scans = re.search(r"<configuration\b[^<>]*\bscan\s*=\s*[\"']true[\"']", found) is not None
-            note = "the server reads it again without a restart" if scans else ""
-            yield FileDrift(name, Kind.DIFFERS, not scans, (), _by_text(name, found, want), note)
+        yield from _logging_drift(name, there, wanted)
     elif name == JAAS:
-        if differ := tuple(_differences(_users(found), _users(want))):
-            yield FileDrift(name, Kind.DIFFERS, True, differ, _by_setting(name, _users(found), _users(want)))
-    elif want.strip() != found.strip():
-        yield FileDrift(name, Kind.DIFFERS, True, (SettingDrift(MY_ID, found.strip()[:40], want.strip()),))
+        yield from _settings_drift(JAAS, _jaas_settings(there), _jaas_settings(wanted))
+    elif there.strip() != wanted.strip():
+        other_id = SettingDrift(MY_ID, there.strip()[:40], wanted.strip())
+        yield FileDrift(name, Kind.DIFFERS, restart=True, settings=(other_id,))
 
 
-def _users(text: str) -> dict[str, str]:
-    """`Server.user_kafka` → its sealed password. The names mark all of them as secrets."""
-    found = {}
+def _zoo_cfg_drift(there: str, wanted: str) -> Iterator[FileDrift]:
+    try:
+        present = settings_in(there)
+    except BadInput as error:
+        yield FileDrift(ZOO_CFG, Kind.DIFFERS, restart=True, note=f"{error.place}: {error.problem}")
+        return
+    yield from _settings_drift(ZOO_CFG, present, settings_in(wanted))
+
+
+def _settings_drift(name: str, there: Mapping[str, str], wanted: Mapping[str, str]) -> Iterator[FileDrift]:
+    if settings := tuple(_differences(there, wanted)):
+        yield FileDrift(name, Kind.DIFFERS, restart=True, settings=settings, diff=_settings_diff(name, there, wanted))
+
+
+def _flags_drift(there: str, wanted: str, *, flags_of_process: bool) -> Iterator[FileDrift]:
+    present_flags = flags_in(there)
+    wanted_flags = flags_in(wanted)
+    if _OWN_FLAG not in wanted_flags:
+        present_flags.pop(_OWN_FLAG, None)
+    settings = tuple(_differences(present_flags, wanted_flags))
+    if not settings:
+        return
+
+    note = ""
+    if flags_of_process:
+        note = "there is no such file; compared with the flags that the server was started with"
+    diff = _text_diff(FLAGS, _with_sorted_lines(there), _with_sorted_lines(wanted))
+    yield FileDrift(FLAGS, Kind.DIFFERS, restart=True, settings=settings, diff=diff, note=note)
+
+
+def _logging_drift(name: str, there: str, wanted: str) -> Iterator[FileDrift]:
+    if _lines(there) == _lines(wanted):
+        return
+    reloads = _RELOADS_ITSELF.search(there) is not None
+    note = "the server reads it again without a restart" if reloads else ""
+    yield FileDrift(name, Kind.DIFFERS, restart=not reloads, diff=_text_diff(name, there, wanted), note=note)
+
+
+def _jaas_settings(text: str) -> dict[str, str]:
+    """`Server.user_kafka (password)` → its sealed value. That suffix marks each option but `username` as a secret."""
+    settings = {}
     for section, entries in jaas.sections_of(text).items():
         for entry in entries:
-            found[f"{section}.module"] = entry.module
-            found |= {f"{section}.{key}{' (password)' * (key != 'username')}": v for key, v in entry.options.items()}
-    return found
-
-
-def _zoo_cfg(want: str, found: str) -> Iterator[FileDrift]:
-    try:
-        before = settings_in(found)
-    except BadInput as bad:
-        yield FileDrift(ZOO_CFG, Kind.DIFFERS, True, note=f"{bad.place}: {bad.problem}")
-        return
-    after = settings_in(want)
-    if differ := tuple(_differences(before, after)):
-        yield FileDrift(ZOO_CFG, Kind.DIFFERS, True, differ, _by_setting(ZOO_CFG, before, after))
+            settings[f"{section}.module"] = entry.module
+            for option, value in entry.options.items():
+                suffix = "" if option == "username" else " (password)"
+                settings[f"{section}.{option}{suffix}"] = value
+    return settings
 
 
 def settings_in(text: str) -> dict[str, str]:
     """The settings of a zoo.cfg, without the membership. Raises BadInput."""
-    found = scan_zoo_cfg(text, ZOO_CFG).settings
-    return {k: v.lower() if k in BOOLEANS else v for k, v in found.items() if k not in _ITS_OWN}
+    settings = {}
+    for key, value in scan_zoo_cfg(text, ZOO_CFG).settings.items():
+        if key not in _ITS_OWN:
+            settings[key] = value.lower() if key in BOOLEANS else value
+    return settings
 
 
 def flags_in(text: str) -> dict[str, str]:
     """Flag → value, such as `-Xmx` → `512m`. Of equal flags the last one counts, as in Java's argument files."""
-    found: dict[str, str] = {}
+    flags: dict[str, str] = {}
     for line in text.splitlines():
         flag = line.strip()
         if not flag or flag.startswith("#"):
             continue
         if switch := re.fullmatch(r"-XX:([+-])(\w+)", flag):
-            found[f"-XX:{switch[2]}"] = "on" if switch[1] == "+" else "off"
+            flags[f"-XX:{switch[2]}"] = "on" if switch[1] == "+" else "off"
         elif sized := re.fullmatch(r"(-X(?:mx|ms|mn|ss))(\w+)", flag):
-            found[sized[1]] = sized[2]
+            flags[sized[1]] = sized[2]
         else:
-            key, equals, value = flag.partition("=")
-            found[key] = value if equals else ""
-    return found
+            key, _, value = flag.partition("=")
+            flags[key] = value
+    return flags
 
 
 def _differences(there: Mapping[str, str], wanted: Mapping[str, str]) -> Iterator[SettingDrift]:
     """The differences in the order of `wanted`. Settings on the host only come last."""
-    for key in (*wanted, *(k for k in there if k not in wanted)):
-        before = there.get(key)
-        after = wanted.get(key)
-        if before == after:
+    for key in dict.fromkeys((*wanted, *there)):
+        if there.get(key) == wanted.get(key):
             continue
-        public = [None if value is None else unsealed(value) for value in (before, after)]
-        if names_password(key) or HIDDEN in public or public[0] == public[1]:
-            hidden = [None if value is None else HIDDEN for value in (before, after)]
-            yield SettingDrift(unsealed(key), hidden[0], hidden[1], True)
-        else:
-            yield SettingDrift(unsealed(key), public[0], public[1])
+        before = unsealed(there[key]) if key in there else None
+        after = unsealed(wanted[key]) if key in wanted else None
+        # values that look equal now differ in a hidden part
+        is_secret = names_password(key) or HIDDEN in (before, after) or before == after
+        if is_secret:
+            before = None if before is None else HIDDEN
+            after = None if after is None else HIDDEN
+        yield SettingDrift(unsealed(key), there=before, wanted=after, secret=is_secret)
 
 
-def _by_setting(name: str, there: Mapping[str, str], wanted: Mapping[str, str]) -> tuple[str, ...]:
-    """A diff of settings, each with its own line; a secret that changes is seen to change."""
-
-    def line(key: str, value: str, hidden: str) -> str:
-        return f"{unsealed(key)}={hidden if names_password(key) else unsealed(value).replace(HIDDEN, hidden)}"
-
-    before = tuple(line(key, there[key], HIDDEN) for key in sorted(there))
-    after = tuple(
-        line(key, wanted[key], HIDDEN if there.get(key) == wanted[key] else ANOTHER) for key in sorted(wanted)
-    )
-    return tuple(_diff(name, before, after))
+def _settings_diff(name: str, there: Mapping[str, str], wanted: Mapping[str, str]) -> tuple[str, ...]:
+    """A diff with a line for each setting. A secret that changes gets another placeholder, so that the change shows."""
+    before = [_setting_line(key, there[key], HIDDEN) for key in sorted(there)]
+    after = []
+    for key in sorted(wanted):
+        placeholder = HIDDEN if there.get(key) == wanted[key] else ANOTHER
+        after.append(_setting_line(key, wanted[key], placeholder))
+    return _unified_diff(name, before, after)
 
 
-def _by_text(name: str, there: str, wanted: str) -> tuple[str, ...]:
+def _setting_line(key: str, value: str, placeholder: str) -> str:
+    public = placeholder if names_password(key) else unsealed(value).replace(HIDDEN, placeholder)
+    return f"{unsealed(key)}={public}"
+
+
+def _text_diff(name: str, there: str, wanted: str) -> tuple[str, ...]:
     before = shown(name, there)
     after = shown_beside(name, wanted, there)
-    return tuple(_diff(name, tuple(before.splitlines()), tuple(after.splitlines())))
+    return _unified_diff(name, before.splitlines(), after.splitlines())
 
 
-def _diff(name: str, before: tuple[str, ...], after: tuple[str, ...]) -> list[str]:
-    return line_diff(before, after, f"now/{name}", f"wanted/{name}")
+def _unified_diff(name: str, before: list[str], after: list[str]) -> tuple[str, ...]:
+    return tuple(line_diff(before, after, f"now/{name}", f"wanted/{name}"))
 
 
 def _lines(text: str) -> list[str]:
     return [line.strip() for line in text.splitlines() if line.strip()]
 
 
-def _unit(want: str, found: str) -> Iterator[FileDrift]:
-    before = unit_settings(found)
-    after = unit_settings(want)
-    differ = tuple(_differences(before, after))
-    if differ:
-        names = (d.key.partition(".") for d in differ)
-        restart = any(section == "Service" and key not in _OF_SYSTEMD for section, _, key in names)
-        brief = tuple(msgspec.structs.replace(d, there=_brief(d.there), wanted=_brief(d.wanted)) for d in differ)
-        yield FileDrift(UNIT, Kind.DIFFERS, restart, brief, _by_text(UNIT, found, want))
+def _with_sorted_lines(text: str) -> str:
+    return "\n".join(sorted(_lines(text)))
+
+
+def _unit_drift(there: str, wanted: str) -> Iterator[FileDrift]:
+    settings = tuple(_differences(unit_settings(there), unit_settings(wanted)))
+    if not settings:
+        return
+    yield FileDrift(
+        UNIT,
+        Kind.DIFFERS,
+        restart=any(map(_unit_setting_needs_restart, settings)),
+        settings=tuple(map(_with_short_values, settings)),
+        diff=_text_diff(UNIT, there, wanted),
+    )
+
+
+def _unit_setting_needs_restart(setting: SettingDrift) -> bool:
+    section, _, key = setting.key.partition(".")
+    return section == "Service" and key not in _OF_SYSTEMD
 
 
 def unit_settings(text: str) -> dict[str, str]:
     """`Service.ExecStart` → its value. Values of the same name are joined."""
-    found: dict[str, str] = {}
+    settings: dict[str, str] = {}
     section = ""
     for line in re.sub(r"\\\r?\n", " ", text).splitlines():
         written = line.strip()
@@ -271,29 +332,36 @@ def unit_settings(text: str) -> dict[str, str]:
         key, _, value = written.partition("=")
         name = f"{section}.{key.strip()}"
         value = " ".join(value.split())
-        found[name] = f"{found[name]}; {value}" if name in found else value
-    return found
+        settings[name] = f"{settings[name]}; {value}" if name in settings else value
+    return settings
 
 
-def _brief(value: str | None) -> str | None:
-    """The value, cut off if it is long. The diff has all of it."""
-    if value is None:
-        return None
-    return value if len(value) <= 60 else value[:59] + "…"
+def _with_short_values(setting: SettingDrift) -> SettingDrift:
+    """The setting with long values cut off. The diff has them in full."""
+
+    def shortened(value: str | None) -> str | None:
+        if value is None or len(value) <= _LONGEST_VALUE:
+            return value
+        return value[: _LONGEST_VALUE - 1] + "…"
+
+    return msgspec.structs.replace(setting, there=shortened(setting.there), wanted=shortened(setting.wanted))
 
 
-def _release(wanted: WantedFiles, there: Installed, running: str) -> Iterator[FileDrift]:
-    want = wanted.release or there.current
-    if not want:
+def _release_drift(wanted: WantedFiles, there: Installed, running: str) -> Iterator[FileDrift]:
+    release = wanted.release or there.current
+    if not release:
         return
-    differ = []
-    if there.current and there.current != want:
-        differ.append(SettingDrift("current", there.current, want))
-    if running and Release.read(running) != Release.read(want):
-        differ.append(SettingDrift("running", running, want))
-    if differ:
-        laid = not there.releases or want in there.releases
-        note = "" if laid else f"{want} is not installed yet"
-        if there.current == want and laid:
-            note = RESTART_RUNS_IT
-        yield FileDrift(RELEASE, Kind.DIFFERS, True, tuple(differ), note=note)
+    settings = []
+    if there.current and there.current != release:
+        settings.append(SettingDrift("current", there.current, release))
+    if running and Release.read(running) != Release.read(release):
+        settings.append(SettingDrift("running", running, release))
+    if not settings:
+        return
+
+    note = ""
+    if there.releases and release not in there.releases:
+        note = f"{release} is not installed yet"
+    elif there.current == release:
+        note = RESTART_RUNS_IT
+    yield FileDrift(RELEASE, Kind.DIFFERS, restart=True, settings=tuple(settings), note=note)

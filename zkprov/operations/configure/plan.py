@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Sequence
 from enum import StrEnum
 
@@ -21,7 +22,7 @@ from zkprov.model.inventory.adopted_settings import may_be_adopted
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, ServerFacts
 from zkprov.operations.configure.diff import (
     MY_ID,
@@ -51,7 +52,7 @@ ORDER = (Place.OBSERVER, Place.FOLLOWER, Place.VOTER, Place.LEADER, Place.NO_MEM
 """The order of restarts. The restart of a leader costs an election, so it comes last."""
 
 
-NEVER_LAID = frozenset({RELEASE, MY_ID})
+NEVER_WRITTEN = frozenset({RELEASE, MY_ID})
 """What `zkprov restart` does not write: `zkprov upgrade` changes releases, and an operator must look at a wrong id."""
 
 
@@ -98,12 +99,12 @@ class HostDrift(msgspec.Struct, frozen=True):
     @property
     def laid(self) -> tuple[str, ...]:
         """The files that a restart writes."""
-        return tuple(f.file for f in self.files if f.file not in NEVER_LAID)
+        return tuple(drift.file for drift in self.files if drift.file not in NEVER_WRITTEN)
 
     @property
     def remaining(self) -> tuple[FileDrift, ...]:
         """The differences that remain after `zkprov restart --config`."""
-        return tuple(f for f in self.files if f.file in NEVER_LAID and f.note != RESTART_RUNS_IT)
+        return tuple(drift for drift in self.files if drift.file in NEVER_WRITTEN and drift.note != RESTART_RUNS_IT)
 
     @property
     def helped(self) -> bool:
@@ -128,84 +129,113 @@ class Drift(msgspec.Struct, frozen=True):
 
     @property
     def differs(self) -> bool:
-        return any(h.files for h in self.hosts)
+        return any(host.files for host in self.hosts)
 
     @property
     def unread(self) -> bool:
         """Whether some files are unknown. Then there may be more differences than were found."""
-        return any(h.unread for h in self.hosts)
+        return any(host.unread for host in self.hosts)
 
     @property
     def refused(self) -> bool:
-        return any(h.refused for h in self.hosts)
+        return any(host.refused for host in self.hosts)
 
     @property
     def restarts(self) -> tuple[HostDrift, ...]:
-        return tuple(h for h in self.hosts if h.restart)
+        return tuple(host for host in self.hosts if host.restart)
+
+
+_SHOW_DIFFERENCES = Suggestion("zkprov plan configure --diff", "shows what differs")
+_RESTART_AGAIN = Suggestion("zkprov restart --config", AGAIN)
 
 
 def files_to_write(drift: Drift) -> dict[str, tuple[str, ...]] | Refusal:
     """Host → the files that its restart must write, or none if a restart is enough; or a refusal."""
-    ways = (
-        Suggestion("zkprov plan configure --diff", "shows what differs"),
-        Suggestion("zkprov restart --config", AGAIN),
-    )
-    refused = tuple(f"{h.host}: {why}" for h in drift.hosts for why in h.refused)
-    if refused:
-        headline = "a generated configuration file breaks a rule."
-        return Refusal(refused[0].split(": ")[1], headline, refused, ways)
-    unread = tuple(f"{h.host}: {why}" for h in drift.hosts for why in h.unread if h.place is not Place.NO_MEMBER)
-    if unread:
-        return Refusal(
-            Rule.ASK_EVERY_SERVER,
-            "some files of a host could not be read.",
-            unread,
-            ways,
-            exit_code=ExitCode.NOT_HEALTHY,
-        )
-    if losing := [h.host for h in drift.restarts if h.digest_unknown and ZOO_CFG in h.laid]:
-        evidence = (f"{', '.join(losing)}: zoo.cfg has {SUPER_DIGEST}, and its password is not given",)
-        give = ("", f"set {SUPER_PASSWORD}, or the digest in zkprov_settings")
-        return Refusal(
-            Rule.NONE,
-            "a new zoo.cfg would lose the super user.",
-            evidence,
-            (give, ways[1]),
-            exit_code=ExitCode.WRONG_USAGE,
-        )
-    found = {h.host: h.laid for h in drift.restarts if h.helped}
-    return _not_by_restart(drift) if drift.restarts and not found else found
+    if refusal := _breaks_rule(drift) or _has_unread_files(drift) or _loses_super_user(drift):
+        return refusal
+    files = {host.host: host.laid for host in drift.restarts if host.helped}
+    if drift.restarts and not files:
+        return _restart_does_not_help(drift)
+    return files
 
 
-def remaining_differences(drift: Drift) -> tuple[str, ...]:
-    """What still differs after `zkprov restart --config`, though it matters to the server; a line for each host."""
-    return tuple(f"{h.host}: {'; '.join(map(str, h.remaining))}" for h in drift.restarts if h.remaining)
-
-
-def _not_by_restart(drift: Drift) -> Refusal:
-    """The refusal if servers need a restart, but only for what `zkprov restart` does not change."""
-    remaining = [f for h in drift.restarts for f in h.remaining]
-    ways = []
-    releases = {(s.there or "", s.wanted or "") for f in remaining if f.file == RELEASE for s in f.settings}
-    if releases:
-        commands = {f"zkprov {'downgrade' if _is_older(new, old) else 'upgrade'} --to {new}" for old, new in releases}
-        ways += [(command, "changes the release") for command in sorted(commands)]
-        ways += [("", "or correct zkprov_release in the inventory")]
-    if any(f.file == MY_ID for f in remaining):
-        ways.append(Suggestion("zkprov check", "says how to correct the id"))
+def _breaks_rule(drift: Drift) -> Refusal | None:
+    violations = [(host.host, violation) for host in drift.hosts for violation in host.refused]
+    if not violations:
+        return None
+    # `HostDrift` is a part of a document, which has each violation as `RULE: TEXT`
+    _, first_violation = violations[0]
+    rule, _, _ = first_violation.partition(": ")
     return Refusal(
-        Rule.NONE,
-        "a restart does not correct what differs.",
-        remaining_differences(drift),
-        tuple(ways),
+        rule=rule,
+        headline="a generated configuration file breaks a rule.",
+        evidence=tuple(f"{name}: {violation}" for name, violation in violations),
+        next=(_SHOW_DIFFERENCES, _RESTART_AGAIN),
+    )
+
+
+def _has_unread_files(drift: Drift) -> Refusal | None:
+    members = [host for host in drift.hosts if host.place is not Place.NO_MEMBER]
+    unread = tuple(f"{host.host}: {why}" for host in members for why in host.unread)
+    if not unread:
+        return None
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline="some files of a host could not be read.",
+        evidence=unread,
+        next=(_SHOW_DIFFERENCES, _RESTART_AGAIN),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
-def _is_older(release: str, than: str) -> bool:
-    one = Release.read(release)
-    other = Release.read(than)
-    return one is not None and other is not None and one < other
+def _loses_super_user(drift: Drift) -> Refusal | None:
+    names = [host.host for host in drift.restarts if host.digest_unknown and ZOO_CFG in host.laid]
+    if not names:
+        return None
+    return Refusal(
+        rule=Rule.NONE,
+        headline="a new zoo.cfg would lose the super user.",
+        evidence=(f"{', '.join(names)}: zoo.cfg has {SUPER_DIGEST}, and its password is not given",),
+        next=(manual_step(f"set {SUPER_PASSWORD}, or the digest in zkprov_settings"), _RESTART_AGAIN),
+        exit_code=ExitCode.WRONG_USAGE,
+    )
+
+
+def remaining_differences(drift: Drift) -> tuple[str, ...]:
+    """What still differs after `zkprov restart --config`, though it matters to the server; a line for each host."""
+    lines = []
+    for host in drift.restarts:
+        if differences := "; ".join(map(str, host.remaining)):
+            lines.append(f"{host.host}: {differences}")
+    return tuple(lines)
+
+
+def _restart_does_not_help(drift: Drift) -> Refusal:
+    """The refusal if servers need a restart, but only for what `zkprov restart` does not change."""
+    remaining = [difference for host in drift.restarts for difference in host.remaining]
+    releases = [setting for difference in remaining if difference.file == RELEASE for setting in difference.settings]
+
+    commands = sorted({_release_command(release.there or "", release.wanted or "") for release in releases})
+    suggestions = [Suggestion(command, "changes the release") for command in commands]
+    if releases:
+        suggestions.append(manual_step("or correct zkprov_release in the inventory"))
+    if any(difference.file == MY_ID for difference in remaining):
+        suggestions.append(Suggestion("zkprov check", "says how to correct the id"))
+    return Refusal(
+        rule=Rule.NONE,
+        headline="a restart does not correct what differs.",
+        evidence=remaining_differences(drift),
+        next=tuple(suggestions),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _release_command(present: str, wanted: str) -> str:
+    present_release = Release.read(present)
+    wanted_release = Release.read(wanted)
+    if present_release is not None and wanted_release is not None and wanted_release < present_release:
+        return f"zkprov downgrade --to {wanted}"
+    return f"zkprov upgrade --to {wanted}"
 
 
 def member_on(topology: Topology, host: InventoryHost) -> Server | None:
@@ -217,9 +247,10 @@ def member_on(topology: Topology, host: InventoryHost) -> Server | None:
     facts = topology.survey.by_name(host.name)
     if live is None:
         return None
-    answers = facts is not None and topology.standing.get(facts.name) is ServerStanding.MEMBER
-    found = member_at(live, facts) if answers and facts is not None else None
-    return found or next((s for s in live.servers if host.is_server(s)), None)
+    by_answer = None
+    if facts is not None and topology.standing.get(facts.name) is ServerStanding.MEMBER:
+        by_answer = member_at(live, facts)
+    return by_answer or next(filter(host.is_server, live.servers), None)
 
 
 def with_present_digest(seen: ComparedHost) -> ComparedHost:
@@ -230,7 +261,9 @@ def with_present_digest(seen: ComparedHost) -> ComparedHost:
     host = seen.host
     wanted = seen.wanted
     there = seen.there.value
-    if wanted is None or there is None or not may_be_adopted(host) or host.super_dn or host.client_sasl:
+    if wanted is None or there is None:
+        return seen
+    if not may_be_adopted(host) or host.super_dn or host.client_sasl:
         return seen
     try:
         present = settings_in(there.files.get(ZOO_CFG, "")).get(SUPER_DIGEST)
@@ -247,45 +280,60 @@ def configure_plan(health: Health, seen: Sequence[ComparedHost], *, hosts: Seque
 
     Only the live configuration says who is a member, never the inventory (R10).
     """
-    live = health.topology.live
-    rows = sorted(
-        (_row(with_present_digest(s)) for s in seen),
-        key=lambda r: (ORDER.index(r.place), r.id is None, r.id or 0, r.host),
-    )
-    numbered: list[HostDrift] = []
-    count = 0
-    for row in rows:
-        restart = row.place is not Place.NO_MEMBER and any(f.restart for f in row.files)
-        count += restart
-        numbered.append(msgspec.structs.replace(row, order=count if restart else None))
+    drifts = [_host_drift(with_present_digest(compared)) for compared in seen]
     return Drift(
-        health.topology.survey.ensemble,
-        health.condition,
-        health.headline,
-        health.spare,
-        leader_in(health),
-        tuple(numbered),
-        tuple(sorted((live.ids if live else set()) - {m.id for h in hosts if (m := member_on(health.topology, h))})),
+        ensemble=health.topology.survey.ensemble,
+        condition=health.condition,
+        headline=health.headline,
+        spare=health.spare,
+        leader=leader_in(health),
+        hosts=_in_restart_order(drifts),
+        beside=_members_without_host(health.topology, hosts),
     )
 
 
-def _row(seen: ComparedHost) -> HostDrift:
+def _in_restart_order(drifts: Sequence[HostDrift]) -> tuple[HostDrift, ...]:
+    """The hosts by place, id and name. Those that need a restart get its number."""
+    ordered = sorted(drifts, key=lambda host: (ORDER.index(host.place), host.id is None, host.id or 0, host.host))
+    numbers = itertools.count(1)
+    numbered = []
+    for host in ordered:
+        needs_restart = host.place is not Place.NO_MEMBER and any(file.restart for file in host.files)
+        order = next(numbers) if needs_restart else None
+        numbered.append(msgspec.structs.replace(host, order=order))
+    return tuple(numbered)
+
+
+def _members_without_host(topology: Topology, hosts: Sequence[InventoryHost]) -> tuple[int, ...]:
+    if topology.live is None:
+        return ()
+    members = [member_on(topology, host) for host in hosts]
+    return tuple(sorted(topology.live.ids - {member.id for member in members if member}))
+
+
+def _host_drift(seen: ComparedHost) -> HostDrift:
     there = seen.there.value
-    running = seen.facts.srvr.value.release if seen.facts and seen.facts.srvr.value else ""
-    bare = there is not None and seen.member is None and not there.files and not there.unread
-    known = there is not None and seen.wanted is not None and not bare
-    files = drift_of(seen.wanted, there, running=running) if known and seen.wanted and there else ()
+    is_bare = there is not None and seen.member is None and not there.files and not there.unread
+
+    files: tuple[FileDrift, ...] = ()
+    notes = list(seen.notes)
+    if there is not None and not is_bare:
+        notes += _notes(seen, there)
+        if seen.wanted is not None:
+            running = seen.facts.srvr.value.release if seen.facts and seen.facts.srvr.value else ""
+            files = drift_of(seen.wanted, there, running=running)
+
     return HostDrift(
-        seen.host.name,
-        seen.member.id if seen.member else seen.host.id,
-        _place(seen),
-        None,
-        files,
-        bare,
-        seen.refused,
-        tuple(_why_unread(seen)),
-        (*seen.notes, *(_notes(seen, there) if there and not bare else ())),
-        seen.digest_unknown,
+        host=seen.host.name,
+        id=seen.member.id if seen.member else seen.host.id,
+        place=_place(seen),
+        order=None,
+        files=files,
+        bare=is_bare,
+        refused=seen.refused,
+        unread=tuple(_why_unread(seen)),
+        notes=tuple(notes),
+        digest_unknown=seen.digest_unknown,
     )
 
 
@@ -303,8 +351,11 @@ def _why_unread(seen: ComparedHost) -> list[str]:
     there = seen.there.value
     if there is None:
         return [seen.there.detail or str(seen.there.outcome)]
-    unit = there.unit.problem if there.unit and seen.wanted and seen.wanted.unit is not None else ""
-    return [f"{name}: {why}" for name, why in there.unread.items()] + ([f"unit: {unit}"] if unit else [])
+    reasons = [f"{name}: {why}" for name, why in there.unread.items()]
+    unit_is_compared = seen.wanted is not None and seen.wanted.unit is not None
+    if unit_is_compared and there.unit and there.unit.problem:
+        reasons.append(f"unit: {there.unit.problem}")
+    return reasons
 
 
 def _notes(seen: ComparedHost, there: Installed) -> list[str]:

@@ -13,6 +13,7 @@ import msgspec
 from zkprov.checks.cluster.topology import release_of
 from zkprov.checks.gates.rendered_config import Violation, check_rendered_files
 from zkprov.checks.health import Health, check_health
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_installed
 from zkprov.hosts.templates import render_host
@@ -23,6 +24,7 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.operations.configure.assumed import assume, assume_release
+from zkprov.operations.configure.diff import FLAGS
 from zkprov.operations.configure.request import HostFiles, host_of, render_files
 
 _NO_CONFIGURATION = "no server reports the configuration"
@@ -51,20 +53,21 @@ class Preview(msgspec.Struct, frozen=True):
                 f"the files there could not be read: {why}", place=name, remedy="use zkprov render without --diff"
             )
         before = self.present.get(name, "").splitlines(keepends=True)
-        lines = line_diff(before, self.files[name].splitlines(keepends=True), f"now/{name}", f"rendered/{name}", "\n")
+        after = self.files[name].splitlines(keepends=True)
+        lines = line_diff(before, after, f"now/{name}", f"rendered/{name}", "\n")
         return "".join(line if line.endswith("\n") else line + "\n" for line in lines)
 
 
 class _Rendered(msgspec.Struct, frozen=True):
     """Like `Preview`, but the files have their secrets."""
 
-    made: HostFiles
+    host_files: HostFiles
     assumptions: tuple[str, ...]
     why_offline: str = ""
 
     def preview(self) -> Preview:
-        files = {name: shown(name, text) for name, text in self.made.files.items()}
-        return Preview(files, self.made.violations, self.assumptions, self.why_offline)
+        files = {name: shown(name, text) for name, text in self.host_files.files.items()}
+        return Preview(files, self.host_files.violations, assumptions=self.assumptions, why_offline=self.why_offline)
 
 
 def preview_offline(inventory: Inventory, name: str, templates: Path | None, why: str) -> Preview:
@@ -100,15 +103,19 @@ def compare_host(ensemble: Ensemble, name: str) -> Preview:
     if fact.value is None:
         raise NotHealthyError(
             f"--diff needs the files on {name}, which could not be read: {fact.detail or fact.outcome}",
-            remedy=f"zkprov render {name}  shows the new files without the host",
+            remedy=NarrowSuggestion(f"zkprov render {name}", "shows the new files without the host"),
         )
     there = fact.value
     preview = rendered.preview()
-    present = {n: shown(n, t) for n, t in there.files.items() if n != "jvm_flags" or not there.flags_of_process}
+    present = {file: shown(file, text) for file, text in there.files.items()}
+    if there.flags_of_process:
+        present.pop(FLAGS, None)
+
     files = dict(preview.files)
-    for n in present.keys() & files.keys():
+    for file in present.keys() & files.keys():
         with contextlib.suppress(BadInput):  # `shown` has said that it cannot be read
-            files[n] = shown_beside(n, seal.text(n, rendered.made.files[n]), there.files[n])
+            sealed = seal.text(file, rendered.host_files.files[file])
+            files[file] = shown_beside(file, sealed, there.files[file])
     return msgspec.structs.replace(preview, files=files, present=present, unread=there.unread)
 
 
@@ -123,13 +130,13 @@ def _render_live(ensemble: Ensemble, health: Health, host: InventoryHost) -> _Re
     """The files for the known configuration. The release and the host's own files may still be unknown."""
     assumptions = []
     if not release_of(health.topology):
-        release, of_release = assume_release(host)
+        release, release_assumption = assume_release(host)
         host = msgspec.structs.replace(host, release=release)
-        assumptions += ["no member serves, so the last known configuration still counts", of_release]
-    made = render_files(ensemble, health, host)
-    if made.member is not None and health.topology.survey.disk(host.name) is None:
+        assumptions += ["no member serves, so the last known configuration still counts", release_assumption]
+    host_files = render_files(ensemble, health, host)
+    if host_files.member is not None and health.topology.survey.disk(host.name) is None:
         assumptions.append(f"{host.name} has no files, because none were read; a member keeps its own configuration")
-    return _Rendered(made, tuple(assumptions))
+    return _Rendered(host_files, tuple(assumptions))
 
 
 def _render_offline(inventory: Inventory, host: InventoryHost, templates: Path | None, why: str) -> _Rendered:

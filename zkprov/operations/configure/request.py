@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.topology import release_of
+from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.gates.own_disk import how_to_find_server
 from zkprov.checks.gates.rendered_config import Violation, joiner_list
 from zkprov.checks.health import Health
@@ -17,6 +17,7 @@ from zkprov.ensemble.hosts.host_files import read_installed
 from zkprov.ensemble.hosts.server_files import render_checked
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.hosts.systemd_unit import OURS, render_unit
+from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import BadInput
@@ -50,79 +51,95 @@ def find_drift(ensemble: Ensemble, limit: Sequence[str] = ()) -> Drift:
 def _compare_host(
     ensemble: Ensemble, health: Health, host: InventoryHost, fact: Fact[Installed], seal: Seal
 ) -> ComparedHost:
-    made = render_files(ensemble, health, host)
+    rendered = render_files(ensemble, health, host)
     facts = health.topology.survey.by_name(host.name)
-    seen = ComparedHost(host, made.member, facts, fact, None, notes=_kept_whitelist(host, facts))
-    if elsewhere := _elsewhere(seen):
-        return elsewhere
-    if made.violations:
-        return msgspec.structs.replace(seen, refused=tuple(str(v) for v in made.violations))
-    files = {name: seal.text(name, text) for name, text in made.files.items()}
-    if made.member is None and host.id is None:
+    notes = _whitelist_notes(host, facts)
+    seen = ComparedHost(host=host, member=rendered.member, facts=facts, there=fact, wanted=None, notes=notes)
+    if misplaced := _if_misplaced(seen):
+        return misplaced
+    if rendered.violations:
+        return msgspec.structs.replace(seen, refused=tuple(map(str, rendered.violations)))
+
+    files = {name: seal.text(name, text) for name, text in rendered.files.items()}
+    if rendered.member is None and host.id is None:
         # it gets its id when it is added
         files.pop("myid", None)
     # zkprov starts a server on this machine with its own logging and the inventory's flags
-    stands_in = OF_START if host.connection == "local" and not host.start_command else frozenset[str]()
-    wanted = WantedFiles(files, release=_release(host, release_of(health.topology)), stands_in=stands_in)
+    stands_in = OF_START if host.is_child_process else frozenset[str]()
+    wanted = WantedFiles(files, release=_wanted_release(host, release_of(health.topology)), stands_in=stands_in)
     if fact.value is None:
         return msgspec.structs.replace(seen, wanted=wanted)
-    return _with_software(ensemble, msgspec.structs.replace(seen, wanted=wanted), wanted, fact.value, seal)
+    return _with_unit_and_release(ensemble, seen, wanted, fact.value, seal)
 
 
-def _kept_whitelist(host: InventoryHost, facts: ServerFacts | None) -> tuple[str, ...]:
+def _whitelist_notes(host: InventoryHost, facts: ServerFacts | None) -> tuple[str, ...]:
     """A note if the member keeps more four-letter words than the inventory allows."""
     disk = facts.disk.value if facts else None
     kept = adopted_whitelist(host, disk.settings).get(WHITELIST, "") if disk else ""
-    more = [word for word in words_in(kept) if word not in words_in(host.settings[WHITELIST])]
-    return (f"{WHITELIST} keeps {', '.join(more)}, which zkprov needs (R8)",) if more else ()
+    additional = [word for word in words_in(kept) if word not in words_in(host.settings[WHITELIST])]
+    if not additional:
+        return ()
+    return (f"{WHITELIST} keeps {', '.join(additional)}, which zkprov needs (R8)",)
 
 
-def _elsewhere(seen: ComparedHost) -> ComparedHost | None:
-    """A member whose files or data are not where the inventory says. Its files are not compared, and none may be written."""
-    disk = seen.facts.disk if seen.facts and seen.member else None
-    if disk is None:
+def _if_misplaced(seen: ComparedHost) -> ComparedHost | None:
+    """The host with its problem, if the member's files or data are not where the inventory says.
+
+    Then its files are not compared, and none may be written.
+    """
+    if seen.facts is None or seen.member is None:
         return None
-    missing = disk.value.server_elsewhere if disk.value else ""
-    if disk.outcome is Outcome.ANOTHERS or missing:
-        detail = f"{missing or disk.detail}: {how_to_find_server(disk.value, 'correct zkprov_config_dir')}"
+    disk = seen.facts.disk
+    server_elsewhere = disk.value.server_elsewhere if disk.value else ""
+    if disk.outcome is Outcome.ANOTHERS or server_elsewhere:
+        remedy = how_to_find_server(disk.value, "correct zkprov_config_dir")
+        detail = f"{server_elsewhere or disk.detail}: {remedy}"
         return msgspec.structs.replace(seen, there=Fact(seen.there.source, Outcome.ANOTHERS, detail=detail))
-    data = disk.value.data_elsewhere if disk.value else ""
-    refused = f"R5: {data}: correct zkprov_data_dir and zkprov_data_log_dir; zkprov does not move the data of a member"
-    return msgspec.structs.replace(seen, refused=(refused,)) if data else None
+    if disk.value and disk.value.data_elsewhere:
+        remedy = "correct zkprov_data_dir and zkprov_data_log_dir; zkprov does not move the data of a member"
+        return msgspec.structs.replace(seen, refused=(f"R5: {disk.value.data_elsewhere}: {remedy}",))
+    return None
 
 
-def _with_software(
+def _with_unit_and_release(
     ensemble: Ensemble, seen: ComparedHost, wanted: WantedFiles, there: Installed, seal: Seal
 ) -> ComparedHost:
-    """Add unit and release, if zkprov may write them."""
+    """The host with its wanted files. The unit and the release are compared only if zkprov may write them."""
     host = seen.host
     unit = there.unit
-    notes: tuple[str, ...] = ()
-    runs = seen.facts.disk.value.unit if seen.facts and seen.facts.disk.value else ""
-    if unit is not None and not host.start_command and runs not in ("", f"{host.unit}.service"):
-        problem = f"the server is run by {runs}: correct zkprov_unit"
-        files = {n: t for n, t in wanted.files.items() if n not in OF_START}
-        there = msgspec.structs.replace(there, unread={**there.unread, UNIT: problem}, current="", releases=())
-        wanted = msgspec.structs.replace(wanted, files=files)
-        return msgspec.structs.replace(seen, wanted=wanted, there=msgspec.structs.replace(seen.there, value=there))
-    foreign = unit is not None and bool(unit.path) and OURS not in (unit.text or OURS)
-    if foreign and unit is not None:
-        what = "so neither the unit nor the files that it does not use are changed"
-        notes = (f"the unit {unit.path} is not zkprov's, {what}",)
-        files = {n: t for n, t in wanted.files.items() if n not in OF_START or unit.names(n)}
-        wanted = msgspec.structs.replace(wanted, files=files)
+    notes = list(seen.notes)
+    running_unit = seen.facts.disk.value.unit if seen.facts and seen.facts.disk.value else ""
+    has_other_unit = not host.start_command and running_unit not in ("", f"{host.unit}.service")
+    chooses_release = not host.classpath and not host.start_command
+
+    if unit is not None and has_other_unit:
+        chooses_release = False
+        problem = f"the server is run by {running_unit}: correct zkprov_unit"
+        there = msgspec.structs.replace(there, unread={**there.unread, UNIT: problem})
+        wanted = _without_files(wanted, OF_START)
+    elif unit is not None and unit.path and unit.text and OURS not in unit.text:
+        chooses_release = False
+        consequence = "so neither the unit nor the files that it does not use are changed"
+        notes.append(f"the unit {unit.path} is not zkprov's, {consequence}")
+        wanted = _without_files(wanted, frozenset(name for name in OF_START if not unit.names(name)))
     elif unit is not None and not host.start_command:
         try:
             wanted = msgspec.structs.replace(wanted, unit=seal.text(UNIT, unit_for(ensemble, host, there)))
-        except BadInput as bad:
-            notes = (f"the unit is not compared: {bad} ({bad.remedy})",)
-    if foreign or host.classpath or host.start_command:
+        except BadInput as error:
+            notes.append(f"the unit is not compared: {error} ({error.remedy})")
+
+    if not chooses_release:
         there = msgspec.structs.replace(there, current="", releases=())
     fact = msgspec.structs.replace(seen.there, value=there)
-    return msgspec.structs.replace(seen, wanted=wanted, there=fact, notes=(*seen.notes, *notes))
+    return msgspec.structs.replace(seen, wanted=wanted, there=fact, notes=tuple(notes))
 
 
-def _release(host: InventoryHost, running: str) -> str:
+def _without_files(wanted: WantedFiles, names: frozenset[str]) -> WantedFiles:
+    files = {name: text for name, text in wanted.files.items() if name not in names}
+    return msgspec.structs.replace(wanted, files=files)
+
+
+def _wanted_release(host: InventoryHost, running: str) -> str:
     """The release in the inventory, otherwise the one in the archive's name, as in the playbooks.
 
     If it is too old for changes and the members run a newer one, an adoption has replaced it, and theirs counts.
@@ -146,7 +163,7 @@ def host_of(inventory: Inventory, name: str) -> InventoryHost:
     """Raises `BadInput` for a host that the inventory does not have."""
     host = inventory.host(name)
     if host is None:
-        known = ", ".join(h.name for h in inventory.hosts[:20])
+        known = ", ".join(other.name for other in inventory.hosts[:20])
         raise BadInput(f"no host {name!r}", place=inventory.path, remedy=f"the inventory has: {known}")
     return host
 
@@ -158,23 +175,31 @@ def render_files(ensemble: Ensemble, health: Health, host: InventoryHost) -> Hos
     """
     topology = health.topology
     live = live_members(health.topology)
-    known_release = Release.parse(
-        release_of(topology) or host.release or "", place=f"{ensemble.inventory.path}: zkprov_release"
-    )
+    release_text = release_of(topology) or host.release or ""
+    release = Release.parse(release_text, place=f"{ensemble.inventory.path}: zkprov_release")
+
     member = member_on(topology, host)
-    disk = topology.survey.disk(host.name) if member else None
     if member is None:
-        server_id = host.id
-        if server_id is None:
-            seen = ids_seen(topology, host).keys()
-            server_id = free_id(live, ledger_of(topology.survey), ensemble.inventory, set(), seen)
-        server = Server(server_id, host.server_addresses, client=host.client_part)
-        wish = joiner_list(live, server)
+        server = _line_of_joiner(ensemble.inventory, topology, live, host)
+        configuration = joiner_list(live, server)
+        disk = None
     else:
         server = member
-        wish = live
-    files, violations = render_checked(ensemble, host, server.id, wish, known_release, live=disk, joiner=member is None)
+        configuration = live
+        disk = topology.survey.disk(host.name)
+    files, violations = render_checked(
+        ensemble, host, server.id, configuration, release, live=disk, joiner=member is None
+    )
     return HostFiles(files, member, violations)
+
+
+def _line_of_joiner(inventory: Inventory, topology: Topology, live: Members, host: InventoryHost) -> Server:
+    """The line that a host would get if it were added now."""
+    server_id = host.id
+    if server_id is None:
+        used_ids = ids_seen(topology, host).keys()
+        server_id = free_id(live, ledger_of(topology.survey), inventory, set(), used_ids)
+    return Server(server_id, host.server_addresses, client=host.client_part)
 
 
 def unit_for(ensemble: Ensemble, host: InventoryHost, there: Installed) -> str:

@@ -26,32 +26,34 @@ def clients_after(ensemble: Ensemble, plan: Plan) -> Clients:
     """The clients after the run of `plan`, whose last survey is `ensemble.surveys.last`. Call it when its sessions are closed."""
     changed = client_addresses_differ(plan.base, plan.final)
     limit_s = ensemble.timeout_s * ALL_PART
-    found = [Clients(members_changed=changed, why=f"no answer within {limit_s:.2g} s (--timeout)")]
+    clients = Clients(members_changed=changed, why=f"no answer within {limit_s:.2g} s (--timeout)")
 
-    def look() -> None:
+    def find_out() -> None:
+        """Update `clients` after each step, because the caller may stop waiting at any time."""
+        nonlocal clients
         try:
             health = check_health(ensemble.surveys.last or ensemble.survey(clients=False))
-            found.append(_with_connect_string(found[-1], ensemble, health, plan))
+            clients = _with_connect_string(clients, ensemble, health, plan)
             servers = _count_sessions(ensemble, health.topology)
-            why = "" if found[-1].connect_string else found[-1].why
-            found.append(msgspec.structs.replace(found[-1], servers=servers, uneven=is_uneven(servers), why=why))
+            why = "" if clients.connect_string else clients.why
+            clients = msgspec.structs.replace(clients, servers=servers, uneven=is_uneven(servers), why=why)
         except Exception as error:  # the change is done, whatever goes wrong here
-            found.append(msgspec.structs.replace(found[-1], why=str(error) or type(error).__name__))
+            clients = msgspec.structs.replace(clients, why=str(error) or type(error).__name__)
 
-    ensemble.tasks.start(look, "zkprov-clients", wait_s=limit_s)
-    return found[-1]
+    ensemble.tasks.start(find_out, "zkprov-clients", wait_s=limit_s)
+    return clients
 
 
 def _with_connect_string(clients: Clients, ensemble: Ensemble, health: Health, plan: Plan) -> Clients:
     live = health.topology.live
     if live is None or live.ids != plan.final.ids:
         return msgspec.structs.replace(clients, why="the last survey did not show the planned members")
-    if (wrong := why_no_string(health)) is not None:
-        return msgspec.structs.replace(clients, why=wrong.problem)
+    if obstacle := why_no_string(health):
+        return msgspec.structs.replace(clients, why=obstacle.problem)
     try:
-        servers = choose_servers(health, None, wanted_by(ensemble, health))
-    except ZkprovError as problem:
-        return msgspec.structs.replace(clients, why=problem.problem)
+        servers = choose_servers(health, run=None, wanted=wanted_by(ensemble, health))
+    except ZkprovError as error:
+        return msgspec.structs.replace(clients, why=error.problem)
     string = ",".join(server.at for server in servers.listed)
     return msgspec.structs.replace(clients, connect_string=string, tls=servers.tls)
 
@@ -62,7 +64,9 @@ def _count_sessions(ensemble: Ensemble, topology: Topology) -> tuple[ServerSessi
     targets = [Target(facts.name, facts.client) for facts in topology.members if facts.client is not None]
     questions = Questions(targets, ensemble.inventory.ensemble, want_sessions=False, words=("cons",), discover=False)
     survey = ensemble.servers.survey(questions, ensemble.timeout_s * ANSWER_PART)
-    names = {member_id: topology.name_of(member_id) for member_id in sorted(topology.live.ids if topology.live else ())}
+
+    member_ids = sorted(topology.live.ids) if topology.live else []
+    names = {member_id: topology.name_of(member_id) for member_id in member_ids}
     return tuple(
         _sessions_of(member_id, name, survey.by_name(name))
         for member_id, name in names.items()

@@ -20,13 +20,12 @@ from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, ClientAddress, HostPort, Server, loopback
 from zkprov.model.errors import NotHealthyError, Unsafe, ZkprovError
+from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import GONE
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import StepKind
-
-STATUS = "zkprov status"
 
 
 class LastRun(msgspec.Struct, frozen=True):
@@ -82,13 +81,13 @@ class Servers(msgspec.Struct, frozen=True):
 
 def why_no_string(health: Health) -> ZkprovError | None:
     """Why no connect string may be given: it could lead to the wrong ensemble, or to none."""
-    incident = next((i for i in health.incidents if not i.weak and not i.foreign), None)
-    if incident is not None:
-        return Unsafe(f"no connect string is safe now: {incident.sentence}", remedy=STATUS)
+    for incident in health.incidents:
+        if not incident.weak and not incident.foreign:
+            return Unsafe(f"no connect string is safe now: {incident.sentence}", remedy=STATUS)
     leader = health.gate(Gate.ONE_LEADER)
     if leader.verdict is not Verdict.PASS:
-        kind = Unsafe if leader.unsafe and leader.verdict is Verdict.FAIL else NotHealthyError
-        return kind(f"no connect string is certain now: {leader.summary}", remedy=leader.remedy or STATUS)
+        error_type = Unsafe if leader.unsafe and leader.verdict is Verdict.FAIL else NotHealthyError
+        return error_type(f"no connect string is certain now: {leader.summary}", remedy=leader.remedy or STATUS)
     if health.topology.live is None or health.spare < 0:
         return NotHealthyError("no quorum serves clients", remedy=STATUS)
     return None
@@ -101,34 +100,37 @@ def choose_servers(health: Health, run: LastRun | None, wanted: Wanted) -> Serve
     """
     topology = health.topology
     members = topology.live.servers if topology.live else ()
-    tls = wanted.tls or any(_needs_tls(m, topology, wanted) for m in members)
+    tls = wanted.tls or any(_needs_tls(member, topology, wanted) for member in members)
+
     listed: list[Listed] = []
     leaving: list[Listed] = []
     left_out: list[LeftOut] = []
     for member in members:
         facts = topology.member(member.id)
         name = _name(topology, member, run)
-        at = _secure(member, facts, wanted) if tls else _plain(member, facts)
-        reason = _why_left_out(health, member, run)
-        if not reason and wanted.voters_only and not member.votes:
-            reason = "it is an observer"
-        if not reason and at is None:
-            reason = _why_no_port(member, facts, tls)
-        row = Listed(member.id, name, str(member.role), str(at or ""), bool(facts and facts.serving))
+        address = _secure_address(member, facts, wanted) if tls else _plain_address(member, facts)
+        serves = facts is not None and facts.serving
+        entry = Listed(id=member.id, name=name, role=str(member.role), at=str(address or ""), serves=serves)
+
+        reason = _why_left_out(health, member, run, wanted)
+        if not reason and address is None:
+            reason = _why_no_port(member, facts, tls=tls)
         if not reason:
-            listed.append(row)
+            listed.append(entry)
             continue
         left_out.append(LeftOut(member.id, name, reason))
-        if at is not None and run is not None and run.is_open and _leaves(member, run.plan):
-            leaving.append(row)
+        if address is not None and _is_being_removed(member, run):
+            leaving.append(entry)
+
     if not listed and leaving:
         # the run replaces all members; until the first new one is confirmed, these are the ensemble
         listed = leaving
-        left_out = [x for x in left_out if x.id not in {row.id for row in leaving}]
+        listed_ids = {server.id for server in listed}
+        left_out = [server for server in left_out if server.id not in listed_ids]
     if not listed:
-        why = "; ".join(f"{x.name}: {x.reason}" for x in left_out)
-        raise NotHealthyError(f"no member can be in the connect string ({why})", remedy=STATUS)
-    return Servers(tuple(listed), tuple(left_out), tls, tuple(_warnings(health, listed)))
+        reasons = "; ".join(f"{server.name}: {server.reason}" for server in left_out)
+        raise NotHealthyError(f"no member can be in the connect string ({reasons})", remedy=STATUS)
+    return Servers(listed=tuple(listed), left_out=tuple(left_out), tls=tls, warnings=_warnings(health, listed))
 
 
 def client_addresses_differ(before: Members, after: Members) -> bool:
@@ -140,12 +142,15 @@ def client_addresses_differ(before: Members, after: Members) -> bool:
     return addresses(before) != addresses(after)
 
 
-def _warnings(health: Health, listed: list[Listed]) -> list[str]:
-    down = [f"{x.name} does not serve clients now; it stays in the string, and clients try the next server"
-            for x in listed if not x.serves]  # fmt: skip
+def _warnings(health: Health, listed: list[Listed]) -> tuple[str, ...]:
+    warnings = [
+        f"{server.name} does not serve clients now; it stays in the string, and clients try the next server"
+        for server in listed
+        if not server.serves
+    ]
     if health.condition is Condition.UNSAFE:
-        down.append(f"the ensemble is unsafe: {health.headline}")
-    return down
+        warnings.append(f"the ensemble is unsafe: {health.headline}")
+    return tuple(warnings)
 
 
 def _name(topology: Topology, member: Server, run: LastRun | None) -> str:
@@ -154,37 +159,53 @@ def _name(topology: Topology, member: Server, run: LastRun | None) -> str:
     return topology.name_of(member.id)
 
 
-def _why_left_out(health: Health, member: Server, run: LastRun | None) -> str:
+def _why_left_out(health: Health, member: Server, run: LastRun | None, wanted: Wanted) -> str:
     """Why clients should not know this member, in words; empty if they should."""
-    topology = health.topology
+    reason = _why_gone(health.topology, member)
+    if not reason and run is not None and run.is_open:
+        reason = _why_left_out_during(run, health, member)
+    if not reason and wanted.voters_only and not member.votes:
+        reason = "it is an observer"
+    return reason
+
+
+def _why_gone(topology: Topology, member: Server) -> str:
     ledger = ledger_in(topology)
-    if ledger and any(r.id == member.id and r.fate not in GONE for r in ledger.retired):
+    if ledger and any(retired.id == member.id and retired.fate not in GONE for retired in ledger.retired):
         return "its removal is recorded"
-    at = client_of(member)
+    address = client_of(member)
     others = topology.with_standing(ServerStanding.ROGUE, ServerStanding.STRANGER)
-    if topology.member(member.id) is None and any(f.client == at and f.up for f in others):
-        return f"another server answers at {at}"
+    if topology.member(member.id) is None and any(other.client == address and other.up for other in others):
+        return f"another server answers at {address}"
+    return ""
+
+
+def _why_left_out_during(run: LastRun, health: Health, member: Server) -> str:
+    plan = run.plan
+    if _is_being_removed(member, run):
+        return f"run {plan.id} removes it"
+    if member.id in plan.base.ids:
+        return ""
+    joining = [
+        step for step in plan.steps if step.server == member.id and step.kind in (StepKind.ADMIT, StepKind.PROMOTE)
+    ]
+    if any(run.head <= step.number for step in joining):
+        return f"run {plan.id} has not confirmed it yet (step {run.head} of {len(plan.steps)})"
+    if not _is_in_sync(health, member.id):
+        return f"run {plan.id} has added it, but it is not in sync now"
+    return ""
+
+
+def _is_being_removed(member: Server, run: LastRun | None) -> bool:
     if run is None or not run.is_open:
-        return ""
-    if _leaves(member, run.plan):
-        return f"run {run.plan.id} removes it"
-    if member.id in run.plan.base.ids:
-        return ""
-    joining = [s.number for s in run.plan.steps
-               if s.server == member.id and s.kind in (StepKind.ADMIT, StepKind.PROMOTE)]  # fmt: skip
-    if joining and run.head <= max(joining):
-        return f"run {run.plan.id} has not confirmed it yet (step {run.head} of {len(run.plan.steps)})"
-    return "" if _in_sync(health, member.id) else f"run {run.plan.id} has added it, but it is not in sync now"
+        return False
+    return member.id in run.plan.base.ids and member.id not in run.plan.final.ids
 
 
-def _leaves(member: Server, plan: Plan) -> bool:
-    return member.id in plan.base.ids and member.id not in plan.final.ids
-
-
-def _in_sync(health: Health, server_id: int) -> bool:
+def _is_in_sync(health: Health, server_id: int) -> bool:
     facts = health.topology.member(server_id)
     gate = health.gate(Gate.SYNCED)
-    behind = {e.server for e in gate.evidence} if gate.verdict is Verdict.FAIL else set()
+    behind = {evidence.server for evidence in gate.evidence} if gate.verdict is Verdict.FAIL else set()
     return facts is not None and facts.serving and facts.name not in behind
 
 
@@ -194,61 +215,68 @@ def _in_sync(health: Health, server_id: int) -> bool:
 def _needs_tls(member: Server, topology: Topology, wanted: Wanted) -> bool:
     """Whether remote clients reach this member only with TLS."""
     facts = topology.member(member.id)
-    return _plain(member, facts) is None and _secure(member, facts, wanted) is not None
+    return _plain_address(member, facts) is None and _secure_address(member, facts, wanted) is not None
 
 
-def _plain(member: Server, facts: ServerFacts | None) -> HostPort | None:
+def _plain_address(member: Server, facts: ServerFacts | None) -> HostPort | None:
     """Where remote clients are served without TLS."""
     if member.client is not None:
-        at = client_of(member)
-        return at and _remote(member, facts, _host(member.client), at.port)
+        address = client_of(member)
+        if address is None:
+            return None
+        return _remote_address(member, facts, member.client.host, address.port)
+
     # the line of a static configuration has no client part; zoo.cfg has it
     settings = _settings(facts)
     port = _port(settings, "clientPort")
     if port is not None:
-        return _remote(member, facts, settings.get("clientPortAddress", ""), port)
-    asked = facts is not None and not settings and facts.address is None
-    return facts.client if facts is not None and asked else None
+        return _remote_address(member, facts, settings.get("clientPortAddress", ""), port)
+
+    # only the address at which it was asked is known
+    if facts is not None and not settings and facts.address is None:
+        return facts.client
+    return None
 
 
-def _secure(member: Server, facts: ServerFacts | None, wanted: Wanted) -> HostPort | None:
+def _secure_address(member: Server, facts: ServerFacts | None, wanted: Wanted) -> HostPort | None:
     """Where remote clients are served with TLS."""
     if member.secure is not None:
-        return _remote(member, facts, _host(member.secure), member.secure.port)
+        return _remote_address(member, facts, member.secure.host, member.secure.port)
     settings = _settings(facts)
     port = _port(settings, "secureClientPort")
     if port is not None:
-        return _remote(member, facts, settings.get("secureClientPortAddress", ""), port)
+        return _remote_address(member, facts, settings.get("secureClientPortAddress", ""), port)
     return wanted.secure_at.get(facts.name) if facts is not None else None
 
 
-def _why_no_port(member: Server, facts: ServerFacts | None, tls: bool) -> str:
+def _why_no_port(member: Server, facts: ServerFacts | None, *, tls: bool) -> str:
     if tls:
         return "it has no port for TLS" if _settings(facts) else "its port for TLS is unknown"
     return "its client port is unknown" if member.client is None else "it serves clients only on its own host"
 
 
-def _host(at: ClientAddress) -> str:
-    return at.host or ""
-
-
-def _remote(member: Server, facts: ServerFacts | None, host: str, port: int) -> HostPort | None:
+def _remote_address(member: Server, facts: ServerFacts | None, host: str | None, port: int) -> HostPort | None:
     """`host:port` with the server's own address in place of a wildcard; None for a port on its loopback only."""
     asked = facts.client if facts is not None else None
-    own = member.address_at(asked.host if asked else "").host
-    if own in WILDCARDS and facts is not None and facts.client is not None:
-        own = facts.client.host
+    own_host = member.address_at(asked.host if asked else "").host
+    if own_host in WILDCARDS and asked is not None:
+        own_host = asked.host
     if not host or host in WILDCARDS:
-        host = own
-    return None if host in WILDCARDS or (loopback(host) and not loopback(own)) else HostPort(host, port)
+        host = own_host
+
+    is_only_local = loopback(host) and not loopback(own_host)
+    if host in WILDCARDS or is_only_local:
+        return None
+    return HostPort(host, port)
 
 
 def _settings(facts: ServerFacts | None) -> dict[str, str]:
     """The server's settings: those of its process, and from zoo.cfg what the process does not report."""
     if facts is None:
         return {}
-    disk = facts.disk.value.settings if facts.disk.value else {}
-    return {**disk, **(facts.conf.value.settings if facts.conf.value else {})}
+    on_disk = facts.disk.value.settings if facts.disk.value else {}
+    reported = facts.conf.value.settings if facts.conf.value else {}
+    return {**on_disk, **reported}
 
 
 def _port(settings: Mapping[str, str], key: str) -> int | None:

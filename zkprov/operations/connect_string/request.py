@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
@@ -10,10 +12,12 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import RUN, RunDocument
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.cluster.server import HostPort
+from zkprov.model.errors import Unsafe
 from zkprov.model.survey.facts import Fact, Outcome
 from zkprov.operations.connect_string.plan import LastRun, Servers, Wanted, choose_servers, why_no_string
 from zkprov.plan.plan import FORMAT
 from zkprov.system.clock import sleep
+from zkprov.system.waiting import Deadline
 
 ELECTION_S = 10.0
 """How long to wait for a leader. Changes and restarts cause elections."""
@@ -33,68 +37,86 @@ def find_servers(ensemble: Ensemble, *, chroot: str = "", tls: bool = False, vot
 
     Raises `Unsafe` or `NotHealthyError` if no string is certain to lead to this ensemble.
     """
-    with Watcher(ensemble, clients=False) as look:
-        health = _one_ensemble(look)
-        run, unreadable = _last_run(ensemble, health)
+    with Watcher(ensemble, clients=False) as watcher:
+        health = _wait_for_one_leader(watcher)
+        run, warning = _last_run(ensemble, health)
         if run is not None and run.is_open:
             # The run may have changed the members since the survey. Read in this order, a server
             # is never taken for confirmed too early.
-            health = _one_ensemble(look)
+            health = _wait_for_one_leader(watcher)
         servers = choose_servers(health, run, wanted_by(ensemble, health, tls=tls, voters_only=voters_only))
-        if unreadable:
-            servers = msgspec.structs.replace(servers, warnings=(*servers.warnings, unreadable))
-        there = _read(ensemble, health, chroot).outcome if chroot else Outcome.NOT_ASKED
-    exists = {Outcome.OK: True, Outcome.DENIED: True, Outcome.ABSENT: False}.get(there)
+        if warning:
+            servers = msgspec.structs.replace(servers, warnings=(*servers.warnings, warning))
+        chroot_outcome = _read_znode(ensemble, health, chroot).outcome if chroot else Outcome.NOT_ASKED
+    exists = {Outcome.OK: True, Outcome.DENIED: True, Outcome.ABSENT: False}.get(chroot_outcome)
     return Found(health.topology.survey.ensemble, servers, exists)
 
 
 def wanted_by(ensemble: Ensemble, health: Health, *, tls: bool = False, voters_only: bool = False) -> Wanted:
     """What the user asked for, with what the inventory and the connection say about TLS."""
     hosts = ensemble.inventory.hosts
-    secure = {h.name: HostPort(h.address, h.secure_client_port) for h in hosts if h.posture.has_secure_port}
-    by_tls = ensemble.credentials.uses_tls or any(h.posture.clients for h in hosts)
+    secure_at = {
+        host.name: HostPort(host.address, host.secure_client_port) for host in hosts if host.posture.has_secure_port
+    }
     if ensemble.credentials.uses_tls:
-        named = (f for f in health.topology.survey.servers if "connect" in f.known_as and f.client)
-        secure |= {f.name: f.client for f in named if f.client is not None}
-    return Wanted(tls or by_tls, voters_only, secure)
+        named = (facts for facts in health.topology.survey.servers if "connect" in facts.known_as)
+        secure_at |= {facts.name: facts.client for facts in named if facts.client is not None}
+    needs_tls = tls or ensemble.credentials.uses_tls or any(host.posture.clients for host in hosts)
+    return Wanted(tls=needs_tls, voters_only=voters_only, secure_at=secure_at)
 
 
-def _one_ensemble(look: Watcher) -> Health:
-    """A survey with one leader and a quorum. Waits for an election to end."""
-    deadline = look.clock.monotonic() + ELECTION_S
-    while (wrong := why_no_string(health := look.watch_until_clear())) is not None:
-        if wrong.exit_code == 3 or look.clock.monotonic() > deadline:
-            raise wrong
-        sleep(look.clock, AGAIN_S)
-    return health
+def _wait_for_one_leader(watcher: Watcher) -> Health:
+    """A survey with one leader and a quorum. Waits for an election to end, but raises `Unsafe` at once."""
+    deadline = Deadline(ELECTION_S, watcher.clock)
+    while True:
+        health = watcher.watch_until_clear()
+        error = why_no_string(health)
+        if error is None:
+            return health
+        if isinstance(error, Unsafe) or deadline.is_over:
+            raise error
+        sleep(watcher.clock, AGAIN_S)
 
 
-def _last_run(ensemble: Ensemble, health: Health) -> tuple[LastRun | None, str]:
-    """The run in the ledger, and a warning if it cannot be read."""
+class _RunReading(NamedTuple):
+    """The run in the ledger, if there is one; or a warning that it cannot be read."""
+
+    run: LastRun | None = None
+    warning: str = ""
+
+
+def _last_run(ensemble: Ensemble, health: Health) -> _RunReading:
     if ledger_in(health.topology) is None:
-        return None, ""
-    fact = _read(ensemble, health, RUN)
+        return _RunReading()
+    fact = _read_znode(ensemble, health, RUN)
     if fact.outcome is Outcome.ABSENT or fact.value == b"":
-        return None, ""
-    problem = str(fact)
-    if fact.value is not None:
-        try:
-            run = msgspec.json.decode(fact.value, type=RunDocument)
-            if run.format <= FORMAT:
-                return LastRun(run.plan, run.state, run.head), ""
-            problem = f"written by zkprov {run.zkprov[:20]!r}"
-        except (msgspec.MsgspecError, ValueError, RecursionError) as error:
-            problem = str(error)
-    return None, f"the last run cannot be read, so servers that it adds or removes may be in the string: {problem}"
+        return _RunReading()
+    if fact.value is None:
+        return _unreadable_run(str(fact))
+
+    try:
+        run = msgspec.json.decode(fact.value, type=RunDocument)
+    except (msgspec.MsgspecError, ValueError, RecursionError) as error:
+        return _unreadable_run(str(error))
+    if run.format > FORMAT:
+        return _unreadable_run(f"written by zkprov {run.zkprov[:20]!r}")
+    return _RunReading(LastRun(run.plan, run.state, run.head))
 
 
-def _read(ensemble: Ensemble, health: Health, path: str) -> Fact[bytes]:
+def _unreadable_run(problem: str) -> _RunReading:
+    warning = f"the last run cannot be read, so servers that it adds or removes may be in the string: {problem}"
+    return _RunReading(warning=warning)
+
+
+def _read_znode(ensemble: Ensemble, health: Health, path: str) -> Fact[bytes]:
     """A znode as the leader has it, or else the first member that answers."""
-    leaders = {x.name for x in health.leaders}
-    members = sorted(health.topology.members, key=lambda f: f.name not in leaders)
+    leaders = {leader.name for leader in health.leaders}
+    leader_first = sorted(health.topology.members, key=lambda member: member.name not in leaders)
     fact = Fact[bytes](path)
-    for at in (f.client for f in members if f.serving and f.client is not None):
-        fact = ensemble.servers.read_znode(at, path, ensemble.timeout_s)
+    for member in leader_first:
+        if not member.serving or member.client is None:
+            continue
+        fact = ensemble.servers.read_znode(member.client, path, ensemble.timeout_s)
         if fact.outcome in (Outcome.OK, Outcome.ABSENT, Outcome.DENIED):
             break
     return fact

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import tempfile
 from collections.abc import Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -19,13 +18,16 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.observe.host.server_setup import Wanted, read_local_setup, read_remote_setup
 from zkprov.observe.target import is_local_address
-from zkprov.operations.discover.matching import matching_servers
+from zkprov.operations.discover.matching import election_addresses, matching_servers
 from zkprov.operations.discover.values import Member, is_ip, runs_member
+from zkprov.system.tasks import THREADS, at_once
 
 Hosts = dict[str, HostSetup]
-"""Name or address of a host, or empty for this machine → what it shows."""
+"""Name or address of a host, or `THIS_MACHINE` → what it shows."""
 Known = tuple[Server | None, ServerFacts | None]
-"""What the ports of an ensemble say about one member."""
+"""The line of one member, and what its ports answered."""
+THIS_MACHINE = ""
+"""Takes the place of a name or address for the host on which zkprov runs."""
 NO_SSH = HostSetup(problem="--ssh-user is missing", remedy="repeat this with --ssh-user USER")
 
 
@@ -38,108 +40,129 @@ class HostReader:
     def __init__(self, ensemble: Ensemble, access: Mapping[str, Any]) -> None:
         self._ensemble = ensemble
         self._access = access
-        self._read: Hosts = {}
+        self._setups: Hosts = {}
         self._wanted: dict[str, Wanted] = {}
-        self._hosts: dict[str, InventoryHost] = {}
+        self._ssh_hosts: dict[str, InventoryHost] = {}
 
     def members(self, known: Sequence[Known]) -> tuple[Member, ...]:
-        """Raises `NotHealthyError` if several processes of a host look like one member."""
-        with ThreadPoolExecutor(min(32, len(known) or 1)) as pool:
-            ways = list(pool.map(lambda one: self._ways_to(*one), known))
-            resolves = list(pool.map(lambda one: one[0] is None or bool(addresses_of(one[0].address.host)), known))
-        wanted = [wanted_for(*one) for one in known]
-        reaches = self._read_by_first_way(ways, wanted)
-        by_members = self._addresses_by_members([at for at in reaches if self._failed(at) and not addresses_of(at)])
-        reaches = [by_members.get(at, at) for at in reaches]
-        self._read_hosts(zip(reaches, wanted, strict=True))
-        found = []
-        for (line, facts), reach, here in zip(known, reaches, resolves, strict=True):
-            host = self._read[reach]
-            setup = only_server(reach or "this machine", host, line, facts.client if facts else None)
-            tunnel = bool(reach) and not (here and addresses_of(reach))
-            found.append(Member("", line, facts, reach, tunnel, host, setup))
-        return tuple(found)
+        """The members, still without names. Raises `NotHealthyError` if several processes of a host look like one."""
+        candidates = at_once(THREADS, self._candidate_addresses, known)
+        lines_resolve = at_once(THREADS, _resolves_here, [line for line, _ in known])
+        wanted = [wanted_for(line, facts) for line, facts in known]
+        reaches = self._read_first_reachable(candidates, wanted)
 
-    def _ways_to(self, line: Server | None, facts: ServerFacts | None) -> list[str]:
-        """The names and addresses by which SSH may reach a member's host, the best first. Empty text for this machine.
+        unresolved = [reach for reach in reaches if self._failed(reach) and not addresses_of(reach)]
+        resolved = self._resolve_on_another_host(unresolved)
+        reaches = [resolved.get(reach, reach) for reach in reaches]
+        self._read_hosts(zip(reaches, wanted, strict=True))
+
+        members = []
+        for (line, facts), reach, line_resolves in zip(known, reaches, lines_resolve, strict=True):
+            host = self._setups[reach]
+            client = facts.client if facts else None
+            setup = only_server(reach or "this machine", host, line, client)
+            tunnel = reach != THIS_MACHINE and not (line_resolves and addresses_of(reach))
+            members.append(Member(name="", line=line, facts=facts, reach=reach, tunnel=tunnel, host=host, setup=setup))
+        return tuple(members)
+
+    def _candidate_addresses(self, known: Known) -> list[str]:
+        """The names and addresses by which SSH may reach a member's host, the best first; or `THIS_MACHINE`.
 
         A name is tried even if it does not resolve here: `~/.ssh/config` may have a `ProxyJump` or a `HostName` for it.
         """
-        written = line.address.host if line and line.address.host not in WILDCARDS else ""
+        line, facts = known
+        in_line = line.address.host if line and line.address.host not in WILDCARDS else ""
         asked = facts.client.host if facts and facts.client else ""
         if not (facts and facts.up):
-            ways = [self._read_with(line), written or asked]
-        elif addresses_of(written) & addresses_of(asked):
-            ways = sorted([written, asked], key=is_ip)
+            candidates = [self._earlier_name(line), in_line or asked]
+        elif addresses_of(in_line) & addresses_of(asked):
+            candidates = sorted([in_line, asked], key=is_ip)
+        elif addresses_of(in_line):
+            candidates = [asked]
         else:
-            ways = [asked, "" if addresses_of(written) else written]
-        ways = list(dict.fromkeys(filter(None, ways))) or [""]
-        if not self._access:
-            return ["" if any(map(is_local_address, addresses_of(ways[0]))) else ways[0]]
-        return ways
+            candidates = [asked, in_line]
 
-    def _read_with(self, line: Server | None) -> str:
+        candidates = list(dict.fromkeys(filter(None, candidates))) or [THIS_MACHINE]
+        if self._access:
+            return candidates
+        is_local = any(map(is_local_address, addresses_of(candidates[0])))
+        return [THIS_MACHINE] if is_local else [candidates[0]]
+
+    def _earlier_name(self, line: Server | None) -> str:
         """The name by which the host of this member was read before its line was known; empty if it was not."""
-        for name, host in self._read.items():
-            if line and any(runs_member(one, line) for one in host.servers):
+        for name, host in self._setups.items():
+            if line and any(runs_member(server, line) for server in host.servers):
                 return name
         return ""
 
-    def _read_by_first_way(self, ways: Sequence[Sequence[str]], wanted: Sequence[Wanted]) -> list[str]:
-        """For each member, the first way that works; otherwise the first one."""
-        for number in range(max(map(len, ways), default=0)):
-            untried = [
-                (own[number], what)
-                for own, what in zip(ways, wanted, strict=True)
-                if number < len(own) and all(map(self._failed, own[:number]))
-            ]
-            self._read_hosts(untried)
-        return [next((at for at in own if not self._failed(at)), own[0]) for own in ways]
+    def _read_first_reachable(self, candidates: Sequence[Sequence[str]], wanted: Sequence[Wanted]) -> list[str]:
+        """For each member, the first of its candidate addresses that works; otherwise the first one."""
+        for attempt in range(max(map(len, candidates), default=0)):
+            to_try = []
+            for addresses, of_member in zip(candidates, wanted, strict=True):
+                if attempt < len(addresses) and all(map(self._failed, addresses[:attempt])):
+                    to_try.append((addresses[attempt], of_member))
+            self._read_hosts(to_try)
+        return [self._first_reached(addresses) for addresses in candidates]
 
-    def _failed(self, at: str) -> bool:
-        return bool(self._read[at].problem)
+    def _first_reached(self, addresses: Sequence[str]) -> str:
+        return next((address for address in addresses if not self._failed(address)), addresses[0])
 
-    def _addresses_by_members(self, names: Sequence[str]) -> dict[str, str]:
+    def _failed(self, address: str) -> bool:
+        return bool(self._setups[address].problem)
+
+    def _resolve_on_another_host(self, names: Sequence[str]) -> dict[str, str]:
         """Name → the address that it has on the host of another member."""
-        witness = next((host for at, host in self._hosts.items() if not self._failed(at)), None)
-        if not names or witness is None:
+        reachable = [host for address, host in self._ssh_hosts.items() if not self._failed(address)]
+        if not names or not reachable:
             return {}
-        (answer,) = self._ensemble.machines.reachability([(witness, ())], list(names))
-        return {name: next((a for a in found if not loopback(a)), name) for name, found in answer.names.items()}
+        (answer,) = self._ensemble.machines.reachability([(reachable[0], ())], list(names))
+        resolved = {}
+        for name, addresses in answer.names.items():
+            resolved[name] = next((address for address in addresses if not loopback(address)), name)
+        return resolved
 
     def _read_hosts(self, wanted: Iterable[tuple[str, Wanted]]) -> None:
+        """Read the hosts from which more is wanted than before."""
         before = dict(self._wanted)
-        for at, more in wanted:
-            known = self._wanted.get(at, more)
-            self._wanted[at] = Wanted(known.ports | more.ports, names=known.names | more.names)
-        missing = [at for at in self._wanted if self._wanted[at] != before.get(at)]
-        remote = [at for at in missing if at]
-        if "" in missing:
-            self._read[""] = read_local_setup(self._wanted[""])
+        for address, more in wanted:
+            so_far = self._wanted.get(address, more)
+            self._wanted[address] = Wanted(so_far.ports | more.ports, names=so_far.names | more.names)
+        to_read = [address for address in self._wanted if self._wanted[address] != before.get(address)]
+
+        if THIS_MACHINE in to_read:
+            self._setups[THIS_MACHINE] = read_local_setup(self._wanted[THIS_MACHINE])
+        remote = [address for address in to_read if address != THIS_MACHINE]
         if not self._access:
-            self._read |= dict.fromkeys(remote, NO_SSH)
+            self._setups |= dict.fromkeys(remote, NO_SSH)
         elif remote:
             hosts = _ssh_hosts(remote, self._access)
-            self._hosts |= {host.name: host for host in hosts}
-            self._read |= read_hosts(self._ensemble, [(host, self._wanted[host.name]) for host in hosts])
+            self._ssh_hosts |= {host.name: host for host in hosts}
+            self._setups |= read_hosts(self._ensemble, [(host, self._wanted[host.name]) for host in hosts])
+
+
+def _resolves_here(line: Server | None) -> bool:
+    return line is None or bool(addresses_of(line.address.host))
 
 
 def wanted_for(line: Server | None, facts: ServerFacts | None) -> Wanted:
     """The ports and names by which a member is found among the servers of its host."""
     clients = [facts.client] if facts and facts.client else []
-    places = [HostPort(at.host, at.election_port) for at in line.addresses] if line else clients
-    return Wanted(frozenset(at.port for at in places), names=frozenset(at.host for at in (*places, *clients)))
+    places = election_addresses(line) if line else clients
+    ports = frozenset(place.port for place in places)
+    names = frozenset(place.host for place in (*places, *clients))
+    return Wanted(ports, names=names)
 
 
 def only_server(name: str, host: HostSetup, line: Server | None, client: HostPort | None) -> ServerSetup | None:
     """The process that is this member, if one runs. Raises `NotHealthyError` if it is unknown which one that is."""
-    found = matching_servers(host, line, client)
-    if len(found) > 1:
+    servers = matching_servers(host, line, client)
+    if len(servers) > 1:
         member = f"server {line.id}" if line else f"the server at {client}"
-        processes = "; ".join(f"pid {one.pid} of {one.user}, on {one.zoo_cfg}" for one in found)
+        processes = "; ".join(f"pid {one.pid} of {one.user}, on {one.zoo_cfg}" for one in servers)
         remedy = "stop the process that is not the member, then repeat this command"
-        raise NotHealthyError(f"{len(found)} processes look like {member}: {processes}", place=name, remedy=remedy)
-    return found[0] if found else None
+        raise NotHealthyError(f"{len(servers)} processes look like {member}: {processes}", place=name, remedy=remedy)
+    return servers[0] if servers else None
 
 
 def _ssh_hosts(addresses: Iterable[str], access: Mapping[str, Any]) -> tuple[InventoryHost, ...]:
@@ -148,24 +171,25 @@ def _ssh_hosts(addresses: Iterable[str], access: Mapping[str, Any]) -> tuple[Inv
 
     with tempfile.TemporaryDirectory(prefix="zkprov-") as folder:
         file = Path(folder) / "hosts.yml"
-        file.write_text(yaml.safe_dump({"ungrouped": {"hosts": {at: dict(access) for at in addresses}}}))
+        hosts = {address: dict(access) for address in addresses}
+        file.write_text(yaml.safe_dump({"ungrouped": {"hosts": hosts}}))
         try:
             return read_inventory(str(file)).hosts
-        except BadInput as bad:
-            raise BadInput(bad.problem, remedy=bad.remedy.replace(str(file), "the inventory")) from None
+        except BadInput as error:
+            raise BadInput(error.problem, remedy=error.remedy.replace(str(file), "the inventory")) from None
 
 
 def read_hosts(ensemble: Ensemble, wanted: Sequence[tuple[InventoryHost, Wanted]]) -> Hosts:
     """Name → what the host shows. All hosts are read at once."""
-    with ThreadPoolExecutor(min(32, len(wanted) or 1)) as pool:
-        found = pool.map(lambda one: _read_host(ensemble, *one), wanted)
-        return dict(zip((host.name for host, _ in wanted), found, strict=True))
+    names = [host.name for host, _ in wanted]
+    setups = at_once(THREADS, lambda request: _read_host(ensemble, *request), wanted)
+    return dict(zip(names, setups, strict=True))
 
 
 def _read_host(ensemble: Ensemble, host: InventoryHost, wanted: Wanted) -> HostSetup:
-    if host.connection == "local":
+    if host.is_local:
         return read_local_setup(wanted)
     if not over_ssh(host):
-        what = f"zkprov cannot read files over ansible_connection {host.connection}"
-        return HostSetup(problem=what, remedy="use ssh or local")
+        problem = f"zkprov cannot read files over ansible_connection {host.connection}"
+        return HostSetup(problem=problem, remedy="use ssh or local")
     return read_remote_setup(ensemble.machines.connections, host, wanted)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from zkprov.model.text.printable import printable
@@ -13,12 +13,13 @@ from zkprov.operations.discover.plan import Draft
 
 WIDTH = 100
 _PLAIN = re.compile(r"[A-Za-z/][A-Za-z0-9/._@+-]*|\d{1,3}(\.\d{1,3}){3}|[1-9]\d*[kKmMgG]|4lw[a-z.]+")
+"""Texts that need no quotes in YAML, unless they are `_WORDS`."""
 _WORDS = re.compile(r"(?i)true|false|yes|no|on|off|null|y|n")
 """Words that YAML reads as something else than text."""
 
 
 def inventory_text(draft: Draft, path: str) -> str:
-    """`path`: the file that it will be, for its comments."""
+    """The text of the inventory. `path`: the name that its comments use for the file."""
     return "".join(f"{line}\n" for line in _lines(draft, path))
 
 
@@ -29,9 +30,19 @@ def _lines(draft: Draft, path: str) -> Iterator[str]:
     yield "  children:"
     yield f"    {_scalar(draft.group)}:"
     yield "      hosts:"
+    yield from _host_lines(draft)
+    yield "      vars:"
+    yield from _block(draft.shared, "        ")
+    yield from _comments("Missing:", draft.gaps)
+    yield from _comments("Passwords do not belong here. zkprov takes them from the environment:", draft.secrets)
+
+
+def _host_lines(draft: Draft) -> Iterator[str]:
+    """Each host on one line if it fits, otherwise as a block."""
     unread = {name for gap in draft.gaps if gap.blind for name in gap.servers}
+    some_were_read = len(unread) < len(draft.hosts)
     for name, variables in draft.hosts.items():
-        if name in unread and len(unread) < len(draft.hosts):
+        if name in unread and some_were_read:
             yield "        # not read: the values of the others are assumed"
         pairs = ", ".join(f"{_scalar(field)}: {_scalar(value)}" for field, value in variables.items())
         line = f"        {_scalar(name)}: {{{pairs}}}"
@@ -40,16 +51,13 @@ def _lines(draft: Draft, path: str) -> Iterator[str]:
         else:
             yield f"        {_scalar(name)}:"
             yield from _block(variables, "          ")
-    yield "      vars:"
-    yield from _block(draft.shared, "        ")
-    if draft.gaps:
-        yield "        # Missing:"
-        for gap in draft.gaps:
-            yield f"        # - {printable(str(gap))}"
-    if draft.secrets:
-        yield "        # Passwords do not belong here. zkprov takes them from the environment:"
-        for secret in draft.secrets:
-            yield f"        # - {printable(str(secret))}"
+
+
+def _comments(heading: str, items: Sequence[object]) -> Iterator[str]:
+    if items:
+        yield f"        # {heading}"
+    for item in items:
+        yield f"        # - {printable(str(item))}"
 
 
 def _block(variables: Mapping[str, Any], indent: str) -> Iterator[str]:

@@ -10,8 +10,8 @@ from zkprov.model.host.server_setup import HostSetup, ServerSetup
 
 def server_on(host: HostSetup, line: Server | None, client: HostPort | None) -> ServerSetup | None:
     """The one server of `matching_servers`; None if there is none, or more than one."""
-    found = matching_servers(host, line, client)
-    return found[0] if len(found) == 1 else None
+    servers = matching_servers(host, line, client)
+    return servers[0] if len(servers) == 1 else None
 
 
 def matching_servers(host: HostSetup, line: Server | None, client: HostPort | None) -> list[ServerSetup]:
@@ -19,49 +19,72 @@ def matching_servers(host: HostSetup, line: Server | None, client: HostPort | No
 
     They are found by the addresses and ports on which they listen. If these cannot be seen, their files must name them.
     """
+    return _matching_by_ports(host, line, client) or _matching_by_files(host, line, client)
+
+
+def election_addresses(line: Server) -> list[HostPort]:
+    return [HostPort(address.host, address.election_port) for address in line.addresses]
+
+
+def own_line_of(server: ServerSetup) -> Server | None:
+    """The line that the server's own files have for its id."""
+    if not server.acting or server.my_id is None:
+        return None
+    return server.acting.members.get(server.my_id)
+
+
+def _matching_by_ports(host: HostSetup, line: Server | None, client: HostPort | None) -> list[ServerSetup]:
     if line is not None:
-        elections = [HostPort(at.host, at.election_port) for at in line.addresses]
-        on_port = [one for one in host.servers if _has_port(one, elections)]
+        elections = election_addresses(line)
+        on_port = [server for server in host.servers if _has_port(server, elections)]
         # a member's own line may have a loopback address; then its client port shows which process it is
-        listening = [one for one in on_port if _listens(host, one, elections + ([client] if client else []))]
-    elif client is not None:
-        on_port = [one for one in host.servers if _has_port(one, [client])]
+        addresses = [*elections, client] if client else elections
+        return [server for server in on_port if _listens(host, server, addresses)]
+    if client is not None:
+        on_port = [server for server in host.servers if _has_port(server, [client])]
         # a server may serve its clients only on the host itself
-        listening = [one for one in on_port if _listens(host, one, [client])] or on_port
-    else:
-        listening = []
-    if listening:
-        return listening
-    unseen = [one for one in host.servers if one.ports is None]
-    by_files = [one for one in unseen if _files_agree(one, line, client)]
-    unread = [one for one in unseen if not one.settings]
-    return by_files or (unread if len(unread) == len(host.servers) == 1 else [])
+        return [server for server in on_port if _listens(host, server, [client])] or on_port
+    return []
+
+
+def _matching_by_files(host: HostSetup, line: Server | None, client: HostPort | None) -> list[ServerSetup]:
+    """Among the servers whose ports cannot be seen. The only server of a host matches if its files are unknown too."""
+    without_ports = [server for server in host.servers if server.ports is None]
+    if agreeing := [server for server in without_ports if _files_agree(server, line, client)]:
+        return agreeing
+    if len(host.servers) == 1:
+        return [server for server in without_ports if not server.settings]
+    return []
 
 
 def _has_port(server: ServerSetup, wanted: Iterable[HostPort]) -> bool:
-    return bool({at.port for at in wanted} & {at.port for at in server.ports or ()})
+    open_ports = {socket.port for socket in server.ports or ()}
+    return any(address.port in open_ports for address in wanted)
 
 
 def _listens(host: HostSetup, server: ServerSetup, wanted: Iterable[HostPort]) -> bool:
-    return any(
-        at.port == one.port and _is_reached(at.host, host.addresses.get(one.host, ()))
-        for one in wanted
-        for at in server.ports or ()
-    )
+    for address in wanted:
+        resolved = host.addresses.get(address.host, ())
+        if any(socket.port == address.port and _is_reached(socket.host, resolved) for socket in server.ports or ()):
+            return True
+    return False
 
 
-def _is_reached(listening: str, meant: tuple[str, ...]) -> bool:
-    """Whether other servers reach a socket on this address. `meant`: the host's addresses for the name that they use."""
+def _is_reached(listening: str, resolved: tuple[str, ...]) -> bool:
+    """Whether other servers reach a socket on this address. `resolved`: the host's addresses for the name that they use."""
     if listening in WILDCARDS:
         return True
+    if resolved:
+        return listening in resolved
     # behind NAT, the name means no address of the host itself
-    return listening in meant if meant else not loopback(listening)
+    return not loopback(listening)
 
 
 def _files_agree(server: ServerSetup, line: Server | None, client: HostPort | None) -> bool:
     if line is None:
         return client is not None and server.settings.get("clientPort") == str(client.port)
-    own = server.acting.members.get(server.my_id) if server.acting and server.my_id is not None else None
-    if own is None or own.id != line.id:
+    own_line = own_line_of(server)
+    if own_line is None or own_line.id != line.id:
         return False
-    return bool({at.election_port for at in own.addresses} & {at.election_port for at in line.addresses})
+    own_ports = {address.election_port for address in own_line.addresses}
+    return any(address.election_port in own_ports for address in line.addresses)

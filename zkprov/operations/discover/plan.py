@@ -6,12 +6,12 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from enum import StrEnum
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.server import WILDCARDS, loopback
+from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.disclosure import HIDDEN, public_value, without_passwords
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL, adopted_settings
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost
@@ -45,6 +45,8 @@ OF_NEW_SERVERS = ("release", "releases", "heap")
 PORTS = ("client_port", "client_host", "secure_client_port", "quorum_port", "election_port", "admin_port")
 ORDER = (*OF_HOST, *FOLDERS, *STARTED_BY, *OF_NEW_SERVERS, *PORTS, "admin_address", "tunnel")
 """The order in which an inventory has the values; all others follow."""
+ALWAYS_WRITTEN = ("id", "address", "data_log_dir")
+"""Values that are written even if they equal the default."""
 NOT_ON_THIS_MACHINE = ("user", "unit", "heap", "install_dir")
 """Values that zkprov uses only on hosts that it reaches over SSH."""
 LOCAL = {"ansible_connection": "local"}
@@ -98,103 +100,132 @@ def draft_of(
     """The inventory of these members, with what is missing in it. `known`: gaps that were found before."""
     security = security_of(members, wish.given)
     gaps = [*known, *security.gaps]
-    if wrong := [f"zkprov_{f}: {why}" for f, v in security.values.items() if (why := unfit(f, v))]:
-        gaps += [Gap((), what, "set TLS and SASL manually: see docs/security.md") for what in wrong]
-        security.values = {}
-    members = _with_folders(members, gaps)
-    hosts, shared = _divided({m.name: _values(m, live, security, unfit, gaps) for m in members})
+    _drop_unfit_security(security, unfit, gaps)
+    members = _with_known_folders(members, gaps)
+
+    by_member = {member.name: _member_values(member, live, security, unfit, gaps) for member in members}
+    hosts, shared = _divide(by_member)
     _keep_from_new_hosts(members, hosts, shared)
     shared |= {field: value for field, value in security.values.items() if value != DEFAULTS[field]}
-    shared |= _for_new_servers(members, wish, security, unfit, gaps)
-    variables = {f"zkprov_{field}": _written(value) for field, value in _ordered(shared).items()}
+    shared |= _release_values(members, unfit, gaps)
+    shared |= _setting_values(members, wish, security, unfit, gaps)
+
+    group_variables = _group_access(members, wish) | wish.files | _as_variables(_ordered(shared))
     if wish.stopped:
-        variables["zkprov_foreign_config_manager"] = STOPPED
+        group_variables["zkprov_foreign_config_manager"] = STOPPED
     else:
-        gaps.append(_manager(members, wish.stopped))
-    every = {m.name: {**_reach(m, members), **_named(m, hosts[m.name])} for m in members}
-    by_sasl = security.values.get("client_sasl") and security.values["sasl_super"]
-    if not security.values.get("super_dn") and not by_sasl:
-        security.secrets.insert(0, _super_user(members))
+        gaps.append(_config_manager_gap(members, wish.stopped))
+
     return Draft(
-        wish.group, every, {**_access(members, wish), **wish.files, **variables}, merged(gaps), tuple(security.secrets)
+        group=wish.group,
+        hosts={member.name: _host_variables(member, members, hosts[member.name]) for member in members},
+        shared=group_variables,
+        gaps=merged(gaps),
+        secrets=_needed_secrets(members, security),
     )
 
 
-def _with_folders(members: Sequence[Member], gaps: list[Gap]) -> Sequence[Member]:
+def _drop_unfit_security(security: Security, unfit: Unfit, gaps: list[Gap]) -> None:
+    """The values of TLS and SASL depend on each other. So all are dropped if one cannot be in an inventory."""
+    problems = []
+    for field, value in security.values.items():
+        if why := unfit(field, value):
+            problems.append(Gap((), f"zkprov_{field}: {why}", "set TLS and SASL manually: see docs/security.md"))
+    if problems:
+        gaps += problems
+        security.values = {}
+
+
+def _with_known_folders(members: Sequence[Member], gaps: list[Gap]) -> Sequence[Member]:
     """The members that can be in one inventory.
 
     Servers of one machine need folders of their own, so one whose folders are unknown is left out.
     """
-    machines = Counter(member.reach for member in members)
-    left_out = [m for m in members if machines[m.reach] > 1 and not (m.setup and m.setup.settings)]
+    servers_on = Counter(member.reach for member in members)
+    left_out = [member for member in members if servers_on[member.reach] > 1 and not member.settings]
     for member in left_out:
         gaps += unread(member)
         what = "it is not in the inventory, because it shares a machine and its folders are unknown"
         gaps.append(Gap((member.name,), what, "repeat this when it runs"))
-    return [m for m in members if m not in left_out]
+    return [member for member in members if member not in left_out]
 
 
-def _values(member: Member, live: Members | None, security: Security, unfit: Unfit, gaps: list[Gap]) -> Values:
+def _member_values(member: Member, live: Members | None, security: Security, unfit: Unfit, gaps: list[Gap]) -> Values:
     values = values_of(member, live)
-    if not TlsMode(security.values.get("posture", TlsMode.PLAIN)).has_secure_port:
+    if not security.tls_mode.has_secure_port:
         values.pop("secure_client_port", None)
-    gaps += _add_start(member, values, unfit)
+    gaps += _add_start_values(member, values, unfit)
+
     for field, value in tuple(values.items()):
-        if value is not None and (why := unfit(field, value)):
+        why = "" if value is None else unfit(field, value)
+        if why:
             del values[field]
             gaps.append(Gap((member.name,), f"zkprov_{field}: {why}", "zkprov cannot use this value"))
     gaps += unread(member)
     return _ordered(values)
 
 
-def _for_new_servers(
-    members: Sequence[Member], wish: Wish, security: Security, unfit: Unfit, gaps: list[Gap]
-) -> Values:
-    """The members' release with its archive, and their settings in zoo.cfg."""
-    found: Values = {}
+def _release_values(members: Sequence[Member], unfit: Unfit, gaps: list[Gap]) -> Values:
+    """The members' release, and the archives for new servers."""
+    values: Values = {}
     releases = sorted({release for release in map(running_release, members) if not unfit("release", release)})
     if len(releases) == 1:
-        found["release"] = releases[0]
+        values["release"] = releases[0]
     elif releases:
         gaps.append(Gap((), f"the members run {' and '.join(releases)}", "set zkprov_release after the upgrade"))
     else:
         gaps.append(Gap((), "the release of the members", "set zkprov_release, and its archive in zkprov_releases"))
+
     # on this machine, zkprov installs no archives
-    if all(member.reach for member in members) and (needed := needed_releases(releases)):
-        found["releases"] = release_entries(needed)
+    all_are_remote = all(member.reach for member in members)
+    needed = needed_releases(releases) if all_are_remote else ()
+    if needed:
+        values["releases"] = release_entries(needed)
         gaps += map(missing_checksum, needed)
+    return values
+
+
+def _setting_values(members: Sequence[Member], wish: Wish, security: Security, unfit: Unfit, gaps: list[Gap]) -> Values:
+    """The members' settings in zoo.cfg, for new servers. Of those with hidden values, only the names are written."""
     settings = new_server_settings(common_settings(members), wish.usual, security.values)
     settings = {key: value for key, value in settings.items() if HIDDEN not in value}
-    kept = hidden_settings(members)
-    odd = [key for key, value in settings.items() if unfit("settings", {key: value})]
-    odd += [key for key in kept if unfit("kept_settings", [key])]
-    if odd:
-        gaps.append(Gap((), f"the settings {', '.join(odd)}", "copy them from zoo.cfg to zkprov_settings"))
-    if fit := {key: value for key, value in settings.items() if key not in odd}:
-        found["settings"] = fit
-    if names := [key for key in kept if key not in odd]:
-        found["kept_settings"] = names
-    return found
+    hidden = hidden_settings(members)
+
+    unusable = [key for key, value in settings.items() if unfit("settings", {key: value})]
+    unusable += [key for key in hidden if unfit("kept_settings", [key])]
+    if unusable:
+        gaps.append(Gap((), f"the settings {', '.join(unusable)}", "copy them from zoo.cfg to zkprov_settings"))
+
+    values: Values = {}
+    if usable := {key: value for key, value in settings.items() if key not in unusable}:
+        values["settings"] = usable
+    if kept := [key for key in hidden if key not in unusable]:
+        values["kept_settings"] = kept
+    return values
 
 
-def _access(members: Sequence[Member], wish: Wish) -> dict[str, Any]:
-    if not any(m.reach for m in members):
-        return LOCAL
-    return {**wish.access, "ansible_become": False} if any(m.host.no_sudo for m in members) else wish.access
+def _group_access(members: Sequence[Member], wish: Wish) -> dict[str, Any]:
+    """Ansible's variables for reaching the hosts."""
+    if not any(member.reach for member in members):
+        return dict(LOCAL)
+    if any(member.host.no_sudo for member in members):
+        return {**wish.access, "ansible_become": False}
+    return wish.access
 
 
 def merged(gaps: Iterable[Gap]) -> tuple[Gap, ...]:
     """The same gaps, with servers that lack the same thing in one of them."""
-    found: dict[tuple[str, str, bool], Gap] = {}
+    servers_with: dict[Gap, list[str]] = {}
     for gap in gaps:
-        before = found.get(key := (gap.what, gap.how, gap.blind))
-        servers = (*(before.servers if before else ()), *gap.servers)
-        found[key] = msgspec.structs.replace(gap, servers=tuple(dict.fromkeys(servers)))
-    return tuple(found.values())
+        without_servers = msgspec.structs.replace(gap, servers=())
+        servers_with.setdefault(without_servers, []).extend(gap.servers)
+    return tuple(
+        msgspec.structs.replace(gap, servers=tuple(dict.fromkeys(servers))) for gap, servers in servers_with.items()
+    )
 
 
-def _add_start(member: Member, values: Values, unfit: Unfit) -> Iterator[Gap]:
-    """Add what starts and stops the server, if it is not a systemd unit that zkprov can use."""
+def _add_start_values(member: Member, values: Values, unfit: Unfit) -> Iterator[Gap]:
+    """Add what starts and stops the server, if it is not a systemd unit that zkprov can use. Yields a gap if it cannot."""
     setup = member.setup
     if setup is None or setup.contained:
         return
@@ -220,60 +251,88 @@ def unread(member: Member) -> Iterator[Gap]:
     """What is missing because the host, or the server's files, could not be read."""
     host = member.host
     setup = member.setup
-    own = (member.name,)
+    servers = (member.name,)
     if host.no_sudo:
-        yield Gap(own, f"zkprov cannot become root there: {host.no_sudo}", host.remedy)
+        yield Gap(servers, f"zkprov cannot become root there: {host.no_sudo}", host.remedy)
     if setup is None and host.problem:
-        yield Gap(own, f"the host was not read: {host.problem}", host.remedy, blind=True)
+        yield Gap(servers, f"the host was not read: {host.problem}", host.remedy, blind=True)
+    elif setup is None and host.hidden:
+        yield Gap(servers, "the host hides the processes of other users", "read it as root", blind=True)
     elif setup is None:
-        what = "the host hides the processes of other users" if host.hidden else "no server with these ports runs there"
-        yield Gap(own, what, "read it as root" if host.hidden else "start the server, then repeat this", blind=True)
+        yield Gap(servers, "no server with these ports runs there", "start the server, then repeat this", blind=True)
     elif setup.contained:
-        yield Gap(own, "the server runs in a container", "zkprov checks it, but does not change it")
+        yield Gap(servers, "the server runs in a container", "zkprov checks it, but does not change it")
     elif not setup.settings:
-        yield Gap(own, f"zoo.cfg was not read: {setup.problem}", "read it as root", blind=True)
+        yield Gap(servers, f"zoo.cfg was not read: {setup.problem}", "read it as root", blind=True)
 
 
-def _manager(members: Sequence[Member], stopped: bool | None) -> Gap:
-    said = next((f"{m.name}'s zoo.cfg says: {m.setup.managed}" for m in members if m.setup and m.setup.managed), "")
-    what, none = ("writes", "once none does") if stopped is False else ("may write", "if none does")
-    what = f"another program {what} zoo.cfg"
-    how = f"{none}, set zkprov_foreign_config_manager: {STOPPED}"
-    return Gap((), f"{what} ({said})" if said else what, how)
+def _config_manager_gap(members: Sequence[Member], stopped: bool | None) -> Gap:
+    """`stopped`: see `Wish`."""
+    if stopped is False:
+        what = "another program writes zoo.cfg"
+        when = "once none does"
+    else:
+        what = "another program may write zoo.cfg"
+        when = "if none does"
+
+    for member in members:
+        if member.setup and member.setup.managed:
+            what += f" ({member.name}'s zoo.cfg says: {member.setup.managed})"
+            break
+    return Gap((), what, f"{when}, set zkprov_foreign_config_manager: {STOPPED}")
 
 
-def _super_user(members: Sequence[Member]) -> Secret:
-    if any(m.setup and m.setup.super_digest for m in members):
+def _needed_secrets(members: Sequence[Member], security: Security) -> tuple[Secret, ...]:
+    """The super user's password comes first, unless a certificate or a SASL user makes zkprov the super user."""
+    is_super_by_sasl = security.values.get("client_sasl") and security.values["sasl_super"]
+    if security.values.get("super_dn") or is_super_by_sasl:
+        return tuple(security.secrets)
+    return (_super_user_secret(members), *security.secrets)
+
+
+def _super_user_secret(members: Sequence[Member]) -> Secret:
+    if any(member.setup and member.setup.super_digest for member in members):
         return Secret(SUPER_USER, f"{SUPER_PASSWORD}; ask the person who set superDigest")
-    if any(m.setup and m.setup.settings for m in members):
+    if any(member.settings for member in members):
         return Secret(SUPER_USER, f"{SUPER_PASSWORD}; there is none yet: choose one, and `zkprov adopt` sets it")
     return Secret(SUPER_USER, SUPER_PASSWORD)
 
 
-def _divided(found: Mapping[str, Values]) -> tuple[dict[str, Values], Values]:
-    """The values of each host, and those that all hosts share. Defaults are left out.
+class _DividedValues(NamedTuple):
+    """The values of each host, by its name, and those that all hosts share."""
 
-    A host whose value is unknown gets that of the others, if they agree.
-    """
-    hosts: dict[str, Values] = {name: {} for name in found}
+    hosts: dict[str, Values]
+    shared: Values
+
+
+def _divide(by_host: Mapping[str, Values]) -> _DividedValues:
+    """Defaults are left out. A host whose value is unknown gets that of the others, if they agree."""
+    fields = list(dict.fromkeys(field for values in by_host.values() for field in values))
+    logs_are_with_data = all(values.get("data_log_dir") == values.get("data_dir") for values in by_host.values())
+    if logs_are_with_data:
+        fields = [field for field in fields if field != "data_log_dir"]
+    never_shared = [*OF_HOST]
+    if "config_file" in fields:
+        # a new server gets zkprov's own unit, also on a host with Kafka's packages
+        never_shared += ["config_file", "unit"]
+
+    hosts: dict[str, Values] = {name: {} for name in by_host}
     shared: Values = {}
-    if all(v.get("data_log_dir") == v.get("data_dir") for v in found.values()):
-        found = {name: {f: v for f, v in values.items() if f != "data_log_dir"} for name, values in found.items()}
-    # a new server gets zkprov's own unit, also on a host with Kafka's packages
-    unshared = [*OF_HOST]
-    if any("config_file" in values for values in found.values()):
-        unshared += ["config_file", "unit"]
-    for field in dict.fromkeys(f for values in found.values() for f in values):
-        known = {name: values[field] for name, values in found.items() if field in values}
-        first = next(iter(known.values()))
-        if field not in unshared and all(value == first for value in known.values()):
-            if first != DEFAULTS[field] or field == "data_log_dir":
-                shared[field] = first
+    for field in fields:
+        known = {name: values[field] for name, values in by_host.items() if field in values}
+        first, *others = known.values()
+        if field not in never_shared and all(other == first for other in others):
+            shared |= _unless_default(field, first)
         elif field not in OF_NEW_SERVERS:
             for name, value in known.items():
-                if value != DEFAULTS[field] or field in (*OF_HOST[:2], "data_log_dir"):
-                    hosts[name][field] = value
-    return hosts, shared
+                hosts[name] |= _unless_default(field, value)
+    return _DividedValues(hosts, shared)
+
+
+def _unless_default(field: str, value: Any) -> Values:
+    if value == DEFAULTS[field] and field not in ALWAYS_WRITTEN:
+        return {}
+    return {field: value}
 
 
 def _keep_from_new_hosts(members: Sequence[Member], hosts: dict[str, Values], shared: Values) -> None:
@@ -285,43 +344,50 @@ def _keep_from_new_hosts(members: Sequence[Member], hosts: dict[str, Values], sh
         fields.append("user")
     moved = {field: shared.pop(field) for field in fields if field in shared}
     for member in members:
-        # only a host that was not read gets the commands of the others
-        own = {
-            field: value for field, value in moved.items() if field not in COMMANDS or _may_use(member, field, value)
-        }
+        own = {field: value for field, value in moved.items() if _may_use(member, field, value)}
         hosts[member.name] = _ordered(hosts[member.name] | own)
 
 
-def _may_use(member: Member, field: str, command: str) -> bool:
-    return member.setup is None or commands_of(member.setup).get(field) == command
+def _may_use(member: Member, field: str, value: Any) -> bool:
+    """Only a host that was not read gets the commands of the others."""
+    if field not in COMMANDS or member.setup is None:
+        return True
+    return bool(commands_of(member.setup).get(field) == value)
 
 
 def _ordered(values: Values) -> Values:
-    return dict(sorted(values.items(), key=lambda one: ORDER.index(one[0]) if one[0] in ORDER else len(ORDER)))
+    listed = {field: values[field] for field in ORDER if field in values}
+    return listed | values
 
 
-def _reach(member: Member, members: Sequence[Member]) -> dict[str, Any]:
+def _host_variables(member: Member, members: Sequence[Member], values: Values) -> dict[str, Any]:
+    """The variables of one host. `zkprov_address` is left out if it is how the host is reached."""
+    values = dict(values)
+    if values.get("address") == (member.reach or member.name):
+        del values["address"]
+    return _host_access(member, members) | _as_variables(values)
+
+
+def _host_access(member: Member, members: Sequence[Member]) -> dict[str, Any]:
     """How one host is reached, if that is not how the others are."""
     if not member.reach:
-        return LOCAL if any(m.reach for m in members) else {}
+        return LOCAL if any(other.reach for other in members) else {}
     return {"ansible_host": member.reach} if member.reach != member.name else {}
 
 
-def _named(member: Member, values: Values) -> dict[str, Any]:
-    """The variables of one host. `zkprov_address` is left out if it is how the host is reached."""
-    usual = member.reach or member.name
-    return {f"zkprov_{f}": _written(v) for f, v in values.items() if f != "address" or v != usual}
+def _as_variables(values: Values) -> dict[str, Any]:
+    return {f"zkprov_{field}": _yaml_value(value) for field, value in values.items()}
 
 
-def _written(value: Any) -> Any:
+def _yaml_value(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: _as_typed(one) for key, one in value.items()}
+        return {key: _yaml_setting(setting) for key, setting in value.items()}
     if isinstance(value, StrEnum):
         return str(value)
     return 0 if value is None else value
 
 
-def _as_typed(setting: str | dict[str, str]) -> Any:
+def _yaml_setting(setting: str | dict[str, str]) -> Any:
     """A setting of zoo.cfg as people write it in YAML: numbers and `true` without quotes."""
     if isinstance(setting, dict):
         return setting
@@ -336,75 +402,101 @@ def wrong_values(
     """The variables that contradict the running servers, in the order of the hosts."""
     members = [member for _, member in hosts]
     security = security_of(members, given)
-    real = common_settings(members) | without_passwords(common_withheld(members))
-    common = new_server_settings(real, usual, security.values)
-    read = any(m.setup and m.setup.settings for m in members)
-    secured = {"posture": TlsMode.PLAIN, "quorum_sasl": False, **security.values} if read and not security.gaps else {}
-    found = []
+    real_settings = common_settings(members) | without_passwords(common_withheld(members))
+    settings = new_server_settings(real_settings, usual, security.values)
+
+    security_values: Values = {}
+    if any(member.settings for member in members) and not security.gaps:
+        security_values = {"posture": TlsMode.PLAIN, "quorum_sasl": False, **security.values}
+
+    wrong: list[WrongValue] = []
     for host, member in hosts:
-        running = {**values_of(member, live), **secured}
-        for field, right in running.items():
-            own = getattr(host, field)
-            if field == "further_addresses" and own is None:
-                own = ()
-            if own != right and not _agree(host, member, field, right):
-                found.append(WrongValue(host.name, f"zkprov_{field}", _text(own), _text(right)))
-        found += _wrong_start(host, member)
-        written = {**usual, **host.posture_settings, **host.settings, **adopted_settings(host, common, [LISTEN_ON_ALL])}
-        for key, value in common.items():
-            is_kept = key in host.kept_settings and key not in written
-            if HIDDEN in value or is_kept or plain(written.get(key, "")) == plain(value):
-                continue
-            listed = public_value(key, written[key]) if key in written else "not set"
-            found.append(WrongValue(host.name, f"zkprov_settings: {key}", listed, public_value(key, value)))
-    return tuple(found)
+        wrong += _wrong_fields(host, member, values_of(member, live) | security_values)
+        wrong += _missing_commands(host, member)
+        wrong += _wrong_settings(host, settings, usual)
+    return tuple(wrong)
 
 
-def _wrong_start(host: InventoryHost, member: Member) -> Iterator[WrongValue]:
+def _wrong_fields(host: InventoryHost, member: Member, running: Values) -> Iterator[WrongValue]:
+    for field, value in running.items():
+        listed = getattr(host, field)
+        if field == "further_addresses" and listed is None:
+            listed = ()
+        if listed != value and not _may_differ(host, member, field, value):
+            yield WrongValue(host.name, f"zkprov_{field}", inventory=_as_text(listed), running=_as_text(value))
+
+
+def _missing_commands(host: InventoryHost, member: Member) -> Iterator[WrongValue]:
     """The commands that the inventory lacks for a server without a unit of its own."""
     setup = member.setup
-    if setup is None or setup.unit or host.start_command or host.connection == "local":
+    if setup is None or setup.unit or not host.has_unit:
         return
     for field, command in commands_of(setup).items():
-        yield WrongValue(host.name, f"zkprov_{field}", "not set", command)
+        yield WrongValue(host.name, f"zkprov_{field}", inventory="not set", running=command)
 
 
-def _agree(host: InventoryHost, member: Member, field: str, right: Any) -> bool:
-    """Whether another value is right too, or is the operator's choice."""
-    setup = member.setup
-    line = member.line
+def _wrong_settings(host: InventoryHost, running: dict[str, str], usual: Mapping[str, str]) -> Iterator[WrongValue]:
+    """The members' settings that a zoo.cfg from this inventory would not have."""
+    written = {**usual, **host.posture_settings, **host.settings, **adopted_settings(host, running, [LISTEN_ON_ALL])}
+    for key, value in running.items():
+        is_kept = key in host.kept_settings and key not in written
+        if HIDDEN in value or is_kept or plain(written.get(key, "")) == plain(value):
+            continue
+        listed = public_value(key, written[key]) if key in written else "not set"
+        yield WrongValue(host.name, f"zkprov_settings: {key}", inventory=listed, running=public_value(key, value))
+
+
+def _may_differ(host: InventoryHost, member: Member, field: str, running: Any) -> bool:  # noqa: C901, PLR0911 - a table by field
+    """Whether the inventory's value is right too, or is the operator's choice."""
     match field:
         case "java" | "heap" | "release":
-            return True  # for new servers
-        case "install_dir":
-            taken = member.host.install_dir_taken and host.install_dir == DEFAULTS[field]
-            return (
-                bool(host.why_no_switch) or host.connection == "local" or not (taken or (setup and setup.install_dir))
-            )
+            return True  # these are for new servers
         case "id" | "quorum_group" | "quorum_weight":
             return getattr(host, field) is None
+        case "install_dir":
+            return _install_dir_may_differ(host, member)
         case "address":
-            return line is not None and (
-                host.address in {a.host for a in line.addresses} or line.address.host in WILDCARDS
-            )
+            return _address_fits(host, member.line)
         case "further_addresses":
-            return line is not None and host.has_addresses_of(line)
+            return member.line is not None and host.has_addresses_of(member.line)
         case "client_host":
-            return right in (None, host.address) and host.client_host in (None, host.address, *WILDCARDS)
+            return running in (None, host.address) and host.client_host in (None, host.address, *WILDCARDS)
         case "client_port":
             return host.posture.clients
         case "secure_client_port":
             return not host.posture.has_secure_port
         case "config_dir" | "config_file":
-            return setup is not None and any(f in setup.same for f in (host.zoo_cfg, f"{host.config_dir}/zoo.cfg"))
-        case "user" | "unit":
-            return host.connection == "local" or (field == "unit" and bool(host.start_command))
+            return _names_same_zoo_cfg(host, member)
+        case "user":
+            return host.is_local
+        case "unit":
+            return not host.has_unit
         case "admin_address":
-            return host.admin_address is None or loopback(str(right))
+            return host.admin_address is None or loopback(str(running))
     return False
 
 
-def _text(value: Any) -> str:
+def _install_dir_may_differ(host: InventoryHost, member: Member) -> bool:
+    if not host.installs_releases:
+        return True
+    default_is_taken = member.host.install_dir_taken and host.install_dir == DEFAULTS["install_dir"]
+    server_has_own = member.setup is not None and bool(member.setup.install_dir)
+    return not default_is_taken and not server_has_own
+
+
+def _address_fits(host: InventoryHost, line: Server | None) -> bool:
+    if line is None:
+        return False
+    return line.address.host in WILDCARDS or any(address.host == host.address for address in line.addresses)
+
+
+def _names_same_zoo_cfg(host: InventoryHost, member: Member) -> bool:
+    """Whether the inventory has another path to the server's file, such as a link."""
+    paths = (host.zoo_cfg, f"{host.config_dir}/zoo.cfg")
+    return member.setup is not None and any(path in member.setup.same for path in paths)
+
+
+def _as_text(value: Any) -> str:
     """A value as text: `0` for no port, `true` for True."""
     if value is None:
         return "0"

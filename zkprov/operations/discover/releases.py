@@ -15,7 +15,10 @@ def needed_releases(running: Iterable[str]) -> tuple[Release, ...]:
     """The releases that run. One that is too old for changes is replaced by those that `adopt` installs for it."""
     needed: set[Release] = set()
     for release in filter(None, map(Release.read, running)):
-        needed.update((release,) if release.allows_membership_changes else path_to_changes(release))
+        if release.allows_membership_changes:
+            needed.add(release)
+        else:
+            needed.update(path_to_changes(release))
     return tuple(sorted(needed))
 
 

@@ -3,25 +3,34 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
 import msgspec
 
 from zkprov.checks.cluster.topology import ServerStanding, Topology, topology_of
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.templates import DEFAULTS, OF_VOTERS
 from zkprov.inventory.ansible import OPENINGS
 from zkprov.inventory.validators import READERS
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
-from zkprov.model.errors import NotHealthyError
+from zkprov.model.errors import NotHealthyError, Remedy
 from zkprov.model.host.server_setup import HostSetup
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.observe.host.server_setup import Wanted
-from zkprov.operations.discover.host_reader import HostReader, Hosts, Known, only_server, read_hosts, wanted_for
+from zkprov.operations.discover.host_reader import (
+    THIS_MACHINE,
+    HostReader,
+    Hosts,
+    Known,
+    only_server,
+    read_hosts,
+    wanted_for,
+)
 from zkprov.operations.discover.matching import server_on
 from zkprov.operations.discover.values import (
     Gap,
@@ -32,6 +41,7 @@ from zkprov.operations.discover.values import (
     members_on_disks,
     named,
 )
+from zkprov.system.tasks import THREADS
 
 USUAL = {**DEFAULTS, **OF_VOTERS}
 """The settings that zkprov's template writes into zoo.cfg."""
@@ -53,28 +63,35 @@ def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> Found:
     was found, or if every host refuses the login.
     """
     topology = topology_of(ensemble.surveys.take_patiently())
-    live = topology.live if topology.live and topology.live.servers else None
-    asked = [f for f in topology.survey.servers if "connect" in f.known_as]
-    lines = _lines(topology, live) if live else [(None, f) for f in asked]
+    asked = [facts for facts in topology.survey.servers if "connect" in facts.known_as]
     reader = HostReader(ensemble, access)
-    members = reader.members(lines)
-    if live is None and (live := members_on_disks(m.setup for m in members)):
-        # without a quorum, no server reports the others
-        members = reader.members([(line, None) for line in live.servers])
-    known_lines = [line_by_others(member, members) for member in members]
-    if known_lines != [member.line for member in members]:
-        members = reader.members([(line, m.facts) for line, m in zip(known_lines, members, strict=True)])
-    _check_found(members, asked, access)
-    return Found(
-        _asked_again(ensemble, named(members)), live, tuple(_no_members(topology, asked)) if lines[0][0] else ()
-    )
+
+    gaps: tuple[Gap, ...] = ()
+    live = _reported_configuration(topology)
+    if live is not None:
+        members = reader.members([(line, topology.member(line.id)) for line in live.servers])
+        gaps = tuple(_gaps_of_non_members(topology, asked))
+    else:
+        # without a quorum, no server reports the others, but their files name them
+        members = reader.members([(None, facts) for facts in asked])
+        live = members_on_disks(member.setup for member in members)
+        if live is not None:
+            members = reader.members([(line, None) for line in live.servers])
+
+    corrected: list[Known] = [(line_by_others(member, members), member.facts) for member in members]
+    if [line for line, _ in corrected] != [member.line for member in members]:
+        members = reader.members(corrected)
+
+    _check_login(members, access)
+    _check_any_server(members, asked)
+    return Found(_ask_silent_members(ensemble, named(members)), live, gaps)
 
 
-def _lines(topology: Topology, live: Members) -> list[Known]:
-    return [(line, topology.member(line.id)) for line in live.servers]
+def _reported_configuration(topology: Topology) -> Members | None:
+    return topology.live if topology.live and topology.live.servers else None
 
 
-def _no_members(topology: Topology, asked: Sequence[ServerFacts]) -> Iterator[Gap]:
+def _gaps_of_non_members(topology: Topology, asked: Sequence[ServerFacts]) -> Iterator[Gap]:
     for facts in asked:
         if topology.standing[facts.name] is ServerStanding.MEMBER:
             continue
@@ -84,107 +101,153 @@ def _no_members(topology: Topology, asked: Sequence[ServerFacts]) -> Iterator[Ga
             yield Gap((), f"no member serves clients at {facts.name}", "check its name and port")
 
 
-def _asked_again(ensemble: Ensemble, members: tuple[Member, ...]) -> tuple[Member, ...]:
+def _ask_silent_members(ensemble: Ensemble, members: tuple[Member, ...]) -> tuple[Member, ...]:
     """The members, with answers of those whose client ports only their hosts have shown.
 
     One that is silent here, although it listens, is reached over SSH from then on.
     """
-    known = [port for m in members if (port := for_clients(m).get("client_port"))]
-    at = {
-        m.name: HostPort(m.reach, for_clients(m).get("client_port", known[0]))
-        for m in members
-        if known and m.reach and not (m.facts and m.facts.up)
-    }
-    if not at or ensemble.credentials.uses_tls:
+    addresses = _addresses_of_silent(members)
+    if not addresses or ensemble.credentials.uses_tls:
         return members
-    with Ensemble.connected(tuple(at.values()), timeout_s=ensemble.timeout_s) as again:
-        found = {f.client: f for f in again.survey().servers}
-    asked = []
-    for member in members:
-        facts = found.get(at[member.name]) if member.name in at else member.facts
+    with Ensemble.connected(tuple(addresses.values()), timeout_s=ensemble.timeout_s) as silent:
+        answers = {facts.client: facts for facts in silent.survey().servers}
+
+    def with_answer(member: Member) -> Member:
+        if member.name not in addresses:
+            return member
+        member = msgspec.structs.replace(member, facts=answers.get(addresses[member.name]))
         listens = member.setup is not None and bool(member.setup.ports)
-        closed = member.name in at and listens and not (facts and facts.up)
-        asked.append(msgspec.structs.replace(member, facts=facts, tunnel=member.tunnel or closed))
-    return tuple(asked)
+        if listens and not member.answers:
+            return msgspec.structs.replace(member, tunnel=True)
+        return member
+
+    return tuple(map(with_answer, members))
 
 
-def _check_found(members: Sequence[Member], asked: Sequence[ServerFacts], access: Mapping[str, Any]) -> None:
-    """Raises `NotHealthyError` if there is nothing to write down, with the most probable mistake."""
-    if access and members and all(m.host.problem for m in members):
-        first = members[0]
-        user = access["ansible_user"]
-        log_in = shell_command("ssh {}@{} true", user, first.reach)
-        remedy = f"{log_in}  must work; name another user with --ssh-user, a key with --ssh-key"
-        remedy += "\nfor another known_hosts file: export ANSIBLE_SSH_COMMON_ARGS='-o UserKnownHostsFile=FILE'"
-        raise NotHealthyError(f"no host could be read over SSH: {first.host.problem}", remedy=remedy)
-    if any(m.line or m.setup or (m.facts and m.facts.up) for m in members):
+def _addresses_of_silent(members: Sequence[Member]) -> dict[str, HostPort]:
+    """Name → client address of each remote member that has not answered. An unknown port is that of another member."""
+    ports = [for_clients(member).get("client_port") for member in members]
+    usual_port = next(filter(None, ports), None)
+    if usual_port is None:
+        return {}
+    silent = [member for member in members if member.reach and not member.answers]
+    return {
+        member.name: HostPort(member.reach, for_clients(member).get("client_port", usual_port)) for member in silent
+    }
+
+
+def _check_login(members: Sequence[Member], access: Mapping[str, Any]) -> None:
+    """Raises `NotHealthyError` if SSH was tried, and no host could be read."""
+    if not access or not members or not all(member.host.problem for member in members):
         return
-    reasons = "; ".join(dict.fromkeys(str(f.srvr) for f in asked))
-    others = _others({m.reach or "this machine": m.host for m in members})
-    remedy = "check names and ports. The client port is clientPort in zoo.cfg, usually 2181"
-    if any(m.host.hostname and m.reach for m in members):
-        remedy = "no server runs there: start it, or name the host of another member"
-    if others:
+    first = members[0]
+    log_in = shell_command("ssh {}@{} true", access["ansible_user"], first.reach)
+    remedy = (
+        NarrowSuggestion(log_in, "must work; name another user with --ssh-user, a key with --ssh-key"),
+        manual_step("for another known_hosts file: export ANSIBLE_SSH_COMMON_ARGS='-o UserKnownHostsFile=FILE'"),
+    )
+    raise NotHealthyError(f"no host could be read over SSH: {first.host.problem}", remedy=remedy)
+
+
+def _check_any_server(members: Sequence[Member], asked: Sequence[ServerFacts]) -> None:
+    """Raises `NotHealthyError` if no server was found, with the most probable mistake."""
+    if any(member.line or member.setup or member.answers for member in members):
+        return
+    if others := _other_servers({member.reach or "this machine": member.host for member in members}):
         remedy = f"name the client port of the server that you mean. These run there: {others}"
+    elif any(member.host.hostname and member.reach for member in members):
+        remedy = "no server runs there: start it, or name the host of another member"
+    else:
+        remedy = "check names and ports. The client port is clientPort in zoo.cfg, usually 2181"
+    reasons = "; ".join(dict.fromkeys(str(facts.srvr) for facts in asked))
     raise NotHealthyError(f"no ZooKeeper server answers: {reasons}", remedy=remedy)
 
 
-def _others(hosts: Hosts) -> str:
+def _other_servers(hosts: Hosts) -> str:
     """The servers that run on these hosts and were not asked for."""
-    found = [f"{name}: {other}" for name, host in hosts.items() for other in host.others]
-    return "; ".join(found[:MOST_OTHERS]) + ("; …" if len(found) > MOST_OTHERS else "")
+    servers = [f"{name}: {other}" for name, host in hosts.items() for other in host.others]
+    if len(servers) > MOST_OTHERS:
+        servers = [*servers[:MOST_OTHERS], "…"]
+    return "; ".join(servers)
 
 
 def find_hosts(ensemble: Ensemble) -> tuple[Found, dict[str, InventoryHost]]:
-    """The same for an existing inventory: its hosts that are members, even where its values are wrong. Hosts without a server are left out.
+    """The members on the hosts of an existing inventory, even where its values are wrong, and the host for each name.
 
-    The dictionary has the host for each name.
+    Hosts without a server have no member. Raises `NotHealthyError` if no configuration can be read.
     """
     hosts = ensemble.inventory.hosts
-    with ThreadPoolExecutor(1) as pool:
-        reading = pool.submit(read_hosts, ensemble, [(host, _as_listed(host)) for host in hosts])
+    with THREADS.pool(1) as pool:
+        reading = pool.submit(read_hosts, ensemble, [(host, _wanted_by_inventory(host)) for host in hosts])
         topology = topology_of(ensemble.surveys.take_patiently())
-        there = reading.result()
-    live = topology.live if topology.live and topology.live.servers else None
-    live = live or members_on_disks(one for host in there.values() for one in host.servers)
+        setups = reading.result()
+
+    servers = [server for setup in setups.values() for server in setup.servers]
+    live = _reported_configuration(topology) or members_on_disks(servers)
     if live is None:
-        problems = "; ".join(f"{name}: {host.problem}" for name, host in there.items() if host.problem)
-        what = "no configuration could be read from any server" + (f"; {problems}" if problems else "")
-        others = _others(there)
-        remedy = (
-            f"correct zkprov_config_dir. These servers run there: {others}" if others else "zkprov status  shows why"
-        )
-        raise NotHealthyError(what, remedy=remedy)
+        raise _no_configuration_error(setups)
+
     lines = []
     for host in hosts:
-        facts = topology.survey.by_name(host.name)
-        known = next((i for i in live.ids if (f := topology.member(i)) is not None and f is facts), None)
-        if (line := line_of(host, live, there[host.name], known)) is not None:
+        line = line_of(host, live, setups[host.name], _id_at_client_port(topology, live, host))
+        if line is not None:
             lines.append((host, line))
-    unseen = [(host, wanted_for(line, None)) for host, line in lines if _must_read_again(there[host.name], line)]
-    there |= read_hosts(ensemble, unseen)
-    members = []
-    for host, line in lines:
-        facts = topology.survey.by_name(host.name)
-        shown = there[host.name]
-        reach = "" if host.connection == "local" else host.access.host if host.access else host.address
-        setup = only_server(host.name, shown, line, host.client)
-        members.append(Member(host.name, line, facts, reach, False, shown, setup))
-    return Found(tuple(members), live), {host.name: host for host in hosts}
+    misplaced = [(host, wanted_for(line, None)) for host, line in lines if _must_read_again(setups[host.name], line)]
+    setups |= read_hosts(ensemble, misplaced)
+
+    members = tuple(_member_on(host, line, topology, setups[host.name]) for host, line in lines)
+    return Found(members, live), {host.name: host for host in hosts}
 
 
-def _must_read_again(there: HostSetup, line: Server) -> bool:
+def _no_configuration_error(setups: Hosts) -> NotHealthyError:
+    problems = [f"{name}: {setup.problem}" for name, setup in setups.items() if setup.problem]
+    remedy: Remedy = NarrowSuggestion("zkprov status", "shows why")
+    if others := _other_servers(setups):
+        remedy = f"correct zkprov_config_dir. These servers run there: {others}"
+    return NotHealthyError("; ".join(["no configuration could be read from any server", *problems]), remedy=remedy)
+
+
+def _id_at_client_port(topology: Topology, live: Members, host: InventoryHost) -> int | None:
+    """The id of the member that answered at the host's client port."""
+    facts = topology.survey.by_name(host.name)
+    if facts is None:
+        return None
+    return next((member_id for member_id in live.ids if topology.member(member_id) is facts), None)
+
+
+def _member_on(host: InventoryHost, line: Server, topology: Topology, setup: HostSetup) -> Member:
+    if host.is_local:
+        reach = THIS_MACHINE
+    elif host.access:
+        reach = host.access.host
+    else:
+        reach = host.address
+    return Member(
+        name=host.name,
+        line=line,
+        facts=topology.survey.by_name(host.name),
+        reach=reach,
+        host=setup,
+        setup=only_server(host.name, setup, line, host.client),
+    )
+
+
+def _must_read_again(setup: HostSetup, line: Server) -> bool:
     """Whether the member has other ports or another address than the inventory says."""
-    resolved = all(at.host in there.addresses for at in line.addresses)
-    return not there.problem and not (resolved and server_on(there, line, None))
+    if setup.problem:
+        return False
+    is_resolved = all(address.host in setup.addresses for address in line.addresses)
+    return not is_resolved or server_on(setup, line, client=None) is None
 
 
-def _as_listed(host: InventoryHost) -> Wanted:
+def _wanted_by_inventory(host: InventoryHost) -> Wanted:
     """The server that an inventory means. If its files are elsewhere, it is the only server of a host of its own."""
-    ports = frozenset({host.client_port, host.quorum_port, host.election_port})
-    files = tuple(dict.fromkeys((host.zoo_cfg, f"{host.config_dir}/zoo.cfg")))
-    alone = host.connection != "local" and not host.other_servers
-    return Wanted(ports, files, alone, frozenset({host.address}))
+    return Wanted(
+        ports=frozenset({host.client_port, host.quorum_port, host.election_port}),
+        zoo_cfgs=tuple(dict.fromkeys((host.zoo_cfg, f"{host.config_dir}/zoo.cfg"))),
+        alone=not host.is_local and not host.other_servers,
+        names=frozenset({host.address}),
+    )
 
 
 def unfit(field: str, value: Any) -> str:

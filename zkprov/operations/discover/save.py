@@ -16,52 +16,66 @@ BESIDE = ("group_vars", "host_vars")
 """Folders whose values replace those of an inventory beside them."""
 
 
-def save_inventory(
-    text: str, draft: Draft, found: Found, wish: Wish, out: Path | None, *, overwrite: bool
+def write_inventory(
+    text: str, found: Found, wish: Wish, out: Path | None, *, overwrite: bool
 ) -> tuple[WrongValue, ...]:
     """Write the file, readable only by its owner. Returns the values that other files replace by wrong ones.
 
     `out`: None to check the text only. Raises `BadInput`, and writes nothing, if it is not a valid inventory.
     """
     with tempfile.TemporaryDirectory(prefix="zkprov-") as folder:
-        alone = _read(text, draft.group, Path(folder) / "hosts.yml", out)
+        isolated_file = Path(folder) / "hosts.yml"
+        _write_private(isolated_file, text)
+        isolated = _read(isolated_file, wish.group, out)
         if out is None:
             return ()
-        part = out.with_name(f".{out.stem}-{os.getpid()}.yml")
+
+        replaced: tuple[WrongValue, ...] = ()
+        unfinished = out.with_name(f".{out.stem}-{os.getpid()}.yml")
         try:
-            wrong: tuple[WrongValue, ...] = ()
+            _write_private(unfinished, text)
             if any((out.parent / name).is_dir() for name in BESIDE):
-                known = _wrong(alone, found, wish)
-                wrong = tuple(w for w in _wrong(_read(text, draft.group, part, out), found, wish) if w not in known)
-            else:
-                _write(part, text)
+                wrong_anyway = _wrong_values_in(isolated, found, wish)
+                wrong_in_place = _wrong_values_in(_read(unfinished, wish.group, out), found, wish)
+                replaced = tuple(value for value in wrong_in_place if value not in wrong_anyway)
             if overwrite:
-                part.replace(out)
+                unfinished.replace(out)
             else:
                 # unlike a rename, this never replaces a file that was written meanwhile
-                os.link(part, out)
+                os.link(unfinished, out)
         except OSError as error:
             remedy = "name another file with --out, or add --overwrite"
             raise BadInput(f"cannot be written: {error.strerror}", place=str(out), remedy=remedy) from None
         finally:
-            part.unlink(missing_ok=True)
-    return wrong
+            unfinished.unlink(missing_ok=True)
+    return replaced
 
 
-def _write(path: Path, text: str) -> None:
+# TRANSITION: use write_inventory
+def save_inventory(  # noqa: PLR0913
+    text: str, _draft: Draft, found: Found, wish: Wish, out: Path | None, *, overwrite: bool
+) -> tuple[WrongValue, ...]:
+    return write_inventory(text, found, wish, out, overwrite=overwrite)
+
+
+def _write_private(path: Path, text: str) -> None:
     path.touch(mode=0o600)
     path.write_text(text)
 
 
-def _read(text: str, group: str, path: Path, out: Path | None) -> Inventory:
-    _write(path, text)
+def _read(path: Path, group: str, out: Path | None) -> Inventory:
+    """Read a temporary copy of the inventory. An error names `out` in its place."""
     try:
         return read_inventory(str(path), group)
-    except BadInput as bad:
-        what = str(bad).replace(str(path), str(out or "the inventory"))
-        raise BadInput(f"these servers do not make a valid inventory: {what}", remedy=bad.remedy) from None
+    except BadInput as error:
+        problem = str(error).replace(str(path), str(out or "the inventory"))
+        raise BadInput(f"these servers do not make a valid inventory: {problem}", remedy=error.remedy) from None
 
 
-def _wrong(read: Inventory, found: Found, wish: Wish) -> tuple[WrongValue, ...]:
-    listed = [(host, m) for m in found.members if (host := read.host(m.name)) is not None]
+def _wrong_values_in(inventory: Inventory, found: Found, wish: Wish) -> tuple[WrongValue, ...]:
+    listed = []
+    for member in found.members:
+        host = inventory.host(member.name)
+        if host is not None:
+            listed.append((host, member))
     return wrong_values(listed, found.live, wish.given, wish.usual)

@@ -19,7 +19,9 @@ def commands_of(setup: ServerSetup) -> dict[str, str]:
     # systemd would start the server again, or stop the unit's other programs with it
     if setup.shared_unit:
         return {}
-    return _by_script(setup) if setup.script and setup.pid_file and not setup.secret_variables else {}
+    if setup.script and setup.pid_file and not setup.secret_variables:
+        return _by_script(setup)
+    return {}
 
 
 def why_no_commands(setup: ServerSetup) -> str:

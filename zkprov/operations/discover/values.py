@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import ip_address
 from typing import Any
@@ -22,10 +21,11 @@ from zkprov.model.security.tls_mode import SUPER_DN, TlsMode
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.own_line import means_itself
 from zkprov.operations.add_node.member_defaults import plain
+from zkprov.operations.discover.matching import own_line_of
 
 Values = dict[str, Any]
 """Field of `InventoryHost` → its value."""
-DEFAULTS: Values = {f.name: f.default for f in msgspec.structs.fields(InventoryHost)}
+DEFAULTS: Values = {field.name: field.default for field in msgspec.structs.fields(InventoryHost)}
 OTHER_INSTALL_DIR = "/opt/zookeeper-releases"
 """For hosts on which another tool has unpacked a release into the default of `zkprov_install_dir`."""
 ADMIN_PORT = 8080
@@ -53,6 +53,20 @@ class Member(msgspec.Struct, frozen=True):
     tunnel: bool = False
     host: HostSetup = HostSetup()
     setup: ServerSetup | None = None
+
+    @property
+    def answers(self) -> bool:
+        return self.facts is not None and self.facts.up
+
+    @property
+    def settings(self) -> Mapping[str, str]:
+        """The settings in its zoo.cfg; empty if that was not read."""
+        return self.setup.settings if self.setup else {}
+
+    @property
+    def reported_settings(self) -> Mapping[str, str] | None:
+        """The settings in its answer to `conf`; None without one."""
+        return self.facts.conf.value.settings if self.facts and self.facts.conf.value else None
 
 
 class Given(msgspec.Struct, frozen=True):
@@ -97,89 +111,129 @@ class Security(msgspec.Struct):
     gaps: list[Gap] = []
     secrets: list[Secret] = []
 
-    def lacks(self, what: str, how: str) -> None:
+    @property
+    def tls_mode(self) -> TlsMode:
+        return TlsMode(self.values.get("posture", TlsMode.PLAIN))
+
+    def add_gap(self, what: str, how: str) -> None:
         self.gaps.append(Gap((), what, how))
 
 
 def values_of(member: Member, live: Members | None) -> Values:
     """What is known of one member. A value that equals the default is included, one that is unknown is not."""
-    line = member.line
-    facts = member.facts
-    setup = member.setup
-    own = setup.my_id if setup else None
-    ident = line.id if line else own if own is not None else facts.id if facts else None
-    found: Values = {"id": ident} if ident is not None else {}
-    if line is not None:
-        at = line.address_at(member.reach, facts.client.host if facts and facts.client else "")
-        vague = at.host in WILDCARDS
-        found |= {"address": member.reach if vague and member.reach else at.host}
-        found |= {"quorum_port": at.quorum_port, "election_port": at.election_port, "role": line.role}
-        if further := tuple(str(address) for address in line.addresses if address != at):
-            found["further_addresses"] = further
-        if live is not None and line.votes and (seat := live.seat(line.id)) is not None:
-            found |= {"quorum_group": seat.group, "quorum_weight": seat.weight if seat.weight != 1 else None}
-    found |= for_clients(member)
+    values: Values = {}
+    server_id = _id_in_files(member)
+    if server_id is None and member.facts:
+        server_id = member.facts.id
+    if server_id is not None:
+        values["id"] = server_id
+
+    if member.line is not None:
+        values |= _values_of_line(member, member.line, live)
+    values |= for_clients(member)
     if member.tunnel:
-        found["tunnel"] = True
+        values["tunnel"] = True
     if install_dir := _install_dir(member):
-        found["install_dir"] = install_dir
-    return found | (_on_host(setup) if setup and not setup.contained else _by_conf(facts))
+        values["install_dir"] = install_dir
+
+    if member.setup and not member.setup.contained:
+        return values | _values_on_host(member.setup)
+    return values | _reported_folders(member)
+
+
+def _id_in_files(member: Member) -> int | None:
+    """The id in its server line, otherwise in its file `myid`."""
+    if member.line:
+        return member.line.id
+    return member.setup.my_id if member.setup else None
+
+
+def _values_of_line(member: Member, line: Server, live: Members | None) -> Values:
+    asked = member.facts.client.host if member.facts and member.facts.client else ""
+    address = line.address_at(member.reach, asked)
+    values: Values = {
+        "address": member.reach if address.host in WILDCARDS and member.reach else address.host,
+        "quorum_port": address.quorum_port,
+        "election_port": address.election_port,
+        "role": line.role,
+    }
+    if further := tuple(str(other) for other in line.addresses if other != address):
+        values["further_addresses"] = further
+
+    seat = live.seat(line.id) if live is not None and line.votes else None
+    if seat is not None:
+        values["quorum_group"] = seat.group
+        values["quorum_weight"] = None if seat.weight == 1 else seat.weight
+    return values
 
 
 def for_clients(member: Member) -> Values:
     """Where clients are served without TLS. An address that means all interfaces, or the member's own one, is left out."""
-    line = member.line
-    setup = member.setup
-    settings = setup.settings if setup else {}
     host: str | None
-    if line is not None and line.client is not None:
-        port = line.client.port
-        host = line.client.host
-    elif settings.get("clientPort", "").isdigit():
-        port = int(settings["clientPort"])
-        host = settings.get("clientPortAddress")
+    if member.line is not None and member.line.client is not None:
+        port = member.line.client.port
+        host = member.line.client.host
+    elif member.settings.get("clientPort", "").isdigit():
+        port = int(member.settings["clientPort"])
+        host = member.settings.get("clientPortAddress")
     elif member.facts is not None and member.facts.client is not None and member.facts.up:
         port = member.facts.client.port
         host = None
     else:
         return {}
-    return {"client_port": port, "client_host": None if host in (None, "", *WILDCARDS) else host}
+    if not host or host in WILDCARDS:
+        host = None
+    return {"client_port": port, "client_host": host}
 
 
-def _by_conf(facts: ServerFacts | None) -> Values:
+def _reported_folders(member: Member) -> Values:
     """What `conf` says of a server whose host was not read."""
-    settings = facts.conf.value.settings if facts and facts.conf.value else {}
-    folders = {"data_dir": "dataDir", "data_log_dir": "dataLogDir"}
-    return {
-        f: settings[k].removesuffix("/version-2") for f, k in folders.items() if settings.get(k, "").startswith("/")
+    settings = member.reported_settings or {}
+    values = {}
+    for field, key in (("data_dir", "dataDir"), ("data_log_dir", "dataLogDir")):
+        folder = settings.get(key, "")
+        if folder.startswith("/"):
+            values[field] = folder.removesuffix("/version-2")
+    return values
+
+
+def _values_on_host(setup: ServerSetup) -> Values:
+    values: Values = {
+        "config_dir": setup.config_dir,
+        "user": setup.user,
+        "java": setup.java or "java",
+        "data_dir": setup.data_dir,
+        "data_log_dir": setup.data_log_dir,
+        "log_dir": setup.log_dir,
+        "unit": setup.unit,
+        "heap": setup.heap,
     }
-
-
-def _on_host(setup: ServerSetup) -> Values:
-    found: Values = {"config_dir": setup.config_dir, "user": setup.user, "java": setup.java or "java"}
-    found |= {"data_dir": setup.data_dir, "data_log_dir": setup.data_log_dir, "log_dir": setup.log_dir}
-    found |= {"unit": setup.unit, "heap": setup.heap}
     if not setup.zoo_cfg.endswith("/zoo.cfg"):
         # Kafka has its own files in that folder, so zkprov must never take it over or move it aside
-        own = InventoryHost("", "", data_dir=setup.data_dir).own_config_dir if setup.data_dir else ""
-        found |= {"config_file": setup.zoo_cfg, "config_dir": own}
-    if (port := setup.settings.get("secureClientPort", "")).isdigit():
-        found["secure_client_port"] = int(port)
+        values["config_file"] = setup.zoo_cfg
+        values["config_dir"] = InventoryHost("", "", data_dir=setup.data_dir).own_config_dir if setup.data_dir else ""
+
+    secure_port = setup.settings.get("secureClientPort", "")
+    if secure_port.isdigit():
+        values["secure_client_port"] = int(secure_port)
+
     if setup.settings:
-        found["admin_port"] = _admin_port(setup)
+        values["admin_port"] = _admin_port(setup)
         address = setup.effective.get("admin.serverAddress", "")
         if address and address not in WILDCARDS and not loopback(address):
-            found["admin_address"] = address
-    return {field: value for field, value in found.items() if value != ""}
+            values["admin_address"] = address
+    return {field: value for field, value in values.items() if value != ""}
 
 
 def _admin_port(setup: ServerSetup) -> int | None:
     """The port of the AdminServer; None if it has none, or could not open it."""
     settings = setup.effective
+    is_disabled = settings.get("admin.enableServer", "true").strip().lower() == "false"
     port = settings.get("admin.serverPort", str(ADMIN_PORT))
-    if settings.get("admin.enableServer", "true").strip().lower() == "false" or not port.isdigit():
+    if is_disabled or not port.isdigit():
         return None
-    return int(port) if setup.ports is None or int(port) in {at.port for at in setup.ports} else None
+    may_be_open = setup.ports is None or any(socket.port == int(port) for socket in setup.ports)
+    return int(port) if may_be_open else None
 
 
 def _install_dir(member: Member) -> str:
@@ -203,22 +257,33 @@ def running_release(member: Member) -> str:
 
 def common_settings(members: Sequence[Member]) -> dict[str, str]:
     """The settings that all members have whose files were read, or that they report."""
-    read = [m.setup.settings for m in members if m.setup and m.setup.settings]
-    if not read:
-        confs = [m.facts.conf.value.settings for m in members if m.facts and m.facts.conf.value]
-        read = [{k: v for k, v in one.items() if k in _REPORTED} for one in confs]
-    return {k: v for k, v in (read[0] if read else {}).items() if all(one.get(k) == v for one in read)}
+    if in_files := [member.settings for member in members if member.settings]:
+        return _equal_in_all(in_files)
+    reported = [member.reported_settings for member in members if member.reported_settings is not None]
+    return {key: value for key, value in _equal_in_all(reported).items() if key in _REPORTED}
 
 
 def common_withheld(members: Sequence[Member]) -> dict[str, str]:
     """The real values of the hidden settings that all members have alike. Print them only through `public_value`."""
-    read = [m.setup.withheld.revealed() for m in members if m.setup and m.setup.settings]
-    return {k: v for k, v in (read[0] if read else {}).items() if all(one.get(k) == v for one in read)}
+    return _equal_in_all([setup.withheld.revealed() for setup in _setups_with_settings(members)])
+
+
+def _setups_with_settings(members: Sequence[Member]) -> list[ServerSetup]:
+    return [member.setup for member in members if member.setup and member.setup.settings]
+
+
+def _equal_in_all(settings: Sequence[Mapping[str, str]]) -> dict[str, str]:
+    if not settings:
+        return {}
+    first, *others = settings
+    return {key: value for key, value in first.items() if all(other.get(key) == value for other in others)}
 
 
 def hidden_settings(members: Sequence[Member]) -> list[str]:
     """`zkprov_kept_settings`: the settings of any member whose values an inventory must not have."""
-    hidden = {key for m in members if m.setup for key, value in m.setup.settings.items() if HIDDEN in value}
+    hidden: set[str] = set()
+    for member in members:
+        hidden.update(key for key, value in member.settings.items() if HIDDEN in value)
     return sorted(key for key in hidden if key != SUPER_DIGEST and not why_not_settable(key))
 
 
@@ -229,81 +294,96 @@ def new_server_settings(common: Mapping[str, str], usual: Mapping[str, str], sec
     """
     by_security = InventoryHost("", "", **security).posture_settings
     written = {**usual, **by_security}
+
+    def is_written_anyway(key: str, value: str) -> bool:
+        is_own_provider = key.startswith("authProvider.") and value in by_security.values()
+        return is_own_provider or plain(written.get(key, "")) == plain(value)
+
     return {
-        key: value
-        for key, value in common.items()
-        if key not in RULES
-        and key != SUPER_DIGEST
-        and not _OF_ONE_SERVER.fullmatch(key)
-        and not why_not_settable(key, value)
-        and plain(written.get(key, "")) != plain(value)
-        and not (key.startswith("authProvider.") and value in by_security.values())
+        key: value for key, value in common.items() if _is_for_group(key, value) and not is_written_anyway(key, value)
     }
+
+
+def _is_for_group(key: str, value: str) -> bool:
+    """Whether `zkprov_settings` of the whole group may have this setting."""
+    if key in RULES or key == SUPER_DIGEST or _OF_ONE_SERVER.fullmatch(key):
+        return False
+    return not why_not_settable(key, value)
 
 
 def security_of(members: Sequence[Member], given: Given) -> Security:
     """How the members use TLS and SASL. It must be the same for all."""
     common = common_settings(members)
-    read = [m.setup for m in members if m.setup and m.setup.settings]
-    found = Security()
-    for what, test in (("sslQuorum", quorum_tls), ("secureClientPort", client_tls), (sasl.ENABLED, sasl.quorum_sasl)):
-        if len({test(one.settings) for one in read}) > 1:
-            found.lacks(f"{what} differs between members", "set it equally on all members, then run this again")
-            return found
+    setups = _setups_with_settings(members)
+    security = Security()
+    features = {"sslQuorum": quorum_tls, "secureClientPort": client_tls, sasl.ENABLED: sasl.quorum_sasl}
+    for key, is_enabled in features.items():
+        if len({is_enabled(setup.settings) for setup in setups}) > 1:
+            security.add_gap(f"{key} differs between members", "set it equally on all members, then run this again")
+            return security
+
     if quorum_tls(common):
-        _add_tls(found, members, common, given)
-    _add_sasl(found, read, common, given)
-    logs_in = TlsMode(found.values.get("posture", TlsMode.PLAIN)).clients or "client_sasl" in found.values
-    if common.get("enforce.auth.enabled", "").lower() == "true" and logs_in:
-        found.values["enforce_auth"] = True
+        _add_tls(security, members, common, given)
+    _add_sasl(security, setups, common, given)
+
+    logs_in = security.tls_mode.clients or "client_sasl" in security.values
+    if logs_in and common.get("enforce.auth.enabled", "").lower() == "true":
+        security.values["enforce_auth"] = True
     if kept := hidden_settings(members):
         where = "they stay on the servers (zkprov_kept_settings); to change one, put it into zkprov_settings, vaulted"
-        found.secrets.append(Secret(f"{', '.join(kept)} of zoo.cfg", where))
-    return found
+        security.secrets.append(Secret(f"{', '.join(kept)} of zoo.cfg", where))
+    return security
 
 
-def _add_tls(found: Security, members: Sequence[Member], common: Mapping[str, str], given: Given) -> None:
+def _add_tls(security: Security, members: Sequence[Member], common: Mapping[str, str], given: Given) -> None:
     stores = {
-        f: common.get(f"ssl.quorum.{k}.location", "")
-        for f, k in (("key_store", "keyStore"), ("trust_store", "trustStore"))
+        "key_store": common.get("ssl.quorum.keyStore.location", ""),
+        "trust_store": common.get("ssl.quorum.trustStore.location", ""),
     }
     if not all(store.startswith("/") for store in stores.values()):
         how = "set zkprov_posture, zkprov_key_store and zkprov_trust_store"
-        found.lacks("the key and trust stores of the members", how)
+        security.add_gap("the key and trust stores of the members", how)
         return
-    values = found.values
-    values |= {"posture": TlsMode.QUORUM, **stores}
-    if not any(client_tls(m.setup.settings) for m in members if m.setup):
+    security.values |= {"posture": TlsMode.QUORUM, **stores}
+    if not any(client_tls(member.setup.settings) for member in members if member.setup):
         return
-    plain_ports = [for_clients(m) for m in members if m.line or m.setup]
-    if any(at and not loopback(at["client_host"] or "") for at in plain_ports):
-        values["posture"] = TlsMode.OPTIONAL
+
+    plain_ports = [for_clients(member) for member in members if member.line or member.setup]
+    serves_remote_clients_without_tls = any(port and not loopback(port["client_host"] or "") for port in plain_ports)
+    if serves_remote_clients_without_tls:
+        security.values["posture"] = TlsMode.OPTIONAL
         return
+
     mode = TlsMode.TLS if any(plain_ports) else TlsMode.TLS_ONLY
     if not given.ca:
         how = f"add --ca-file FILE, or set zkprov_posture: {mode} and zkprov_ca_file"
-        found.lacks("the CA of the members' certificates", how)
+        security.add_gap("the CA of the members' certificates", how)
         return
-    values["posture"] = mode
+    security.values["posture"] = mode
     if SUPER_DN in common:
-        values["super_dn"] = common[SUPER_DN]
+        security.values["super_dn"] = common[SUPER_DN]
 
 
-def _add_sasl(found: Security, read: Sequence[ServerSetup], common: Mapping[str, str], given: Given) -> None:
-    values = found.values
-    if any(one.kerberos for one in read):
-        found.lacks("the members use Kerberos", "zkprov has no Kerberos: it reads the ensemble, but cannot add servers")
+def _add_sasl(security: Security, setups: Sequence[ServerSetup], common: Mapping[str, str], given: Given) -> None:
+    if any(setup.kerberos for setup in setups):
+        how = "zkprov has no Kerberos: it reads the ensemble, but cannot add servers"
+        security.add_gap("the members use Kerberos", how)
         return
+
+    values = security.values
     if sasl.quorum_sasl(common):
-        user = next((one.quorum_user for one in read if one.quorum_user), "")
-        values |= {"quorum_sasl": True, **({"quorum_sasl_user": user} if user else {})}
+        values["quorum_sasl"] = True
+        if users := [setup.quorum_user for setup in setups if setup.quorum_user]:
+            values["quorum_sasl_user"] = users[0]
         where = "ZKPROV_QUORUM_SASL_PASSWORD; only new servers need it"
-        found.secrets.append(Secret("the SASL password of the servers", where))
+        security.secrets.append(Secret("the SASL password of the servers", where))
+
     if given.sasl_user:
-        values |= {"client_sasl": True, "sasl_user": given.sasl_user}
+        values["client_sasl"] = True
+        values["sasl_user"] = given.sasl_user
         values["sasl_super"] = common.get(sasl.SUPER_USER, "") == given.sasl_user
     elif sasl.client_sasl(common):
-        found.lacks("zkprov's own SASL user", "if clients must log in, add --sasl-user NAME")
+        security.add_gap("zkprov's own SASL user", "if clients must log in, add --sasl-user NAME")
 
 
 _HOST_NAME = re.compile(r"(?!-)[A-Za-z0-9-]{1,63}(\.[A-Za-z0-9-]{1,63})*")
@@ -315,25 +395,24 @@ def named(members: Sequence[Member]) -> tuple[Member, ...]:
     That is the name in the server line, otherwise what the host calls itself, otherwise its address. Servers that would
     have equal names are called `zk` and their id.
     """
-    names = [_name(m) for m in members]
-    counts = Counter(names)
-    if any(counts[name] > 1 for name in names):
-        names = [f"zk{_id(m, n)}" for n, m in enumerate(members, 1)]
-    return tuple(msgspec.structs.replace(m, name=name) for m, name in zip(members, names, strict=True))
+    names = [_preferred_name(member) for member in members]
+    if len(set(names)) < len(names):
+        names = [_numbered_name(member, position) for position, member in enumerate(members, 1)]
+    return tuple(msgspec.structs.replace(member, name=name) for member, name in zip(members, names, strict=True))
 
 
-def _name(member: Member) -> str:
+def _preferred_name(member: Member) -> str:
     address = member.line.address_at(member.reach).host if member.line else member.reach
     if address and address not in WILDCARDS and not loopback(address) and not is_ip(address):
         return address
-    own = member.host.hostname
-    return own if _HOST_NAME.fullmatch(own) and own != "localhost" else address
+    hostname = member.host.hostname
+    return hostname if _HOST_NAME.fullmatch(hostname) and hostname != "localhost" else address
 
 
-def _id(member: Member, otherwise: int) -> int:
-    if member.line:
-        return member.line.id
-    return member.setup.my_id if member.setup and member.setup.my_id is not None else otherwise
+def _numbered_name(member: Member, position: int) -> str:
+    server_id = _id_in_files(member)
+    number = position if server_id is None else server_id
+    return f"zk{number}"
 
 
 def is_ip(host: str) -> bool:
@@ -345,19 +424,27 @@ def is_ip(host: str) -> bool:
 
 def members_on_disks(servers: Iterable[ServerSetup | None]) -> Members | None:
     """The newest configuration in the files of these servers. For an ensemble that reports none, because it has no quorum."""
-    found = [s.acting.members for s in servers if s and s.acting and s.acting.members.servers]
-    return max(found, key=lambda m: m.version, default=None)
+    configurations = [server.acting.members for server in servers if server and server.acting]
+    with_servers = [members for members in configurations if members.servers]
+    return max(with_servers, key=lambda members: members.version, default=None)
 
 
 def line_by_others(member: Member, members: Sequence[Member]) -> Server | None:
     """The member's line. If its own file has an address such as 0.0.0.0, the one on which the files of the others agree."""
     line = member.line
-    own = members_on_disks([member.setup])
-    if line is None or own is None or (written := own.get(line.id)) is None or not means_itself(written, own):
+    own_configuration = members_on_disks([member.setup])
+    if line is None or own_configuration is None:
         return line
-    others = [found for other in members if other is not member and (found := members_on_disks([other.setup]))]
-    known = {theirs.addresses for found in others if (theirs := found.get(line.id))}
-    return msgspec.structs.replace(line, addresses=known.pop()) if len(known) == 1 else line
+    own_line = own_configuration.get(line.id)
+    if own_line is None or not means_itself(own_line, own_configuration):
+        return line
+
+    configurations = [members_on_disks([other.setup]) for other in members if other is not member]
+    their_lines = [configuration.get(line.id) for configuration in configurations if configuration]
+    addresses = {theirs.addresses for theirs in their_lines if theirs}
+    if len(addresses) != 1:
+        return line
+    return msgspec.structs.replace(line, addresses=addresses.pop())
 
 
 def line_of(host: InventoryHost, live: Members, there: HostSetup, by_port: int | None) -> Server | None:
@@ -365,19 +452,23 @@ def line_of(host: InventoryHost, live: Members, there: HostSetup, by_port: int |
 
     `by_port`: the id of the member that answered at the host's client port
     """
-    at = [s for s in live.servers if host.address in {a.host for a in s.addresses}]
-    if len(at) > 1:
-        exact = [s for s in at if host.is_server(s)] or [s for s in at if s.id == host.id]
-        at = exact if len(exact) == 1 else [s for s in at if s.id == by_port]
-    if len(at) == 1:
-        return at[0]
-    if by_port is not None and (line := live.get(by_port)):
-        return line
-    ours = [line for line in live.servers if any(runs_member(one, line) for one in there.servers)]
-    return ours[0] if len(ours) == 1 else None
+    by_address = [line for line in live.servers if any(address.host == host.address for address in line.addresses)]
+    if len(by_address) > 1:
+        same_ports = [line for line in by_address if host.is_server(line)]
+        same_id = [line for line in by_address if line.id == host.id]
+        by_address = same_ports or same_id
+    if len(by_address) == 1:
+        return by_address[0]
+
+    answered = None if by_port is None else live.get(by_port)
+    if answered is not None:
+        return answered
+
+    by_files = [line for line in live.servers if any(runs_member(server, line) for server in there.servers)]
+    return by_files[0] if len(by_files) == 1 else None
 
 
 def runs_member(server: ServerSetup, line: Server) -> bool:
     """Whether the server's files say that it is the member with this line."""
-    own = server.acting.members.get(server.my_id) if server.acting and server.my_id is not None else None
-    return own is not None and own.id == line.id and own.same_place(line)
+    own_line = own_line_of(server)
+    return own_line is not None and own_line.id == line.id and own_line.same_place(line)

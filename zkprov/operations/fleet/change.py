@@ -14,9 +14,12 @@ import msgspec
 from zkprov.engine.child_process import GIVE_UP_S, Child, end_all
 from zkprov.engine.journal.events import Event
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import RESUME, suggestion_lines
 from zkprov.model.survey.clients import Clients
 from zkprov.operations.fleet.plan import FleetOptions, may_begin
 from zkprov.plan.plan import Plan, Refusal
+from zkprov.system.waiting import Deadline
 
 EVERY_S = 0.05
 NOT_BEGUN = -1
@@ -32,6 +35,10 @@ class Planned(msgspec.Struct, frozen=True):
     refusal: Refusal | None = None
     headline: str = ""
     next: tuple[str, ...] = ()
+
+    @property
+    def can_run(self) -> bool:
+        return self.code == ExitCode.DONE and self.plan is not None
 
 
 class EnsembleResult(msgspec.Struct, frozen=True):
@@ -56,7 +63,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         self._stop = stop
         self._children: list[Child] = []
         self.until: float | None = None
-        """When nobody is begun any more; seconds since 1970."""
+        """After this time no ensemble is started; seconds since 1970."""
         self.on_event: Callable[[str, Event], None] = lambda _ensemble, _event: None
         self.on_running: Callable[[Collection[str]], None] = lambda _ensembles: None
         """Is called repeatedly with the ensembles whose processes run."""
@@ -64,8 +71,12 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
     def __exit__(self, *_: object) -> None:
         end_all([child for child in self._children if child.code is None])
 
+    def _next_folder(self) -> Path:
+        """The folder of the process that is started next."""
+        return self._folder / str(len(self._children))
+
     def _start(self, name: str, arguments: Sequence[str]) -> Child:
-        child = Child(arguments, self._folder / f"{len(self._children)}", name)
+        child = Child(arguments, self._next_folder(), name)
         self._children.append(child)
         return child
 
@@ -78,18 +89,17 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         running = dict[str, Child]()
         files = {name: self._folder / f"plan-{number}.json" for number, name in enumerate(names)}
         planned: dict[str, Planned] = {}
+        most_at_once = max(2, os.cpu_count() or 1)
         while waiting or running:
-            while waiting and len(running) < max(2, os.cpu_count() or 1):
+            while waiting and len(running) < most_at_once:
                 name = waiting.pop(0)
                 running[name] = self._start(name, arguments(name, files[name]))
             time.sleep(EVERY_S)
-            for name, child in [(n, c) for n, c in running.items() if c.code is not None]:
-                del running[name]
-                planned[name] = _plan_result(name, child, files[name])
-                if child.code == 2:
-                    what = planned[name].headline.removeprefix("error: ")
-                    remedy = "; ".join(planned[name].next) or "leave it out with --limit; nothing was changed"
-                    raise BadInput(what, place=name, remedy=remedy)
+            ended = [name for name, child in running.items() if child.code is not None]
+            for name in ended:
+                planned[name] = _plan_result(name, running.pop(name), files[name])
+                if planned[name].code == ExitCode.WRONG_USAGE:
+                    raise _usage_error(planned[name])
         return {name: planned[name] for name in names}
 
     def carry_out(
@@ -105,80 +115,112 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         `arguments`: makes the command line from the ensemble and the file for its events
         `planned`: an ensemble without a plan ends with the exit code of its planning, when it is its turn
         """
-        ends: list[EnsembleResult] = []
+        results: list[EnsembleResult] = []
         running: dict[str, Child] = {}
-        told_at = 0.0
+        kill_deadline: Deadline | None = None
         while True:
-            ended = {end.ensemble: end.code for end in ends}
-            if self._stop.is_set() and not told_at:
-                told_at = time.monotonic()
-                for child in running.values():
-                    child.stop()
-            if told_at and time.monotonic() > told_at + GIVE_UP_S:
-                for child in running.values():
-                    child.kill()
-            late = self.until is not None and time.time() >= self.until
-            begin = () if told_at or late else may_begin(canaries, others, ended, running.keys(), options)
-            for name in begin:
-                of = planned[name] if planned is not None else None
-                if of is not None and (of.code or of.plan is None):
-                    ends.append(EnsembleResult(name, of.code, headline=of.headline, next=of.next))
-                else:
-                    events = self._folder / f"{len(self._children)}" / "events"
-                    try:
-                        running[name] = self._start(name, arguments(name, events))
-                    except BadInput as error:
-                        ends.append(EnsembleResult(name, 1, headline=str(error), next=(error.remedy,)))
+            if self._stop.is_set():
+                kill_deadline = _stop_children(running.values(), kill_deadline)
+
+            to_start: tuple[str, ...] = ()
+            if kill_deadline is None and not self._is_too_late():
+                exit_codes = {result.ensemble: result.code for result in results}
+                to_start = may_begin(canaries, others, exit_codes, running.keys(), options)
+            for name in to_start:
+                if planned is not None and not planned[name].can_run:
+                    results.append(_result_without_run(planned[name]))
+                    continue
+                try:
+                    running[name] = self._start(name, arguments(name, self._next_folder() / "events"))
+                except BadInput as error:
+                    results.append(EnsembleResult(name, ExitCode.FAILED, headline=str(error), next=(error.remedy,)))
+
             self.on_running(tuple(running))
-            if not running and not begin:
-                return ends
             if running:
                 time.sleep(EVERY_S)
-            for name, child in list(running.items()):
-                over = child.code is not None
-                for event in child.events():
-                    self.on_event(name, event)
-                if over:
-                    del running[name]
-                    ends.append(_result_of(name, child))
+                results += self._collect_ended(running)
+            elif not to_start:
+                return results
+
+    def _is_too_late(self) -> bool:
+        return self.until is not None and time.time() >= self.until
+
+    def _collect_ended(self, running: dict[str, Child]) -> list[EnsembleResult]:
+        """Pass on the new events of each process. Those that have ended are removed from `running`."""
+        results = []
+        for name, child in list(running.items()):
+            has_ended = child.code is not None  # before its events are read, so that none is missed
+            for event in child.events():
+                self.on_event(name, event)
+            if has_ended:
+                del running[name]
+                results.append(_result_of(name, child))
+        return results
+
+
+def _stop_children(children: Collection[Child], kill_deadline: Deadline | None) -> Deadline:
+    """Ask the processes to stop at the first call, and kill them after the deadline that this returns."""
+    if kill_deadline is None:
+        kill_deadline = Deadline(GIVE_UP_S)
+        for child in children:
+            child.stop()
+    if kill_deadline.is_over:
+        for child in children:
+            child.kill()
+    return kill_deadline
 
 
 def _plan_result(name: str, child: Child, file: Path) -> Planned:
-    said = child.said()
-    code = child.code or 0
-    if said.refusal is not None or code:
-        headline, following = _why_failed(child)
-        return Planned(name, code, refusal=said.refusal, headline=headline, next=following)
-    if said.plan is None or not said.plan.steps:
-        return Planned(name, 0, headline="nothing to do")
-    return Planned(name, 0, said.plan, str(file), headline=f"{len(said.plan.steps)} steps")
+    output = child.said()
+    code = child.code or ExitCode.DONE
+    if output.refusal is not None or code != ExitCode.DONE:
+        headline, next_lines = _why_failed(child)
+        return Planned(name, code, refusal=output.refusal, headline=headline, next=next_lines)
+    if output.plan is None or not output.plan.steps:
+        return Planned(name, code, headline="nothing to do")
+    return Planned(name, code, plan=output.plan, file=str(file), headline=f"{len(output.plan.steps)} steps")
+
+
+def _usage_error(planned: Planned) -> BadInput:
+    problem = planned.headline.removeprefix("error: ")
+    remedy = "; ".join(planned.next) or "leave it out with --limit; nothing was changed"
+    return BadInput(problem, place=planned.ensemble, remedy=remedy)
+
+
+def _result_without_run(planned: Planned) -> EnsembleResult:
+    return EnsembleResult(planned.ensemble, planned.code, headline=planned.headline, next=planned.next)
 
 
 def _result_of(name: str, child: Child) -> EnsembleResult:
-    said = child.said()
-    code = child.code or 0
-    took = round(child.took_s, 1)
+    output = child.said()
+    code = child.code or ExitCode.DONE
+    took_s = round(child.took_s, 1)
     if child.killed_by:
-        what = f"ended by signal {child.killed_by}; its run is unfinished"
-        return EnsembleResult(name, 7, took, headline=what, next=("zkprov resume",))
-    if (result := said.result) is not None:
+        headline = f"ended by signal {child.killed_by}; its run is unfinished"
+        return EnsembleResult(name, ExitCode.INTERRUPTED, took_s, headline=headline, next=suggestion_lines([RESUME]))
+
+    result = output.result
+    if result is not None:
         return EnsembleResult(
-            name,
-            code,
-            took,
-            result.run,
-            result.headline,
-            result.next,
-            result.clients,
-            result.warnings,
-            result.unchecked,
+            ensemble=name,
+            code=code,
+            took_s=took_s,
+            run=result.run,
+            headline=result.headline,
+            next=result.next,
+            clients=result.clients,
+            warnings=result.warnings,
+            unchecked=result.unchecked,
         )
-    headline, following = _why_failed(child) if said.refusal is not None or code else ("done", ())
-    return EnsembleResult(name, code, took, headline=headline, next=following)
+    if output.refusal is None and code == ExitCode.DONE:
+        return EnsembleResult(name, code, took_s, headline="done")
+    headline, next_lines = _why_failed(child)
+    return EnsembleResult(name, code, took_s, headline=headline, next=next_lines)
 
 
 def _why_failed(child: Child) -> tuple[str, tuple[str, ...]]:
+    """The headline and the suggestions of its refusal, or else of its error message."""
     refusal = child.said().refusal
     if refusal is None:
         return child.complaint()
-    return str(refusal), tuple(command or what for command, what in refusal.next)
+    return str(refusal), tuple(command or purpose for command, purpose in refusal.next)

@@ -7,18 +7,36 @@ are those of a single run.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence, Set
+from typing import NamedTuple
 
 import msgspec
 
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 
-WORST = (3, 1, 7, 4, 6, 5, 2, 10, 0)
+_DIFFERENCES_FOUND = 10
+WORST = (
+    ExitCode.UNSAFE,
+    ExitCode.FAILED,
+    ExitCode.INTERRUPTED,
+    ExitCode.NOT_HEALTHY,
+    ExitCode.STALE_PLAN,
+    ExitCode.BUSY,
+    ExitCode.WRONG_USAGE,
+    _DIFFERENCES_FOUND,
+    ExitCode.DONE,
+)
 """Exit codes, the worst first: danger, unexpected errors, unfinished runs, then what may be tried later."""
 
 
 def worst_exit_code(codes: Sequence[int]) -> int:
     """The worst exit code of several ensembles: unsafe comes before unknown, and unknown before safe."""
-    return min(codes, key=lambda code: WORST.index(code) if code in WORST else 1, default=0)
+    return min(codes, key=_rank, default=ExitCode.DONE)
+
+
+def _rank(code: int) -> int:
+    """The place in `WORST`. An unknown code counts as an unexpected error."""
+    return WORST.index(code if code in WORST else ExitCode.FAILED)
 
 
 class FleetOptions(msgspec.Struct, frozen=True):
@@ -32,7 +50,12 @@ class FleetOptions(msgspec.Struct, frozen=True):
     canaries: tuple[str, ...] = ()
 
 
-def ordered(names: Sequence[str], marked: Set[str], options: FleetOptions) -> tuple[tuple[str, ...], tuple[str, ...]]:
+class EnsembleOrder(NamedTuple):
+    canaries: tuple[str, ...]
+    others: tuple[str, ...]
+
+
+def ordered(names: Sequence[str], marked: Set[str], options: FleetOptions) -> EnsembleOrder:
     """The canaries and the others, each in the inventory's order.
 
     Canaries are those that the operator names, otherwise those that the inventory marks, otherwise the
@@ -40,10 +63,12 @@ def ordered(names: Sequence[str], marked: Set[str], options: FleetOptions) -> tu
     """
     for name in options.canaries:
         if name not in names:
-            what = f"{name!r} is none of the ensembles to change: {', '.join(names[:5])}"
-            raise BadInput(what, place="--canary", remedy="name one of them")
-    first = set(options.canaries) or {n for n in names if n in marked} or set(names[:1])
-    return tuple(n for n in names if n in first), tuple(n for n in names if n not in first)
+            problem = f"{name!r} is none of the ensembles to change: {', '.join(names[:5])}"
+            raise BadInput(problem, place="--canary", remedy="name one of them")
+    chosen = set(options.canaries) or set(names) & marked or set(names[:1])
+    canaries = tuple(name for name in names if name in chosen)
+    others = tuple(name for name in names if name not in chosen)
+    return EnsembleOrder(canaries, others)
 
 
 def may_begin(
@@ -61,11 +86,13 @@ def may_begin(
     for name in canaries:
         if name not in ended:
             return () if running else (name,)
-    left = [n for n in others if n not in begun]
-    return tuple(left[: max(0, options.parallel - len(running))])
+    waiting = [name for name in others if name not in begun]
+    free_slots = max(0, options.parallel - len(running))
+    return tuple(waiting[:free_slots])
 
 
 def is_over(canaries: Sequence[str], ended: Mapping[str, int], options: FleetOptions) -> bool:
+    """Whether so many ensembles have failed that no other is started."""
     failed = [name for name, code in ended.items() if code]
     return len(failed) > options.max_fail or any(name in canaries for name in failed)
 
@@ -81,11 +108,15 @@ def outlook(
     """
     ended: dict[str, int] = {}
     one_by_one = msgspec.structs.replace(options, parallel=1)
-    while following := may_begin(canaries, others, ended, frozenset(), one_by_one):
-        ended[following[0]] = refused.get(following[0], 0)
-    return tuple(n for n in (*canaries, *others) if n not in ended)
+    while to_start := may_begin(canaries, others, ended, running=frozenset(), options=one_by_one):
+        (name,) = to_start
+        ended[name] = refused.get(name, ExitCode.DONE)
+    return tuple(name for name in (*canaries, *others) if name not in ended)
 
 
 def exit_code(ended: Sequence[tuple[str, int]], *, whole: bool) -> int:
     """The exit code of the whole change: that of the first failure, or 7 if none failed but not all were started."""
-    return next((code for _, code in ended if code), 0 if whole else 7)
+    for _, code in ended:
+        if code != ExitCode.DONE:
+            return code
+    return ExitCode.DONE if whole else ExitCode.INTERRUPTED

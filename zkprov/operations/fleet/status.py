@@ -18,6 +18,7 @@ from zkprov.inventory.fleet import FleetEnsemble
 from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.observe.sessions import Loop
 from zkprov.observe.survey import SurveyRequest, take_surveys
+from zkprov.system.waiting import Deadline
 
 SOCKETS_EACH = 4
 """Sockets for one server: a session, a connection to its AdminServer, and two questions."""
@@ -37,98 +38,103 @@ class _WatchedEnsemble:
         self.ensemble = ensemble
         self.watcher = Watcher(ensemble, clients=False)
         self.health: Health | None = None
-        self.until = 0.0
-        """Until this monotonic time, a second leader may not have noticed yet that it was deposed."""
+        self._deadline: Deadline | None = None
+        """Until then, a second leader may not have noticed yet that it was deposed."""
 
-    def settled(self) -> bool:
+    def is_settled(self, health: Health) -> bool:
         """Whether another survey would show nothing new."""
-        assert self.health is not None  # noqa: S101 — it was judged just now
-        if not self.until:
-            self.until = time.monotonic() + deposed_limit_s(self.health.topology.survey) + 2 * AGAIN_S
-        return not self.watcher.doubts(self.health) or time.monotonic() > self.until
+        if self._deadline is None:
+            self._deadline = Deadline(deposed_limit_s(health.topology.survey) + 2 * AGAIN_S)
+        return not self.watcher.doubts(health) or self._deadline.is_over
 
 
 def look_at(ensembles: Sequence[FleetEnsemble], timeout_s: float = 3.0) -> tuple[JudgedEnsemble, ...]:
     """Survey all ensembles: at once, or in groups if this machine's limit on open files requires that."""
-    seen: list[JudgedEnsemble] = []
-    for wave in waves(ensembles, sockets_at_once(MAX_SOCKETS + SOCKETS_EACH * _servers(ensembles))):
-        seen += _look_at(wave, timeout_s)
-    return tuple(seen)
+    sockets = sockets_at_once(MAX_SOCKETS + SOCKETS_EACH * _count_servers(ensembles))
+    judged: list[JudgedEnsemble] = []
+    for wave in waves(ensembles, sockets):
+        judged += _survey_together(wave, timeout_s)
+    return tuple(judged)
 
 
 def waves(ensembles: Sequence[FleetEnsemble], sockets: int) -> list[list[FleetEnsemble]]:
     """The ensembles in groups that are surveyed together, in the given order. Each group has at least one."""
-    found: list[list[FleetEnsemble]] = [[]]
+    groups: list[list[FleetEnsemble]] = [[]]
     for ensemble in ensembles:
-        if found[-1] and SOCKETS_EACH * (_servers(found[-1]) + _servers([ensemble])) > sockets:
-            found.append([])
-        found[-1].append(ensemble)
-    return found
+        needed = SOCKETS_EACH * _count_servers([*groups[-1], ensemble])
+        if groups[-1] and needed > sockets:
+            groups.append([])
+        groups[-1].append(ensemble)
+    return groups
 
 
-def _servers(ensembles: Sequence[FleetEnsemble]) -> int:
-    return sum(len(e.inventory.hosts) for e in ensembles if e.inventory)
+def _count_servers(ensembles: Sequence[FleetEnsemble]) -> int:
+    return sum(len(ensemble.inventory.hosts) for ensemble in ensembles if ensemble.inventory)
 
 
-def _look_at(ensembles: Sequence[FleetEnsemble], timeout_s: float) -> tuple[JudgedEnsemble, ...]:
+def _survey_together(ensembles: Sequence[FleetEnsemble], timeout_s: float) -> tuple[JudgedEnsemble, ...]:
     """Survey and judge the ensembles. A survey is repeated as long as it is unclear whether there is a second leader.
 
     An ensemble that cannot be surveyed, for example because of its certificates, has its error in the result.
     """
-    servers = _servers(ensembles)
+    servers = _count_servers(ensembles)
     loop = Loop(servers + 1)
-    looks: dict[str, _WatchedEnsemble] = {}
-    wrong: dict[str, ZkprovError] = {e.name: e.wrong for e in ensembles if e.wrong is not None}
+    by_name: dict[str, _WatchedEnsemble] = {}
+    errors: dict[str, ZkprovError] = {
+        ensemble.name: ensemble.wrong for ensemble in ensembles if ensemble.wrong is not None
+    }
     gc.disable()  # with 10,000 open requests, garbage collection would take half of the time
     try:
         for ensemble in ensembles:
-            if ensemble.inventory is not None:
-                try:
-                    looks[ensemble.name] = _WatchedEnsemble(
-                        ensemble.name, Ensemble(ensemble.inventory, timeout_s=timeout_s, loop=loop)
-                    )
-                except BadInput as bad:
-                    wrong[ensemble.name] = bad
-        pending = list(looks.values())
+            if ensemble.inventory is None:
+                continue
+            try:
+                opened = Ensemble(ensemble.inventory, timeout_s=timeout_s, loop=loop)
+                by_name[ensemble.name] = _WatchedEnsemble(ensemble.name, opened)
+            except BadInput as error:
+                errors[ensemble.name] = error
+        pending = list(by_name.values())
         while pending:
-            pending = _round(pending, loop, timeout_s, wrong)
+            pending = _survey_once(pending, loop, timeout_s, errors)
     finally:
         gc.enable()
-        loop.close(_end(list(looks.values())))
-        for look in looks.values():
-            look.ensemble.close()
-    seen = {name: look.health for name, look in looks.items()}
-    return tuple(JudgedEnsemble(e.name, seen.get(e.name), wrong.get(e.name)) for e in ensembles)
+        loop.close(_end_sessions(list(by_name.values())))
+        for watched in by_name.values():
+            watched.ensemble.close()
+
+    healths = {name: watched.health for name, watched in by_name.items()}
+    names = [ensemble.name for ensemble in ensembles]
+    return tuple(JudgedEnsemble(name, healths.get(name), errors.get(name)) for name in names)
 
 
-def _round(
-    pending: Sequence[_WatchedEnsemble], loop: Loop, timeout_s: float, wrong: dict[str, ZkprovError]
+def _survey_once(
+    pending: Sequence[_WatchedEnsemble], loop: Loop, timeout_s: float, errors: dict[str, ZkprovError]
 ) -> list[_WatchedEnsemble]:
     """Survey each ensemble once. Returns those that need another survey.
 
     Judging begins after all have answered, because it would delay the answers.
     """
-    surveys = take_surveys([_request(look.ensemble) for look in pending], loop, timeout_s=timeout_s)
+    surveys = take_surveys([_request(watched.ensemble) for watched in pending], loop, timeout_s=timeout_s)
     at_once: list[_WatchedEnsemble] = []
     later: list[_WatchedEnsemble] = []
-    for look, survey in zip(pending, surveys, strict=True):
-        if not look.ensemble.surveys.accept(survey):
-            at_once.append(look)
+    for watched, survey in zip(pending, surveys, strict=True):
+        if not watched.ensemble.surveys.accept(survey):
+            at_once.append(watched)
             continue
         try:
-            look.health = look.watcher.judge(survey)
-        except Exception as failed:  # an internal error about one ensemble must not hide the others
-            wrong[look.name] = ZkprovError(f"internal error of zkprov: {type(failed).__name__}: {failed}")
+            watched.health = watched.watcher.judge(survey)
+        except Exception as error:  # an internal error about one ensemble must not hide the others
+            errors[watched.name] = ZkprovError(f"internal error of zkprov: {type(error).__name__}: {error}")
             continue
-        if not look.settled():
-            later.append(look)
+        if not watched.is_settled(watched.health):
+            later.append(watched)
     if later and not at_once:
         time.sleep(AGAIN_S)
     return at_once + later
 
 
-async def _end(looks: Sequence[_WatchedEnsemble]) -> None:
-    await asyncio.gather(*(look.ensemble.sessions.end_all() for look in looks))
+async def _end_sessions(ensembles: Sequence[_WatchedEnsemble]) -> None:
+    await asyncio.gather(*(watched.ensemble.sessions.end_all() for watched in ensembles))
 
 
 def _request(ensemble: Ensemble) -> SurveyRequest:

@@ -29,13 +29,17 @@ from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.security.acls import ALL, READ, WRITE, Acl, Identity, closed, is_open, lost_rights, with_right
+from zkprov.model.suggestion import STATUS, Suggestion, suggestion_lines
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.plan import Options
+from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance, Request, plan_of
 from zkprov.plan.run_state import State
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
+
+
+GRANT = Suggestion("zkprov grant")
 
 
 class Change(msgspec.Struct, frozen=True):
@@ -51,7 +55,8 @@ class Change(msgspec.Struct, frozen=True):
         return lost_rights(self.before, self.after)
 
     def __str__(self) -> str:
-        before, after = (", ".join(map(str, acl)) for acl in (self.before, self.after))
+        before = ", ".join(map(str, self.before))
+        after = ", ".join(map(str, self.after))
         return f"ACL of {self.path}: {before} becomes {after}"
 
 
@@ -64,25 +69,28 @@ class GrantRequest(msgspec.Struct, frozen=True):
     changes: tuple[Change, ...]
 
 
+def grant_plan(health: Health, live: Members, inventory: Inventory, *, who: str, notes: Sequence[str]) -> Plan:
+    """A plan without steps, under which the journal has the grant. `notes`: the planned changes, in words."""
+    provenance = Provenance(secrets.token_hex(3), time.time(), who, __version__)
+    plan = plan_of(health, live, inventory, Request(provenance, Options()), kind=PlanKind.GRANT, steps=())
+    return msgspec.structs.replace(plan, notes=tuple(notes))
+
+
 class GrantRecord:
     """One grant in the journal, for a `with` block. Each change is recorded before it is made. A grant is never resumed, but repeated."""
 
-    def __init__(
-        self, journal: Journal, health: Health, live: Members, inventory: Inventory, *, who: str, notes: Sequence[str]
-    ) -> None:
-        """`notes`: the planned changes, in words. Raises BadInput if the journal cannot be written."""
-        request = Request(Provenance(secrets.token_hex(3), time.time(), who, __version__), Options())
-        plan = plan_of(health, live, inventory, request, kind=PlanKind.GRANT, steps=())
-        self.plan = msgspec.structs.replace(plan, notes=tuple(notes))
+    def __init__(self, journal: Journal, plan: Plan, inventory: Inventory) -> None:
+        self.plan = plan
         self._journal = journal
         self._inventory = inventory
-        self._events = Events(self.plan.id, time.time, [journal.record])
-        self._done = 0
+        self._events = Events(plan.id, time.time, [journal.record])
+        self._changes_begun = 0
 
     def __enter__(self) -> GrantRecord:
+        """Raises BadInput if the journal cannot be written."""
         # an interrupted grant has ended, because this one completes it
-        for left in self._journal.runs(self.plan.ensemble, (State.RUNNING,), kinds=(PlanKind.GRANT,)):
-            self._journal.finish(left.id, State.ABORTED, time.time())
+        for interrupted in self._journal.runs(self.plan.ensemble, (State.RUNNING,), kinds=(PlanKind.GRANT,)):
+            self._journal.finish(interrupted.id, State.ABORTED, time.time())
         self._journal.begin(self.plan, self._inventory.path, self.plan.made_by, time.time())
         self._events.emit(
             RunBegun(
@@ -100,27 +108,55 @@ class GrantRecord:
     def record_intent(self, what: str) -> None:
         """Record the next change. Raises NotRecorded if the journal cannot be written."""
         self._events.emit(Acting(what=what))
-        self._done += 1
+        self._changes_begun += 1
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        state = State.DONE if error is None else State.ABORTED
-        code = error.exit_code if isinstance(error, ZkprovError) else 7 if isinstance(error, KeyboardInterrupt) else 1
-        stands = f"up to {self._done} of {len(self.plan.notes)} ACLs were changed, and remain so" if error else ""
+        state = State.DONE
+        headline = ""
+        now = ""
+        suggestions = []
+        if error is not None:
+            state = State.ABORTED
+            headline = str(error) or type(error).__name__
+            now = f"up to {self._changes_begun} of {len(self.plan.notes)} ACLs were changed, and remain so"
+            suggestions = [GRANT]
+
         self._journal.finish(self.plan.id, state, time.time())
         self._events.emit(
             RunEnded(
                 state=str(state),
-                exit_code=code if error else ExitCode.DONE,
-                headline=(str(error) or type(error).__name__) if error else "",
+                exit_code=_exit_code_for(error),
+                headline=headline,
                 evidence=[],
                 undone="",
-                stands=stands,
-                next=["zkprov grant"] if error else [],
+                stands=now,
+                next=list(suggestion_lines(suggestions)),
                 longest_pause_s=0.0,
             )
         )
+
+
+def _exit_code_for(error: BaseException | None) -> ExitCode:
+    if error is None:
+        return ExitCode.DONE
+    if isinstance(error, ZkprovError):
+        return error.exit_code
+    if isinstance(error, KeyboardInterrupt):
+        return ExitCode.INTERRUPTED
+    return ExitCode.FAILED
+
+
+def _command_to_repeat(to: Identity | None, *, replace: bool) -> Suggestion:
+    words = [GRANT.command]
+    if to is not None:
+        # the hash of a password is never repeated
+        name = f"{to}:HASH" if to.scheme == "digest" else f"{to.scheme}:{to.id}"
+        words += ["--to", shlex.quote(name)]
+    if replace:
+        words.append("--replace")
+    return Suggestion(" ".join(words))
 
 
 class GrantRun:
@@ -129,7 +165,7 @@ class GrantRun:
     def __init__(self, ensemble: Ensemble, client: KazooClient) -> None:
         self.ensemble = ensemble
         self.client = client
-        self._command = "zkprov grant"
+        self._repeat = GRANT
         self._survey = ensemble.surveys.last or ensemble.survey()
 
     def plan_changes(self, to: Identity | None, *, replace: bool = False) -> GrantRequest:
@@ -137,10 +173,7 @@ class GrantRun:
 
         Raises BadInput if there is no such identity, NotHealthyError if zkprov is not the super user here.
         """
-        # the hash of a password is never repeated
-        name = "" if to is None else f"{to}:HASH" if to.scheme == "digest" else f"{to.scheme}:{to.id}"
-        typed = f" --to {shlex.quote(name)}" if name else ""
-        self._command = f"zkprov grant{typed}{' --replace' if replace else ''}"
+        self._repeat = _command_to_repeat(to, replace=replace)
         ours = identities_of(self.ensemble.inventory)
         who = to or next(iter(ours), None)
         if who is None:
@@ -154,17 +187,25 @@ class GrantRun:
                 raise NotHealthyError(
                     "only the super user can grant this right, and the ensemble does not know zkprov as the super user",
                     place=self.ensemble.inventory.ensemble,
-                    remedy=f"for this command only, give the super user's password: ZKPROV_SUPER_PASSWORD=… {self._command}",
+                    remedy=f"for this command only, give the super user's password: ZKPROV_SUPER_PASSWORD=… {self._repeat.command}",
                 )
-            config, version = acls.read(self.client, acls.CONFIG)
-            changes = [Change(acls.CONFIG, config, with_right(config, who, READ | WRITE, replace=replace), version)]
-            for path in acls.below(self.client, acls.LEDGER):
-                if path.startswith(CLOSED):
-                    continue  # its unchanged ACL proves since when the ledger is protected
-                acl, version = acls.read(self.client, path)
-                changes.append(Change(path, acl, with_right(closed(acl) if is_open(acl) else acl, who, ALL), version))
-        found = tuple(c for c in changes if set(c.before) != set(c.after))
-        return GrantRequest(self.ensemble.inventory.ensemble, who, who in ours, found)
+            changes = [self._config_change(who, replace=replace), *self._ledger_changes(who)]
+
+        needed = tuple(change for change in changes if set(change.before) != set(change.after))
+        return GrantRequest(ensemble=self.ensemble.inventory.ensemble, who=who, ours=who in ours, changes=needed)
+
+    def _config_change(self, who: Identity, *, replace: bool) -> Change:
+        before, version = acls.read(self.client, acls.CONFIG)
+        after = with_right(before, who, READ | WRITE, replace=replace)
+        return Change(path=acls.CONFIG, before=before, after=after, version=version)
+
+    def _ledger_changes(self, who: Identity) -> Iterator[Change]:
+        for path in acls.below(self.client, acls.LEDGER):
+            if path.startswith(CLOSED):
+                continue  # its unchanged ACL proves since when the ledger is protected
+            before, version = acls.read(self.client, path)
+            protected = closed(before) if is_open(before) else before
+            yield Change(path=path, before=before, after=with_right(protected, who, ALL), version=version)
 
     def carry_out(self, granting: GrantRequest, journal: Journal, who: str) -> None:
         """Set the ACLs, that of the configuration first. `who`: the operator.
@@ -173,17 +214,20 @@ class GrantRun:
         """
         health = check_health(self._survey)
         notes = [str(change) for change in granting.changes]
-        with GrantRecord(journal, health, self._members, self.ensemble.inventory, who=who, notes=notes) as record:
+        plan = grant_plan(health, self._members, self.ensemble.inventory, who=who, notes=notes)
+        with GrantRecord(journal, plan, self.ensemble.inventory) as record:
             for change in granting.changes:
                 record.record_intent(str(change))
                 with self._translating_errors(change.path):
                     acls.write(self.client, change.path, change.after, change.version)
-            with self._translating_errors(acls.CONFIG):
-                now = {r.who: r.perms for r in acls.read(self.client, acls.CONFIG)[0]}
-            if now.get(granting.who, 0) & WRITE != WRITE:
-                raise NotHealthyError(
-                    f"{granting.who} still has no right there", place=acls.CONFIG, remedy=self._command
-                )
+            self._check_may_write_config(granting.who)
+
+    def _check_may_write_config(self, who: Identity) -> None:
+        with self._translating_errors(acls.CONFIG):
+            acl, _ = acls.read(self.client, acls.CONFIG)
+        permissions = {right.who: right.perms for right in acl}
+        if not permissions.get(who, 0) & WRITE:
+            raise NotHealthyError(f"{who} still has no right there", place=acls.CONFIG, remedy=self._repeat)
 
     def why_not_granted(self, granting: GrantRequest) -> str:
         """Why zkprov, as `granting.who` only, still cannot change members; empty if it can."""
@@ -208,8 +252,8 @@ class GrantRun:
             yield
         except BadVersionError:
             raise NotHealthyError(
-                "another client changed its ACL at the same time", place=path, remedy=self._command
+                "another client changed its ACL at the same time", place=path, remedy=self._repeat
             ) from None
         except (KazooException, KazooTimeoutError) as error:
-            what = f"unexpected answer of the ensemble: {type(error).__name__} {error}".rstrip()
-            raise NotHealthyError(what, place=path, remedy=f"zkprov status\n{self._command}") from None
+            problem = f"unexpected answer of the ensemble: {type(error).__name__} {error}".rstrip()
+            raise NotHealthyError(problem, place=path, remedy=(STATUS, self._repeat)) from None

@@ -15,7 +15,7 @@ class LiveZnode(msgspec.Struct, frozen=True):
 
     `sum`: checksum of its data
     `acl`: as on disk; None if it was not read
-    `made`: how many children it ever had
+    `children_ever`: how many children it ever had
     """
 
     mzxid: int
@@ -23,113 +23,132 @@ class LiveZnode(msgspec.Struct, frozen=True):
     aversion: int
     sum: bytes
     acl: bytes | None = None
-    made: int = 0
+    children_ever: int = 0
+
+
+class PathHistory(msgspec.Struct, frozen=True):
+    """What the other stranded writes to the same znode mean for one write.
+
+    `previous`: the outcome of the previous write; None for the first one
+    `acl_follows`: whether another write sets the ACL
+    `blocked`: whether an earlier write was left to the operator
+    """
+
+    previous: Outcome | None = None
+    acl_follows: bool = False
+    blocked: bool = False
 
 
 class Decision(msgspec.Struct, frozen=True):
-    """`do`: whether to replay the write. Otherwise it gets `fate`, for the reason in `said`."""
+    """`replay`: whether to replay the write. Otherwise it gets `fate`, for the `reason`."""
 
-    do: bool
+    replay: bool
     fate: Fate = Fate.OPEN
-    said: str = ""
+    reason: str = ""
 
 
-DO = Decision(True)
+REPLAY = Decision(replay=True)
+_REPLAYED_ALREADY = Decision(replay=False, fate=Fate.REPLAYED, reason="it was replayed already")
+CREATING = (Kind.CREATE, Kind.STOOD)
+"""The kinds of writes that may create a znode."""
 SEQUENCE = re.compile(r".*?(\d{10})", re.DOTALL)
 
 
 def decide(
-    letter: DeadLetter,
-    outcome: Outcome,
-    live: LiveZnode | None,
-    parent: LiveZnode | None,
-    previous: Outcome | None,
-    *,
-    acl_follows: bool = False,
-    blocked: bool = False,
+    letter: DeadLetter, outcome: Outcome, live: LiveZnode | None, parent: LiveZnode | None, history: PathHistory
 ) -> Decision:
-    """Decide about one stranded write.
+    """Decide about one stranded write. `outcome`: what happened to it so far.
 
     It is replayed only if the znode still has the version that the write changed. Otherwise the
     operator must decide.
-
-    `outcome`: what happened to this write so far
-    `previous`: the outcome of the previous write to the same znode; None for the first one
-    `acl_follows`: whether another stranded write sets the ACL
-    `blocked`: whether an earlier write to the znode was left to the operator
     """
     if letter.ephemeral:
-        return Decision(False, Fate.NEVER, "ephemeral: its session has ended")
+        return Decision(replay=False, fate=Fate.NEVER, reason="ephemeral: its session has ended")
     if outcome.fate is Fate.BEGUN:
         return _decide_begun(letter, outcome, live)
-    if is_replayed_already(letter, live, acl_follows=acl_follows):
-        return Decision(False, Fate.THERE)
-    if reason := _aside(letter, blocked=blocked):
-        return _conflict(reason)
-    if letter.kind in (Kind.CREATE, Kind.STOOD):
-        again = letter.kind is Kind.STOOD and live is not None and previous is not None
-        if not again:
-            return _create(letter, live, parent)
-    if live is None:
-        return _conflict("the znode does not exist")
-    if letter.kind is Kind.ACL:
-        rests = previous.aversion if previous else letter.kept.aversion if letter.kept else -1
-        return DO if live.aversion == rests else _conflict("its ACL was changed since")
-    rests = previous.mzxid if previous else letter.kept.mzxid if letter.kept else -1
-    return DO if live.mzxid == rests else _conflict("it was changed since")
+    if is_replayed_already(letter, live, acl_follows=history.acl_follows):
+        return Decision(replay=False, fate=Fate.THERE)
+    if reason := _why_left_to_operator(letter, history):
+        return conflict(reason)
+
+    follows_own_write = letter.kind is Kind.STOOD and live is not None and history.previous is not None
+    if letter.kind in CREATING and not follows_own_write:
+        return _decide_create(letter, live, parent)
+    return _decide_change(letter, live, history.previous)
 
 
 def is_replayed_already(letter: DeadLetter, live: LiveZnode | None, *, acl_follows: bool) -> bool:
-    """Whether the znode is now as it was at last on the losing side, for whatever reason."""
+    """Whether the znode now has its final state of the losing side, for whatever reason."""
     if letter.kind is Kind.ACL:
         return live is not None and live.acl == letter.acl
     if live is None or letter.last is None:
         return live is None and letter.last is None
     if live.sum != letter.last:
         return False
-    created = letter.kind in (Kind.CREATE, Kind.STOOD)
-    return not created or acl_follows or live.acl is None or live.acl == letter.acl
+    acl_matters = letter.kind in CREATING and not acl_follows
+    return not acl_matters or live.acl in (None, letter.acl)
 
 
-def _aside(letter: DeadLetter, *, blocked: bool) -> str:
+def _why_left_to_operator(letter: DeadLetter, history: PathHistory) -> str:
+    """Why the write is not replayed, whatever the znode is like now; empty if it may be."""
     if letter.doubt:
         return f"perhaps never acknowledged: {letter.doubt}"
     if letter.why.conflict:
         return str(letter.why.value)
-    return "an earlier write to this znode was not replayed" if blocked else ""
+    if history.blocked:
+        return "an earlier write to this znode was not replayed"
+    return ""
 
 
-def _create(letter: DeadLetter, live: LiveZnode | None, parent: LiveZnode | None) -> Decision:
+def _decide_create(letter: DeadLetter, live: LiveZnode | None, parent: LiveZnode | None) -> Decision:
     if live is not None:
-        return _conflict("the znode exists now")
+        return conflict("the znode exists now")
     if parent is None:
-        return _conflict("its parent does not exist: replay that first")
+        return conflict("its parent does not exist: replay that first")
     numbered = SEQUENCE.fullmatch(letter.path)
-    if numbered and int(numbered[1]) > parent.made:
-        return _conflict(f"the ensemble will still give out this sequence number (next: {parent.made})")
-    return DO
+    if numbered and int(numbered[1]) > parent.children_ever:
+        return conflict(f"the ensemble will still give out this sequence number (next: {parent.children_ever})")
+    return REPLAY
 
 
-def _decide_begun(letter: DeadLetter, outcome: Outcome, live: LiveZnode | None) -> Decision:
-    """Whether an interrupted replay succeeded. `outcome` has the znode's versions from before it."""
+def _decide_change(letter: DeadLetter, live: LiveZnode | None, previous: Outcome | None) -> Decision:
+    """The znode must be as the previous write left it, or as it was when the writes were extracted."""
+    if live is None:
+        return conflict("the znode does not exist")
+    expected = previous or letter.kept
+    if letter.kind is Kind.ACL:
+        aversion = expected.aversion if expected else -1
+        return REPLAY if live.aversion == aversion else conflict("its ACL was changed since")
+    mzxid = expected.mzxid if expected else -1
+    return REPLAY if live.mzxid == mzxid else conflict("it was changed since")
+
+
+def _decide_begun(letter: DeadLetter, before: Outcome, live: LiveZnode | None) -> Decision:
+    """Whether an interrupted replay succeeded. `before` has the znode's versions from before it."""
     if live is None:
         if letter.kind is Kind.DELETE:
-            return Decision(False, Fate.REPLAYED, "it was replayed already")
-        return DO if outcome.mzxid == -1 else _conflict("it was deleted during the replay")
-    untouched = (live.mzxid, live.version, live.aversion) == (outcome.mzxid, outcome.version, outcome.aversion)
-    if untouched:
-        return DO
-    ours = {
-        Kind.CREATE: outcome.mzxid == -1 and live.version == 0 and live.sum == sum_of(letter.data),
-        Kind.STOOD: live.version == outcome.version + 1 and live.sum == sum_of(letter.data),
-        Kind.SET: live.version == outcome.version + 1 and live.sum == sum_of(letter.data),
-        Kind.ACL: live.aversion == outcome.aversion + 1 and live.acl in (None, letter.acl),
-        Kind.DELETE: False,
-    }[letter.kind]
-    if ours:
-        return Decision(False, Fate.REPLAYED, "it was replayed already")
-    return _conflict("it was changed during the replay")
+            return _REPLAYED_ALREADY
+        return REPLAY if before.mzxid == -1 else conflict("it was deleted during the replay")
+    is_untouched = (live.mzxid, live.version, live.aversion) == (before.mzxid, before.version, before.aversion)
+    if is_untouched:
+        return REPLAY
+    if _shows_only_this_write(letter, before, live):
+        return _REPLAYED_ALREADY
+    return conflict("it was changed during the replay")
 
 
-def _conflict(said: str) -> Decision:
-    return Decision(False, Fate.CONFLICT, said)
+def _shows_only_this_write(letter: DeadLetter, before: Outcome, live: LiveZnode) -> bool:
+    match letter.kind:
+        case Kind.CREATE:
+            return before.mzxid == -1 and live.version == 0 and live.sum == sum_of(letter.data)
+        case Kind.STOOD | Kind.SET:
+            return live.version == before.version + 1 and live.sum == sum_of(letter.data)
+        case Kind.ACL:
+            return live.aversion == before.aversion + 1 and live.acl in (None, letter.acl)
+        case Kind.DELETE:
+            return False
+
+
+def conflict(reason: str) -> Decision:
+    """The decision to leave a write to the operator."""
+    return Decision(replay=False, fate=Fate.CONFLICT, reason=reason)

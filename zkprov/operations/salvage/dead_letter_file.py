@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import hashlib
 import os
 import sqlite3
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -18,6 +17,7 @@ from zkprov.engine.journal import database
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
 from zkprov.model.text.shell import shell_command
+from zkprov.system.file_locks import try_lock
 
 FORMAT = 1
 APPLICATION = 0x7A6B646C
@@ -39,65 +39,94 @@ COLUMNS = (
     "last, acl, data"
 )
 INSERT = f"INSERT INTO letter ({COLUMNS}) VALUES ({', '.join('?' * 19)})"  # noqa: S608 — the columns are ours
-AT_ONCE = 1000
+ROWS_AT_ONCE = 1000
+_Row = tuple[Any, ...]
+"""The `COLUMNS` of a write. From `_SELECT`, those of its outcome follow."""
 _OF_LETTER = ", ".join(f"l.{column.strip()}" for column in COLUMNS.split(","))
 _SELECT = (
     f"SELECT {_OF_LETTER}, f.fate, f.said, f.at, f.mzxid, f.version, f.aversion FROM letter l "  # noqa: S608
     "LEFT JOIN fate f ON f.number = l.number"
 )
-NOT_ONE = "name a file that `zkprov salvage … -o FILE` wrote"
+_NAME_ANOTHER_FILE = "name a file that `zkprov salvage … -o FILE` wrote"
 
 
-def write(path: Path, letters: Iterable[DeadLetter], origin: Any) -> None:
-    """Write a complete file with mode 0600. `origin` is called after the last write.
+def write(path: Path, letters: Iterable[DeadLetter], origin: Callable[[], Origin]) -> Origin:
+    """Write a complete file with mode 0600, and return its origin. `origin` is called after the last write.
 
     Raises `BadInput` if the file exists or cannot be created, `NotHealthyError` if the disk is full.
     """
-    part = path.with_name(f".{path.name}.{os.getpid()}")
+    unfinished = path.with_name(f".{path.name}.{os.getpid()}")
     try:
-        os.close(os.open(part, os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_CLOEXEC, 0o600))
+        os.close(os.open(unfinished, os.O_CREAT | os.O_EXCL | os.O_WRONLY | os.O_CLOEXEC, 0o600))
     except OSError as error:
-        raise BadInput(
-            f"cannot be created: {error.strerror}", place=str(path), remedy="give --out another folder"
-        ) from None
+        problem = f"cannot be created: {error.strerror}"
+        raise BadInput(problem, place=str(path), remedy="give --out another folder") from None
+
     try:
-        with contextlib.closing(database.connect(part, "rw")) as db:
-            db.executescript("PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA page_size=8192;")
-            db.executescript(SCHEMA)
-            seal = hashlib.blake2b(digest_size=32)
-            db.execute("BEGIN")
-            remaining = map(_row, letters)
-            while rows := list(islice(remaining, AT_ONCE)):
-                for row in rows:
-                    seal.update(msgspec.msgpack.encode(row))
-                db.executemany(INSERT, rows)
-            document = msgspec.json.encode(origin())
-            seal.update(document)
-            db.execute("INSERT INTO origin VALUES (?)", (document,))
-            db.execute("COMMIT")
-            db.executescript(f"{AFTER_THE_WRITES} PRAGMA application_id={APPLICATION}; PRAGMA user_version={FORMAT};")
-            db.execute("INSERT INTO seal VALUES (?)", (seal.digest(),))
-        with part.open("rb") as made:
-            os.fsync(made.fileno())
-        os.link(part, path)
+        with contextlib.closing(database.connect(unfinished, "rw")) as db:
+            written_origin = _fill_database(db, letters, origin)
+        with unfinished.open("rb") as file:
+            os.fsync(file.fileno())
+        os.link(unfinished, path)
+    except FileExistsError:
+        raise BadInput("the file exists already", place=str(path), remedy="give --out another name") from None
     except (sqlite3.OperationalError, OSError) as error:
         if isinstance(error, sqlite3.Error):
             database.raise_if_interrupted(error)
-        if isinstance(error, FileExistsError):
-            raise BadInput("the file exists already", place=str(path), remedy="give --out another name") from None
-        raise NotHealthyError(
-            f"cannot be written: {error}", place=str(path), remedy="free disk space there, or give --out another folder"
-        ) from None
+        remedy = "free disk space there, or give --out another folder"
+        raise NotHealthyError(f"cannot be written: {error}", place=str(path), remedy=remedy) from None
     finally:
-        part.unlink(missing_ok=True)
+        unfinished.unlink(missing_ok=True)
+    return written_origin
 
 
-def _row(one: DeadLetter) -> tuple[Any, ...]:
-    kept = (one.kept.mzxid, one.kept.version, one.kept.aversion) if one.kept else (None, None, None)
+def _fill_database(db: sqlite3.Connection, letters: Iterable[DeadLetter], origin: Callable[[], Origin]) -> Origin:
+    """Insert the writes, their origin, and the checksum of both."""
+    db.executescript("PRAGMA journal_mode=OFF; PRAGMA synchronous=OFF; PRAGMA page_size=8192;")
+    db.executescript(SCHEMA)
+    seal = hashlib.blake2b(digest_size=32)
+
+    db.execute("BEGIN")
+    remaining = map(_row_of, letters)
+    while rows := list(islice(remaining, ROWS_AT_ONCE)):
+        for row in rows:
+            seal.update(msgspec.msgpack.encode(row))
+        db.executemany(INSERT, rows)
+
+    written_origin = origin()
+    document = msgspec.json.encode(written_origin)
+    seal.update(document)
+    db.execute("INSERT INTO origin VALUES (?)", (document,))
+    db.execute("COMMIT")
+
+    db.executescript(f"{AFTER_THE_WRITES} PRAGMA application_id={APPLICATION}; PRAGMA user_version={FORMAT};")
+    db.execute("INSERT INTO seal VALUES (?)", (seal.digest(),))
+    return written_origin
+
+
+def _row_of(letter: DeadLetter) -> _Row:
+    kept = letter.kept
     return (
-        one.number, one.zxid, one.part, one.time, one.session, one.kind.value, one.path, one.version, one.owner,
-        int(one.ephemeral), one.why.value, one.disks, one.doubt, *kept, one.last, one.acl, one.data,
-    )  # fmt: skip
+        letter.number,
+        letter.zxid,
+        letter.part,
+        letter.time,
+        letter.session,
+        letter.kind.value,
+        letter.path,
+        letter.version,
+        letter.owner,
+        int(letter.ephemeral),
+        letter.why.value,
+        letter.disks,
+        letter.doubt,
+        kept.mzxid if kept else None,
+        kept.version if kept else None,
+        kept.aversion if kept else None,
+        letter.last,
+        letter.acl,
+        letter.data,
+    )
 
 
 class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
@@ -110,12 +139,13 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
         self.path = path
         self._lock = -1
         if not path.is_file():
-            raise BadInput("this file does not exist", place=str(path), remedy=NOT_ONE)
+            raise self._bad_file("this file does not exist")
         if to_apply:
-            self._take()
+            self._take_lock()
         try:
             self._db = database.connect(path, "rw" if to_apply else "ro", timeout=2)
-            self._check_file()
+            self._check_format()
+            self.origin = self._read_verified_origin()
             if to_apply:
                 self._db.execute("PRAGMA journal_mode=WAL")
                 self._db.execute("PRAGMA synchronous=FULL")
@@ -140,87 +170,86 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             os.close(self._lock)
             self._lock = -1
 
-    def _take(self) -> None:
+    def _take_lock(self) -> None:
         try:
             self._lock = os.open(self.path, os.O_RDWR | os.O_CLOEXEC)
-            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            os.close(self._lock)
-            raise BusyError(
-                "another process is replaying it", place=str(self.path), remedy="wait until it ends"
-            ) from None
+            is_ours = try_lock(self._lock)
         except OSError as error:
-            raise BadInput(f"cannot be written: {error.strerror}", place=str(self.path), remedy=NOT_ONE) from None
+            raise self._bad_file(f"cannot be written: {error.strerror}") from None
+        if not is_ours:
+            os.close(self._lock)
+            raise BusyError("another process is replaying it", place=str(self.path), remedy="wait until it ends")
 
-    def _error_for(self, wrong: sqlite3.DatabaseError) -> BadInput | BusyError:
-        database.raise_if_interrupted(wrong)
-        if "locked" in str(wrong):
+    def _bad_file(self, problem: str) -> BadInput:
+        return BadInput(problem, place=str(self.path), remedy=_NAME_ANOTHER_FILE)
+
+    def _error_for(self, error: sqlite3.DatabaseError) -> BadInput | BusyError:
+        database.raise_if_interrupted(error)
+        if "locked" in str(error):
             return BusyError("another process is writing to it", place=str(self.path), remedy="wait until it ends")
-        problem = f"not a file of stranded writes, or damaged: {database.error_text(wrong)}"
-        return BadInput(problem, place=str(self.path), remedy=NOT_ONE)
+        return self._bad_file(f"not a file of stranded writes, or damaged: {database.error_text(error)}")
 
-    def _check_file(self) -> None:
-        """Raises `BadInput` unless this is an unchanged file of a known format."""
-        place = str(self.path)
+    def _check_format(self) -> None:
+        """Raises `BadInput` unless this is a file of stranded writes in a known format."""
         application = self._db.execute("PRAGMA application_id").fetchone()[0]
-        found = self._db.execute("PRAGMA user_version").fetchone()[0]
+        file_format = self._db.execute("PRAGMA user_version").fetchone()[0]
         if application != APPLICATION:
-            raise BadInput("this file has no stranded writes of zkprov", place=place, remedy=NOT_ONE)
-        if found > FORMAT:
-            raise BadInput(
-                f"the file has format {found}; this zkprov reads formats up to {FORMAT}",
-                place=place,
-                remedy="use a newer zkprov",
-            )
+            raise self._bad_file("this file has no stranded writes of zkprov")
+        if file_format > FORMAT:
+            problem = f"the file has format {file_format}; this zkprov reads formats up to {FORMAT}"
+            raise BadInput(problem, place=str(self.path), remedy="use a newer zkprov")
         database.check_structure(self._db, SCHEMA + AFTER_THE_WRITES)
-        document = self._db.execute("SELECT document FROM origin").fetchone()
-        stored = self._db.execute("SELECT sum FROM seal").fetchone()
+
+    def _read_verified_origin(self) -> Origin:
+        """Raises `BadInput` unless the writes and their origin match the stored checksum."""
+        origin_row = self._db.execute("SELECT document FROM origin").fetchone()
+        seal_row = self._db.execute("SELECT sum FROM seal").fetchone()
+        document = origin_row[0] if origin_row and isinstance(origin_row[0], bytes) else b""
+
         seal = hashlib.blake2b(digest_size=32)
         encode = msgspec.msgpack.encode
         for row in self._db.execute(f"SELECT {COLUMNS} FROM letter ORDER BY number"):  # noqa: S608
             seal.update(encode(row))
-        sealed = document[0] if document and isinstance(document[0], bytes) else b""
-        seal.update(sealed)
-        if not stored or stored[0] != seal.digest():
-            raise BadInput(
-                "the file was edited after zkprov wrote it",
-                place=place,
-                remedy="write it again: zkprov salvage … -o FILE",
-            )
+        seal.update(document)
+        if not seal_row or seal_row[0] != seal.digest():
+            remedy = "write it again: zkprov salvage … -o FILE"
+            raise BadInput("the file was edited after zkprov wrote it", place=str(self.path), remedy=remedy)
+
         try:
-            self.origin = msgspec.json.decode(sealed, type=Origin)
+            return msgspec.json.decode(document, type=Origin)
         except msgspec.MsgspecError as error:
-            raise BadInput(f"not a file of stranded writes: {error}", place=place, remedy=NOT_ONE) from None
+            raise self._bad_file(f"not a file of stranded writes: {error}") from None
 
     def letters(self, only: Iterable[str] = (), kinds: Iterable[str] = ()) -> Iterator[tuple[DeadLetter, Outcome]]:
         """The writes of these kinds, to these paths and below them, in order.
 
         A path may have the wildcards `*`, `?` and `[…]`; `*` also matches `/`.
         """
-        named = list(kinds)
-        where, paths = _where_clause(list(only))
-        of = f"l.kind IN ({', '.join('?' * len(named))})" if named else "1"
-        query = f"{_SELECT} WHERE ({where}) AND {of} ORDER BY l.number"
-        for row in self._rows(query, (*paths, *named)):
+        of_paths = _path_condition(only)
+        of_kinds = _kind_condition(list(kinds))
+        query = f"{_SELECT} WHERE ({of_paths.sql}) AND {of_kinds.sql} ORDER BY l.number"
+        for row in self._rows(query, (*of_paths.values, *of_kinds.values)):
             yield self._read(row)
 
-    def _rows(self, query: str, values: Sequence[Any] = ()) -> Iterator[tuple[Any, ...]]:
+    def _rows(self, query: str, values: Sequence[Any] = ()) -> Iterator[_Row]:
         """Raises `BadInput` if the outcomes are damaged, which the checksum does not cover."""
         try:
             yield from self._db.execute(query, values)
         except sqlite3.DatabaseError as error:
             raise self._error_for(error) from None
 
-    def _read(self, row: tuple[Any, ...]) -> tuple[DeadLetter, Outcome]:
+    def _read(self, row: _Row) -> tuple[DeadLetter, Outcome]:
         try:
-            return _letter(row), _outcome(row)
+            letter = _letter_in(row)
+            return letter, _outcome_in(row, letter)
         except (ValueError, TypeError) as error:
-            raise BadInput(f"damaged: {error}", place=str(self.path), remedy=NOT_ONE) from None
+            raise self._bad_file(f"damaged: {error}") from None
 
     def numbers(self, only: Iterable[str]) -> list[int]:
         """The numbers of the writes to these paths, in order."""
-        where, paths = _where_clause(list(only))
-        return [n for (n,) in self._rows(f"SELECT number FROM letter l WHERE {where} ORDER BY number", paths)]  # noqa: S608
+        of_paths = _path_condition(only)
+        query = f"SELECT number FROM letter l WHERE {of_paths.sql} ORDER BY number"  # noqa: S608
+        return [number for (number,) in self._rows(query, of_paths.values)]
 
     def check_matching(self, only: Iterable[str]) -> None:
         """Raises `BadInput` if one of these paths has no write, replayed or not. `/` is always accepted."""
@@ -229,10 +258,10 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
                 continue
             shortest = self._rows("SELECT DISTINCT path FROM letter ORDER BY length(path), path LIMIT 5")
             examples = ", ".join(f"{one!r:.100}" for (one,) in shortest)
-            has = f"its paths include {examples}" if examples else "it has no writes"
+            content = f"its paths include {examples}" if examples else "it has no writes"
             listing = shell_command("zkprov salvage show {}", str(self.path))
             raise BadInput(
-                f"{path!r} matches no write in {self.path}; {has}",
+                f"{path!r} matches no write in {self.path}; {content}",
                 place="--only",
                 remedy=f"{listing}  # lists the writes",
             )
@@ -241,11 +270,20 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
         return self._read(next(self._rows(f"{_SELECT} WHERE l.number = ?", (number,))))
 
     def paths_with(self, kind: Kind) -> frozenset[str]:
-        return frozenset(p for (p,) in self._rows("SELECT DISTINCT path FROM letter WHERE kind = ?", (kind.value,)))
+        rows = self._rows("SELECT DISTINCT path FROM letter WHERE kind = ?", (kind.value,))
+        return frozenset(path for (path,) in rows)
 
     def record(self, number: int, outcome: Outcome) -> None:
         """Record the outcome durably. Raises `NotHealthyError` if that fails."""
-        values = (number, outcome.fate.value, *msgspec.structs.astuple(outcome)[1:])
+        values = (
+            number,
+            outcome.fate.value,
+            outcome.said,
+            outcome.at,
+            outcome.mzxid,
+            outcome.version,
+            outcome.aversion,
+        )
         try:
             self._db.execute("INSERT OR REPLACE INTO fate VALUES (?, ?, ?, ?, ?, ?, ?)", values)
         except sqlite3.Error as error:
@@ -257,26 +295,63 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             ) from None
 
 
-def _where_clause(only: list[str]) -> tuple[str, list[Any]]:
-    """An SQL condition and its values. `/` matches everything."""
-    asked = [p.rstrip("/") for p in only]
-    if not asked or "" in asked:
-        return "1", []
-    one = "l.path = ? OR l.path GLOB ? OR substr(l.path, 1, ?) = ?"
-    return " OR ".join([one] * len(asked)), [mark for p in asked for mark in (p, p, len(p) + 1, f"{p}/")]
+class _SqlCondition(NamedTuple):
+    """A part of a WHERE clause, and the values for its question marks."""
+
+    sql: str
+    values: Sequence[Any] = ()
 
 
-def _letter(row: tuple[Any, ...]) -> DeadLetter:
+_EVERYTHING = _SqlCondition("1")
+
+
+def _path_condition(only: Iterable[str]) -> _SqlCondition:
+    """Selects the writes to these paths and below them. `/` matches everything."""
+    paths = [path.rstrip("/") for path in only]
+    if not paths or "" in paths:
+        return _EVERYTHING
+    values: list[str | int] = []
+    for path in paths:
+        values += [path, path, len(path) + 1, f"{path}/"]
+    of_one_path = "l.path = ? OR l.path GLOB ? OR substr(l.path, 1, ?) = ?"
+    return _SqlCondition(" OR ".join(of_one_path for _ in paths), values)
+
+
+def _kind_condition(kinds: Sequence[str]) -> _SqlCondition:
+    if not kinds:
+        return _EVERYTHING
+    marks = ", ".join("?" for _ in kinds)
+    return _SqlCondition(f"l.kind IN ({marks})", kinds)
+
+
+def _letter_in(row: _Row) -> DeadLetter:
     number, zxid, part, time, session, kind, path, version, owner, ephemeral, why, disks, doubt = row[:13]
-    kept, (last, acl, data) = None if row[13] is None else KeptZnode(*row[13:16]), row[16:19]
+    kept_mzxid, kept_version, kept_aversion, last, acl, data = row[13:19]
     return DeadLetter(
-        number, zxid, part, time, session, Kind(kind), path, data, version, acl, owner, bool(ephemeral), Why(why), disks,
-        doubt, kept, last,
-    )  # fmt: skip
+        number=number,
+        zxid=zxid,
+        part=part,
+        time=time,
+        session=session,
+        kind=Kind(kind),
+        path=path,
+        data=data,
+        version=version,
+        acl=acl,
+        owner=owner,
+        ephemeral=bool(ephemeral),
+        why=Why(why),
+        disks=disks,
+        doubt=doubt,
+        kept=None if kept_mzxid is None else KeptZnode(kept_mzxid, kept_version, kept_aversion),
+        last=last,
+    )
 
 
-def _outcome(row: tuple[Any, ...]) -> Outcome:
-    fate, said, at, mzxid, version, aversion = row[19:]
-    if fate is None:
-        return Outcome(Fate.NEVER, "ephemeral: its session is gone") if row[9] else Outcome(Fate.OPEN)
-    return Outcome(Fate(fate), said, at, mzxid, version, aversion)
+def _outcome_in(row: _Row, letter: DeadLetter) -> Outcome:
+    fate, reason, at, mzxid, version, aversion = row[19:]
+    if fate is not None:
+        return Outcome(fate=Fate(fate), said=reason, at=at, mzxid=mzxid, version=version, aversion=aversion)
+    if letter.ephemeral:
+        return Outcome(Fate.NEVER, "ephemeral: its session is gone")
+    return Outcome(Fate.OPEN)

@@ -16,6 +16,7 @@ from zkprov.storage.transactions import DIGEST, Transaction, transaction
 from zkprov.storage.tree_diff import is_own_path
 
 Body = tuple[int, bytes]
+"""The zxid of a transaction, and its bytes in a log."""
 
 
 class Divergence(msgspec.Struct, frozen=True):
@@ -34,36 +35,50 @@ class Divergence(msgspec.Struct, frozen=True):
 
 
 def by_logs(losing: Iterable[Body], kept: Iterable[Body]) -> Divergence:
-    """The last transaction that is the same in both logs, which are (zxid, bytes) in order.
+    """The last transaction that is the same in both logs.
 
     Without a common transaction, the histories diverge before the first one of the later log.
     """
-    ours = iter(losing)
-    theirs = iter(kept)
-    one = next(ours, None)
-    other = next(theirs, None)
+    losing_log = iter(losing)
+    kept_log = iter(kept)
+    of_losing = next(losing_log, None)
+    of_kept = next(kept_log, None)
+    first_zxids = [entry[0] if entry else 0 for entry in (of_losing, of_kept)]
+
     common = 0
-    differs = 0
-    first = (one[0] if one else 0, other[0] if other else 0)
-    while one is not None and other is not None:
-        if one[0] < other[0]:
-            one = next(ours, None)
-        elif one[0] > other[0]:
-            other = next(theirs, None)
-        elif same_transaction(one[1], other[1]):
-            common = one[0]
-            one = next(ours, None)
-            other = next(theirs, None)
+    different = 0
+    while of_losing is not None and of_kept is not None:
+        losing_zxid, losing_body = of_losing
+        kept_zxid, kept_body = of_kept
+        if losing_zxid < kept_zxid:
+            of_losing = next(losing_log, None)
+        elif losing_zxid > kept_zxid:
+            of_kept = next(kept_log, None)
+        elif same_transaction(losing_body, kept_body):
+            common = losing_zxid
+            of_losing = next(losing_log, None)
+            of_kept = next(kept_log, None)
         else:
-            differs = one[0]
+            different = losing_zxid
             break
+
     if common:
-        return Divergence(common, True, f"both logs have the same transactions up to {common:#x}, then different ones")
-    if not all(first):
-        return Divergence(0, False, "one side has no log")
-    if differs and max(z & 0xFFFFFFFF for z in first) <= 1 and max(z >> 32 for z in first) <= 1:
-        return Divergence(0, True, "both logs begin with a new ensemble")
-    return Divergence(0, False, "the logs have no transaction in common")
+        how = f"both logs have the same transactions up to {common:#x}, then different ones"
+        return Divergence(common, sure=True, how=how)
+    if not all(first_zxids):
+        return Divergence(0, sure=False, how="one side has no log")
+    if different and all(map(_begins_ensemble, first_zxids)):
+        return Divergence(0, sure=True, how="both logs begin with a new ensemble")
+    return Divergence(0, sure=False, how="the logs have no transaction in common")
+
+
+def epoch_of(zxid: int) -> int:
+    return zxid >> 32
+
+
+def _begins_ensemble(zxid: int) -> bool:
+    counter = zxid & 0xFFFFFFFF
+    return epoch_of(zxid) <= 1 and counter <= 1
 
 
 def same_transaction(one: bytes, other: bytes) -> bool:
@@ -83,62 +98,80 @@ def by_trees(losing: Iterable[Body], losing_tree: Tree | None, kept: Tree) -> Di
     `losing_tree`: the tree that this log continues
     """
     common: list[int] = []
-    known = kept.zxids()
+    kept_zxids = kept.zxids()
     clash = 0
     if losing_tree is not None:
-        common, clash = _common_transactions(losing_tree, kept, known)
+        common, clash = _common_transactions(losing_tree, kept, kept_zxids)
     for zxid, body in losing:
-        at = bisect_left(known, zxid)
         # most transactions are not in the tree, and need not be decoded
-        if at < len(known) and known[at] == zxid:
-            if _written(body, kept):
-                common.append(zxid)
-            else:
-                clash = min(clash or zxid, zxid)
+        if not _contains(kept_zxids, zxid):
+            continue
+        if _wrote_kept_znode(body, kept):
+            common.append(zxid)
+        else:
+            clash = min(clash or zxid, zxid)
+
     if clash and any(zxid > clash for zxid in common):
         last = max((zxid for zxid in common if zxid < clash), default=0)
-        return Divergence(
-            last, False, f"both have different transactions {clash:#x}; later common ones come from after a merge", True
-        )
+        how = f"both have different transactions {clash:#x}; later common ones come from after a merge"
+        return Divergence(last, sure=False, how=how, merged=True)
     last = max(common, default=0)
     if last:
-        return Divergence(last, False, f"by the common znodes, not before {last:#x}")
-    return Divergence(0, False, "no znode of the kept side was written by a transaction of the losing side")
+        return Divergence(last, sure=False, how=f"by the common znodes, not before {last:#x}")
+    return Divergence(0, sure=False, how="no znode of the kept side was written by a transaction of the losing side")
 
 
-def _common_transactions(losing: Tree, kept: Tree, known: array[int]) -> tuple[list[int], int]:
+def _contains(sorted_zxids: array[int], zxid: int) -> bool:
+    position = bisect_left(sorted_zxids, zxid)
+    return position < len(sorted_zxids) and sorted_zxids[position] == zxid
+
+
+def _transactions_of(node: Znode) -> tuple[tuple[int, int], ...]:
+    """The zxid and the time of the znode's last write, and of its creation."""
+    return (node.mzxid, node.mtime), (node.czxid, node.ctime)
+
+
+def _has_same_last_write(one: Znode, other: Znode) -> bool:
+    return one.mzxid == other.mzxid and one.mtime == other.mtime
+
+
+def _common_transactions(losing: Tree, kept: Tree, kept_zxids: array[int]) -> tuple[list[int], int]:
     """The transactions with the same znode in both trees, and the first zxid with different ones; 0 if there is none."""
     common: list[int] = []
-    doubted: dict[int, int] = {}
+    losing_times: dict[int, int] = {}
     for path in losing:
-        one = losing.get(path)
-        other = kept.get(path)
-        if one is None:
+        losing_node = losing.get(path)
+        kept_node = kept.get(path)
+        if losing_node is None:
             continue
-        if other and (one.mzxid, one.mtime) == (other.mzxid, other.mtime):
-            common.append(one.mzxid)
+        if kept_node and _has_same_last_write(losing_node, kept_node):
+            common.append(losing_node.mzxid)
             continue
-        for zxid, time in ((one.mzxid, one.mtime), (one.czxid, one.ctime)):
-            at = bisect_left(known, zxid)
-            if zxid and at < len(known) and known[at] == zxid:
-                doubted[zxid] = time
+        writes = _transactions_of(losing_node)
+        losing_times |= {zxid: time for zxid, time in writes if zxid and _contains(kept_zxids, zxid)}
+    return common, _first_clash(kept, losing_times)
+
+
+def _first_clash(kept: Tree, losing_times: dict[int, int]) -> int:
+    """The first zxid that has another time in the kept tree than on the losing side; 0 if there is none."""
+    if not losing_times:
+        return 0
     clashes = []
-    for path in kept if doubted else ():
+    for path in kept:
         if node := kept.get(path):
-            found = ((node.mzxid, node.mtime), (node.czxid, node.ctime))
-            clashes += [zxid for zxid, time in found if doubted.get(zxid, time) != time]
-    return common, min(clashes, default=0)
+            clashes += [zxid for zxid, time in _transactions_of(node) if losing_times.get(zxid, time) != time]
+    return min(clashes, default=0)
 
 
-def _written(body: bytes, kept: Tree) -> bool:
+def _wrote_kept_znode(body: bytes, kept: Tree) -> bool:
     """Whether a znode of the kept tree was created or last written by this transaction."""
     try:
         txn = transaction(body)
     except DamagedData:
         return False
     for change in txn.changes:
-        found = kept.get(change.path)
-        if found and (txn.zxid, txn.time) in ((found.mzxid, found.mtime), (found.czxid, found.ctime)):
+        node = kept.get(change.path)
+        if node and (txn.zxid, txn.time) in _transactions_of(node):
             return True
     return False
 
@@ -154,12 +187,10 @@ def contradicts(before: Tree, after: Tree, parted: int, upto: int) -> bool:
         node = before.get(path)
         if node is None or node.mzxid <= parted or node.ephemeral or not path or is_own_path(path):
             continue
-        other = after.get(path)
-        if (
-            other is None
-            or other.czxid != node.czxid
-            or ((other.mzxid, other.mtime) != (node.mzxid, node.mtime) and other.mzxid <= upto)
-        ):
+        later = after.get(path)
+        if later is None or later.czxid != node.czxid:
+            return True
+        if later.mzxid <= upto and not _has_same_last_write(later, node):
             return True
     return False
 
@@ -175,18 +206,16 @@ class ZnodeBefore(NamedTuple):
 def why_not_kept(final: Znode | None, kept: Znode | None, before: ZnodeBefore | None, *, known: bool) -> Why | None:
     """Why the kept side lacks the changes of one znode; None if the znode is the same there.
 
-    `final`: the znode at last on the losing side
+    `final`: the final znode on the losing side
     `before`: the znode when the histories diverged; None if it did not exist
     `known`: whether `before` is known
     """
-    if same(final, kept):
+    if same_znode(final, kept):
         return None
-    if kept is None:
-        if not known:
-            return Why.NOT_KEPT
-        return Why.CREATED_THERE if before is None else Why.DELETED_KEPT
     if not known:
-        return Why.DIFFERS
+        return Why.NOT_KEPT if kept is None else Why.DIFFERS
+    if kept is None:
+        return Why.CREATED_THERE if before is None else Why.DELETED_KEPT
     if before is None:
         return Why.CREATED_BOTH
     if (kept.czxid, kept.mzxid, kept.aversion) != before:
@@ -209,7 +238,7 @@ def took_effect(kind: Kind, zxid: int, kept: Znode | None, deleted: int) -> bool
     return kept.mzxid >= zxid or kind is Kind.ACL
 
 
-def same(one: Znode | None, other: Znode | None) -> bool:
+def same_znode(one: Znode | None, other: Znode | None) -> bool:
     """Whether the znode has the same data, ACL and kind on both sides."""
     if one is None or other is None:
         return one is other
@@ -227,15 +256,15 @@ class Ephemerals:
     def __contains__(self, path: bytes) -> bool:
         return path in self._owner
 
-    def born(self, path: bytes, session: int) -> None:
+    def add(self, path: bytes, session: int) -> None:
         self._owner[path] = session
 
-    def gone(self, path: bytes) -> None:
+    def remove(self, path: bytes) -> None:
         self._owner.pop(path, None)
 
-    def ended(self, txn: Transaction) -> Iterator[bytes]:
-        """The znodes that end with the session that a transaction closes."""
-        left = [p for p, owner in self._owner.items() if owner == txn.session]
-        for path in dict.fromkeys((*txn.closed, *sorted(left))):
-            self.gone(path)
+    def end_session(self, txn: Transaction) -> Iterator[bytes]:
+        """Remove and yield the znodes that end with the session that a transaction closes."""
+        owned = [path for path, owner in self._owner.items() if owner == txn.session]
+        for path in dict.fromkeys((*txn.closed, *sorted(owned))):
+            self.remove(path)
             yield path

@@ -14,22 +14,24 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.repair.dead_letter import CutOff, DeadLetter, KeptZnode, Kind, Why
 from zkprov.observe.four_letter_words import membership_of
 from zkprov.observe.host import data_dir
-from zkprov.observe.host.data_dir import Cover, DataFiles, goes_on
+from zkprov.observe.host.data_dir import DataFiles, StartingTree, goes_on
 from zkprov.observe.host.server_logs import CutByLeader
-from zkprov.operations.salvage.divergence import Ephemerals, ZnodeBefore, took_effect, why_not_kept
+from zkprov.operations.salvage.divergence import Ephemerals, ZnodeBefore, epoch_of, took_effect, why_not_kept
 from zkprov.operations.salvage.switched_history import (
     Flaws,
     FoundTransaction,
-    Sources,
+    Histories,
+    LosingDisk,
     SwitchedHistory,
     cover_of,
-    deleted_in,
     find_cuts,
+    find_divergence,
+    last_deletions,
     mzxid_of,
     nodes_missing_from_logs,
-    parting_of,
-    present,
+    present_history,
     switched_histories,
+    tree_path,
     writes_missing_from_tree,
 )
 from zkprov.storage.data_tree import STAT, Tree, Znode, sum_of
@@ -53,6 +55,8 @@ class KeptSide(msgspec.Struct, frozen=True):
 
 
 class Counts(msgspec.Struct):
+    """The figures of an extraction, under the names that `Origin` has for them."""
+
     transactions: int = 0
     letters: int = 0
     conflicts: int = 0
@@ -63,10 +67,41 @@ class Counts(msgspec.Struct):
     last: int = 0
 
 
+class _WriteSource(msgspec.Struct, frozen=True, gc=False):
+    """The transaction that a write belongs to, and where it was found.
+
+    `disks`, `doubt`: see `DeadLetter`
+    `on_main`: whether the main disk has it
+    `former`: the separate history that has it, if no disk of the losing side does
+    `common`: whether the kept history has it too
+    """
+
+    session: int
+    zxid: int
+    time: int
+    disks: int
+    doubt: str
+    on_main: bool
+    former: SwitchedHistory | None = None
+    common: bool = False
+
+
+class _Write(msgspec.Struct, frozen=True, gc=False):
+    """A change of one znode, which may be stranded. See `DeadLetter` for the fields."""
+
+    kind: Kind
+    path: bytes
+    ephemeral: bool
+    data: bytes | None = None
+    version: int = 0
+    acl: bytes = b""
+    owner: int = 0
+
+
 class Extraction:
     """Finds the writes of the losing side `side` that the kept side lacks. Changes neither.
 
-    Raises `BadInput` for disks without usable data.
+    The main disk is the one of that side with the highest zxid. Raises `BadInput` for disks without usable data.
 
     `say`: prints what is being done
     `beside`: disks of the kept side, whose histories from before the merge are read too
@@ -84,326 +119,443 @@ class Extraction:
         self.side = tuple(side)
         self.beside = tuple(beside)
         self.kept = kept
-        self._say = say
-        self._kept_disks = (*self.beside, *((kept.files,) if kept.files else ()))
         self.flaws = Flaws()
         self.counts = Counts()
         self.notes: list[str] = []
+        self._say = say
+        self._kept_disks = (*self.beside, kept.files) if kept.files else self.beside
+
         say("reading the last zxid of each disk, and which disks switched to another history")
-        covers = {files.name: cover_of(files, self.flaws) for files in self.side}
-        self.main = max(self.side, key=lambda one: covers[one.name].last or max([0, *(z for z, _ in one.snapshots)]))
-        self.covered = covers[self.main.name]
-        quiet = Flaws()  # the command that reads the kept side reports its flaws
-        switched = [(files, switched_histories(files, cover_of(files, quiet), quiet)) for files in self._kept_disks]
-        self._kept_now = tuple(present(files, formers) for files, formers in switched)
-        own = switched_histories(self.main, self.covered, self.flaws)
+        self._choose_main_disk()
+        unreported = Flaws()  # the command that reads the kept side reports its flaws
+        kept_switches = [
+            switched_histories(files, cover_of(files, unreported), unreported) for files in self._kept_disks
+        ]
+        self._kept_now = tuple(map(present_history, self._kept_disks, kept_switches))
+        losing = LosingDisk(self.main, self.covered, switched_histories(self.main, self.covered, self.flaws))
+
         say("comparing the histories")
-        self.parting = parting_of(self.main, self.covered, kept.tree, self._kept_now, own, self.flaws)
-        self._formers = tuple(f for _, formers in switched for f in formers if f.snapshot > self.parting.zxid)
-        self.cut_off = self._cut_off(cuts)
-        self.reaches = max([self.covered.last, *(zxid for zxid, _ in self.main.snapshots)])
+        self.parting = find_divergence(losing, kept.tree, self._kept_now, self.flaws)
+        self._formers = tuple(
+            former for formers in kept_switches for former in formers if former.snapshot > self.parting.zxid
+        )
+        self.cut_off = self._find_truncated_logs(cuts)
+
+        say("reading the losing side")
+        self._kept_deletions = last_deletions(self._kept_now, self.parting.zxid)
         self._read_losing_side()
 
-    def _cut_off(self, cuts: Sequence[CutByLeader]) -> tuple[CutOff, ...]:
+        # The separate histories that share a transaction with the losing side, by their numbers.
+        self._formers_of_losing_side: set[int] = set()
+        # The transactions that the main disk has only in its snapshot, and another disk in its log.
+        self._logged_elsewhere: set[int] = set()
+        # The zxid and path of each write that was taken from the main disk's snapshot, if a log was truncated.
+        self._taken_from_snapshot: set[tuple[int, bytes]] = set()
+
+    def _choose_main_disk(self) -> None:
+        covers = {files.name: cover_of(files, self.flaws) for files in self.side}
+        self.main = max(self.side, key=lambda files: covers[files.name].last or _newest_snapshot(files))
+        self.covered = covers[self.main.name]
+        self.reaches = max(self.covered.last, _newest_snapshot(self.main))
+
+    def _find_truncated_logs(self, reported: Sequence[CutByLeader]) -> tuple[CutOff, ...]:
         """The logs that were truncated since the histories diverged. Another disk may still have the end."""
-        found = [c for files in self.side for c in find_cuts(files, self.flaws, kept=False)]
-        found += [c for files in self._kept_disks for c in find_cuts(files, self.flaws, kept=True)]
-        ids = {files.name: files.myid for files in (*self.side, *self._kept_disks)}
-        reached = {(t.sid, t.after): t.last for t in cuts}
-        return tuple(
-            msgspec.structs.replace(c, last=reached.get((ids[c.disk] or 0, c.after), 0))
-            for c in found
-            if c.after >= self.parting.zxid
-        )
+        cuts = [cut for files in self.side for cut in find_cuts(files, self.flaws, kept=False)]
+        cuts += [cut for files in self._kept_disks for cut in find_cuts(files, self.flaws, kept=True)]
+        server_ids = {files.name: files.myid or 0 for files in (*self.side, *self._kept_disks)}
+        former_ends = {(report.sid, report.after): report.last for report in reported}
+
+        relevant = []
+        for cut in cuts:
+            if cut.after >= self.parting.zxid:
+                former_end = former_ends.get((server_ids[cut.disk], cut.after), 0)
+                relevant.append(msgspec.structs.replace(cut, last=former_end))
+        return tuple(relevant)
 
     # -- the losing side's tree, and its znodes when the histories diverged
 
     def _read_losing_side(self) -> None:
         """Build the final tree of the losing side, and find the versions of its znodes when the histories diverged."""
-        self._say("reading the losing side")
-        files = self.main
-        parted = self.parting.zxid
-        flaws = self.flaws
-        if not files.logs:
+        name = self.main.name
+        if not self.main.logs:
             remedy = "if its dataLogDir is another folder, name both: DATADIR:LOGDIR"
             self.notes.append(
-                f"{files.name} has no transaction log, so only the content of its snapshots is known ({remedy})"
+                f"{name} has no transaction log, so only the content of its snapshots is known ({remedy})"
             )
-        covered = self.covered
-        end = self.reaches
-        self._joined: set[int] = set()
-        self._kept_deleted = deleted_in(self._kept_now, self.parting.zxid)
-        self._extracted: set[tuple[int, bytes]] = set()
-        self._logged_elsewhere: set[int] = set()
-        self._unheld: set[bytes] = set()
-        self._before: dict[bytes, ZnodeBefore] = {}
-        self._parted: Tree | None = None
-        found = data_dir.starting_tree(files, flaws, lambda z: z <= parted and goes_on(files, covered, z, end))
-        self.known = found is not None
-        if found is None:
-            self._parted = self._tree_at(covered)
-            self.known = self._parted is not None
-            found = (
-                data_dir.starting_tree(
-                    files, flaws, lambda z: z > parted and goes_on(files, covered, z, end), oldest=True
-                )
-                or data_dir.starting_tree(files, flaws, lambda z: z > parted)
-                or data_dir.starting_tree(files, flaws, lambda _: True)
-            )
-        if found is None:
-            raise data_dir.no_whole_snapshot(files)
+
+        # The versions at the split are noted while the log is applied. That needs a snapshot from before the
+        # split, with a log without holes. Otherwise they come from a second tree, if one can be built.
+        self._versions_at_split: dict[bytes, ZnodeBefore] = {}
+        self._tree_at_split: Tree | None = None
+        base = self._snapshot_before_split(log_reaches=self.reaches)
+        self.known = base is not None
+        if base is None:
+            self._tree_at_split = self._build_tree_at_split()
+            self.known = self._tree_at_split is not None
+            base = self._next_best_snapshot()
         if not self.known:
             self.notes.append(
-                f"no snapshot or log of {files.name} has the znodes as they were at the split, so what changed since then "
+                f"no snapshot or log of {name} has the znodes as they were at the split, so what changed since then "
                 "is unknown"
             )
-        self.tree = found.tree
-        self.based = found
-        self._deleted = self._deleted_below(found.zxid)
-        at_first: tuple[tuple[bytes, int], ...] | None = None
-        for txn in data_dir.transactions(files, flaws, found.zxid):
-            if txn.zxid > parted:
-                if at_first is None:
-                    at_first = tuple(self.tree.ephemeral_paths())
-                if self._parted is None:
-                    self._note_before(txn)
-            self.tree.apply(txn)
-            self._unheld.update(writes_missing_from_tree(txn, self.tree))
-        self.ephemerals = Ephemerals(tuple(self.tree.ephemeral_paths()) if at_first is None else at_first)
-        self.members = _members(self.tree)
 
-    def _deleted_below(self, zxid: int) -> frozenset[bytes]:
-        """The znodes that were deleted after the histories diverged, up to the newer snapshot `zxid`."""
-        if zxid <= self.parting.zxid:
+        self.based = base
+        self.tree = base.tree
+        self._deleted_before_base = self._deleted_since_split(up_to=base.zxid)
+        self._apply_log()
+        self.members = _members_in(self.tree)
+
+    def _snapshot_before_split(self, *, log_reaches: int) -> StartingTree | None:
+        """The newest snapshot from before the split, from which the log continues up to this zxid."""
+
+        def fits(zxid: int) -> bool:
+            return zxid <= self.parting.zxid and goes_on(self.main, self.covered, zxid, log_reaches)
+
+        return data_dir.starting_tree(self.main, self.flaws, fits)
+
+    def _next_best_snapshot(self) -> StartingTree:
+        """The oldest snapshot from which the log continues to its end, otherwise the newest. Raises `BadInput`."""
+
+        def is_after_split(zxid: int) -> bool:
+            return zxid > self.parting.zxid
+
+        def is_continued(zxid: int) -> bool:
+            return is_after_split(zxid) and goes_on(self.main, self.covered, zxid, self.reaches)
+
+        base = (
+            data_dir.starting_tree(self.main, self.flaws, is_continued, oldest=True)
+            or data_dir.starting_tree(self.main, self.flaws, is_after_split)
+            or data_dir.starting_tree(self.main, self.flaws, lambda _: True)
+        )
+        if base is None:
+            raise data_dir.no_whole_snapshot(self.main)
+        return base
+
+    def _build_tree_at_split(self) -> Tree | None:
+        parted = self.parting.zxid
+        base = self._snapshot_before_split(log_reaches=parted)
+        if base is None:
+            return None
+        for txn in data_dir.transactions(self.main, self.flaws, base.zxid):
+            if txn.zxid > parted:
+                break
+            base.tree.apply(txn)
+        return base.tree
+
+    def _deleted_since_split(self, *, up_to: int) -> frozenset[bytes]:
+        """The znodes that were deleted after the histories diverged, up to this zxid."""
+        if up_to <= self.parting.zxid:
             return frozenset()
         deleted: set[bytes] = set()
         for txn in data_dir.transactions(self.main, self.flaws, self.parting.zxid):
-            if txn.zxid > zxid:
+            if txn.zxid > up_to:
                 break
             deleted.update(change.path for change in txn.changes if change.kind == "delete")
         return frozenset(deleted)
 
-    def _thrown_away(self, kind: Kind, path: bytes, zxid: int, final: Znode | None) -> bool:
-        """Whether a later snapshot of the same disk lacks this change, although no log undoes it.
+    def _apply_log(self) -> None:
+        """Bring `tree` to the end of the main disk's log, and note its state at the split on the way."""
+        parted = self.parting.zxid
+        self._missing_after_write: set[bytes] = set()
+        ephemerals: Ephemerals | None = None
+        for txn in data_dir.transactions(self.main, self.flaws, self.based.zxid):
+            if txn.zxid > parted:
+                if ephemerals is None:
+                    ephemerals = Ephemerals(self.tree.ephemeral_paths())
+                if self._tree_at_split is None:
+                    self._note_versions_at_split(txn)
+            self.tree.apply(txn)
+            self._missing_after_write.update(writes_missing_from_tree(txn, self.tree))
+        self.ephemerals = ephemerals or Ephemerals(self.tree.ephemeral_paths())
+
+    def _note_versions_at_split(self, txn: Transaction) -> None:
+        """Remember the versions of the znodes that this transaction is the first to change."""
+        paths: Iterable[bytes] = (tree_path(change.path) for change in txn.changes)
+        if txn.type == CLOSE_SESSION:
+            paths = {*txn.closed, *self.tree.ephemerals(txn.session)}
+        for path in paths:
+            if path in self._versions_at_split:
+                continue
+            if versions := _versions_at(self.parting.zxid, self.tree.get(path)):
+                self._versions_at_split[path] = versions
+
+    def _znode_at_split(self, path: bytes) -> ZnodeBefore | None:
+        if self._tree_at_split is None:
+            return self._versions_at_split.get(path)
+        return _versions_at(self.parting.zxid, self._tree_at_split.get(path))
+
+    def _is_discarded(self, write: _Write, zxid: int, final: Znode | None) -> bool:
+        """Whether a later snapshot of the same disk lacks this write, although no log undoes it.
 
         Then the snapshot is from another history: the server joined a leader that sent its own data.
         """
-        if kind in (Kind.CREATE, Kind.SET) and final is None and path in self._unheld:
+        if write.kind not in (Kind.CREATE, Kind.SET):
+            return False
+        if final is None and write.path in self._missing_after_write:
             return True
-        if zxid > self.based.zxid or kind not in (Kind.CREATE, Kind.SET) or path in self._deleted:
+        if zxid > self.based.zxid or write.path in self._deleted_before_base:
             return False
         return final is None or final.mzxid < zxid
-
-    def _tree_at(self, covered: Cover) -> Tree | None:
-        files = self.main
-        parted = self.parting.zxid
-        found = data_dir.starting_tree(files, self.flaws, lambda z: z <= parted and goes_on(files, covered, z, parted))
-        if found is None:
-            return None
-        for txn in data_dir.transactions(files, self.flaws, found.zxid):
-            if txn.zxid > parted:
-                break
-            found.tree.apply(txn)
-        return found.tree
-
-    def _before_of(self, path: bytes) -> ZnodeBefore | None:
-        if self._parted is None:
-            return self._before.get(path)
-        node = self._parted.get(path)
-        parted = self.parting.zxid
-        if node is None or node.czxid > parted:
-            return None
-        return ZnodeBefore(node.czxid, node.mzxid if node.mzxid <= parted else -1, node.aversion)
-
-    def _note_before(self, txn: Transaction) -> None:
-        paths: Iterable[bytes] = (c.path if c.path != b"/" else b"" for c in txn.changes)
-        if txn.type == CLOSE_SESSION:
-            paths = {*txn.closed, *self.tree.ephemerals(txn.session)}
-        parted = self.parting.zxid
-        for path in paths:
-            if path not in self._before and (node := self.tree.get(path)) is not None and node.czxid <= parted:
-                # the snapshot may contain a later change, because it was written meanwhile
-                mzxid = node.mzxid if node.mzxid <= parted else -1
-                self._before[path] = ZnodeBefore(node.czxid, mzxid, node.aversion)
 
     # -- the stranded writes
 
     def letters(self) -> Iterator[DeadLetter]:
         """All stranded writes in order. `counts` and `flaws` are complete only after the last one."""
         self._say("writing what the kept side does not have")
-        for number, letter in enumerate(self._found(), 1):
+        for number, letter in enumerate(self._unnumbered_letters(), 1):
             yield msgspec.structs.replace(letter, number=number)
 
-    def _found(self) -> Iterator[DeadLetter]:
-        stood = self.based.zxid > self.parting.zxid
-        for letter in self._logged():
-            if stood and letter.zxid > self.based.zxid:
-                stood = False
-                yield from self._stood()
+    def _unnumbered_letters(self) -> Iterator[DeadLetter]:
+        """The writes of the logs, with those of the snapshot at its zxid. Those of truncated logs come last."""
+        snapshot_is_due = self.based.zxid > self.parting.zxid
+        for letter in self._letters_in_logs():
+            if snapshot_is_due and letter.zxid > self.based.zxid:
+                snapshot_is_due = False
+                yield from self._letters_in_snapshot()
             yield letter
-        if stood:
-            yield from self._stood()
-        yield from self._remaining()
+        if snapshot_is_due:
+            yield from self._letters_in_snapshot()
+        yield from self._letters_of_truncated_logs()
 
-    def _stood(self) -> Iterator[DeadLetter]:
+    def _letters_in_snapshot(self) -> Iterator[DeadLetter]:
         """The znodes in a snapshot from after the split whose creation no log has, parents first."""
         for node, acls in data_dir.nodes_of(self.based.path):
             mzxid = mzxid_of(node)
-            if not node.path or mzxid <= self.parting.zxid or self.covered.has(mzxid) or is_own_path(node.path):
+            if not node.path or is_own_path(node.path) or mzxid <= self.parting.zxid:
                 continue
-            if mzxid not in self._logged_elsewhere:
-                for letter in self._letter_of_node(node, acls.get(node.acl, OPEN)):
-                    if self.cut_off:
-                        self._extracted.add((mzxid, node.path))
+            if self.covered.has(mzxid) or mzxid in self._logged_elsewhere:
+                continue
+            if letter := self._letter_of_node(node, acls.get(node.acl, OPEN)):
+                if self.cut_off:
+                    self._taken_from_snapshot.add((mzxid, node.path))
+                yield letter
+
+    def _letters_of_truncated_logs(self) -> Iterator[DeadLetter]:
+        """The writes whose log was truncated, as far as snapshots of these disks have them."""
+        logs = (*self.side, *self._kept_now, *(former.files for former in self._formers))
+        disks = (*self.side, *self.beside)
+        for disk, node, acl in nodes_missing_from_logs(self.cut_off, disks, logs, self.kept.tree, self.flaws):
+            if (mzxid_of(node), node.path) in self._taken_from_snapshot:
+                continue
+            doubt = f"only in a snapshot of {disk}, whose log was truncated before it"
+            if letter := self._letter_of_node(node, acl or OPEN, doubt):
+                yield letter
+
+    def _letter_of_node(self, node: Node, acl: bytes, doubt: str = "") -> DeadLetter | None:
+        _, mzxid, _, mtime, version, _, _, owner, _ = STAT.unpack(node.stat)
+        source = _WriteSource(session=0, zxid=mzxid, time=mtime, disks=1, doubt=doubt, on_main=not doubt)
+        write = _Write(
+            kind=Kind.STOOD,
+            path=node.path,
+            ephemeral=is_ephemeral(owner),
+            data=node.data,
+            version=version,
+            acl=acl,
+            owner=owner,
+        )
+        return self._letter_if_stranded(write, source, part=0)
+
+    def _letters_in_logs(self) -> Iterator[DeadLetter]:
+        parted = self.parting.zxid
+        for found in Histories(self.side, self._formers, self._kept_now).transactions(parted, self.flaws):
+            txn = data_dir.parse_transaction(found.body, found.zxid, self._disk_with(found), self.flaws)
+            if txn is None or found.zxid <= parted:
+                continue
+            self._take_note_of(found, txn)
+            source = self._source_of(found, txn)
+            for part, write in enumerate(_writes_in(txn, self.ephemerals)):
+                if letter := self._letter_if_stranded(write, source, part):
                     yield letter
 
-    def _remaining(self) -> Iterator[DeadLetter]:
-        """The writes whose log was truncated, as far as snapshots of these disks have them."""
-        read = (*self.side, *self._kept_now, *(f.files for f in self._formers))
-        disks = (*self.side, *self.beside)
-        for disk, node, acl in nodes_missing_from_logs(self.cut_off, disks, read, self.kept.tree, self.flaws):
-            if (mzxid_of(node), node.path) not in self._extracted:
-                doubt = f"only in a snapshot of {disk}, whose log was truncated before it"
-                yield from self._letter_of_node(node, acl or OPEN, doubt)
+    def _disk_with(self, found: FoundTransaction) -> DataFiles:
+        """The disk to name if the transaction is damaged."""
+        if self.main.name in found.side or not found.side:
+            return self.main
+        return next(files for files in self.side if files.name in found.side)
 
-    def _letter_of_node(self, node: Node, acl: bytes, doubt: str = "") -> Iterator[DeadLetter]:
-        _, mzxid, _, mtime, version, _, _, owner, _ = STAT.unpack(node.stat)
-        yield from self._letter(
-            (0, 0, mzxid, mtime, 0), 0, Kind.STOOD, node.path, node.data, version, acl, owner, is_ephemeral(owner), 1,
-            doubt, main=not doubt,
-        )  # fmt: skip
+    def _take_note_of(self, found: FoundTransaction, txn: Transaction) -> None:
+        """Count the transaction, and note which disks and histories have it."""
+        if found.side and self.main.name not in found.side and self._is_in_snapshot(txn):
+            # the main disk has it too, although its log begins later
+            found.side = found.side | {self.main.name}
+            self._logged_elsewhere.add(found.zxid)
+        if found.kept:
+            return
+        if found.side:
+            self._formers_of_losing_side.update(found.former)
+        self.counts.transactions += 1
+        self.counts.first = self.counts.first or found.zxid
+        self.counts.last = found.zxid
 
-    def _logged(self) -> Iterator[DeadLetter]:
-        parted = self.parting.zxid
-        ephemerals = self.ephemerals
-        counts = self.counts
-        for found in Sources(self.side, self._formers, self._kept_now)(parted, self.flaws):
-            zxid = found.zxid
-            main = self.main.name in found.side
-            source = self.main if main or not found.side else next(f for f in self.side if f.name in found.side)
-            txn = data_dir.parse_transaction(found.body, zxid, source, self.flaws)
-            if txn is None or zxid <= parted:
-                continue
-            if found.side and not main and self._in_snapshot(txn):
-                # the main disk has it too, although its log begins later
-                main = True
-                found.side = found.side | {self.main.name}
-                self._logged_elsewhere.add(zxid)
-            if not found.kept:
-                self._joined.update(found.former if found.side else ())
-                counts.transactions += 1
-                counts.first = counts.first or zxid
-                counts.last = zxid
-            doubt = self._doubt(found, main=main)
-            former = None if found.side else max((self._formers[n] for n in found.former), key=lambda f: f.files.upto)
-            disks = len(found.side) + len(found.former)
-            head = txn.head
-            part = 0
-            for change in txn.changes:
-                kind = change.kind
-                path = change.path if change.path != b"/" else b""
-                if kind == "create" and change.owner and change.ephemeral:
-                    ephemerals.born(path, change.owner)
-                yield from self._letter(
-                    head, part, Kind(kind), path, change.data, 0 if kind == "create" else change.version,
-                    change.acl, change.owner, path in ephemerals, disks, doubt, main=main, former=former, common=found.kept,
-                )  # fmt: skip
-                if kind == "delete":
-                    ephemerals.gone(path)
-                part += 1
-            for path in ephemerals.ended(txn) if txn.type == CLOSE_SESSION else ():
-                yield from self._letter(
-                    head, part, Kind.DELETE, path, None, 0, b"", 0, True, disks, doubt, main=main, former=former, common=found.kept,
-                )  # fmt: skip
-                part += 1
-
-    def _in_snapshot(self, txn: Transaction) -> bool:
+    def _is_in_snapshot(self, txn: Transaction) -> bool:
         """Whether the snapshot that the tree is based on has a znode as this transaction created or wrote it."""
         if txn.zxid > self.based.zxid:
             return False
-        found = (self.tree.get(change.path) for change in txn.changes)
-        return any(node is not None and txn.zxid in (node.czxid, node.mzxid) for node in found)
+        nodes = (self.tree.get(change.path) for change in txn.changes)
+        return any(node is not None and txn.zxid in (node.czxid, node.mzxid) for node in nodes)
 
-    def _letter(
-        self, head: tuple[int, int, int, int, int], part: int, kind: Kind, path: bytes, data: bytes | None,
-        version: int, acl: bytes, owner: int, ephemeral: bool, disks: int, doubt: str, *, main: bool = True,
-        former: SwitchedHistory | None = None, common: bool = False,
-    ) -> Iterator[DeadLetter]:  # fmt: skip
-        """The change as a stranded write; nothing if the kept side has it, or if it is about znodes of ZooKeeper or zkprov.
+    def _source_of(self, found: FoundTransaction, txn: Transaction) -> _WriteSource:
+        on_main = self.main.name in found.side
+        former = None
+        if not found.side:
+            former = max(self._formers_with(found), key=lambda history: history.files.upto)
+        return _WriteSource(
+            session=txn.session,
+            zxid=txn.zxid,
+            time=txn.time,
+            disks=len(found.side) + len(found.former),
+            doubt=self._doubt(found, on_main=on_main),
+            on_main=on_main,
+            former=former,
+            common=found.kept,
+        )
 
-        `head`: the header of its transaction
-        `main`: whether the main disk has the transaction
-        `former`: the separate history that has it, if no disk of the losing side does
-        `common`: whether the kept history has the transaction too
-        """
-        counts, (session, _, zxid, time, _) = self.counts, head
-        if is_own_path(path):
+    def _formers_with(self, found: FoundTransaction) -> list[SwitchedHistory]:
+        return [self._formers[number] for number in found.former]
+
+    def _letter_if_stranded(self, write: _Write, source: _WriteSource, part: int) -> DeadLetter | None:
+        """Count the write. None if the kept side has it, or if it is about znodes of ZooKeeper or zkprov."""
+        counts = self.counts
+        if is_own_path(write.path):
             counts.left_out += 1
-            return
-        final = (former.tree if former else self.tree).get(path)
-        kept = self.kept.tree.get(path)
-        if common and took_effect(kind, zxid, kept, self._kept_deleted.get(path, 0)):
+            return None
+
+        kept = self.kept.tree.get(write.path)
+        final_sum, why = self._compare_with_kept(write, source, kept)
+        if why is None:
             counts.same += 1
-            return
-        if former is None and (not main or self._thrown_away(kind, path, zxid, final)):
-            last, reason = _outside_history(kind, data, kept)
-        else:
-            before, known = (None, False) if former else (self._before_of(path), self.known)
-            last = final.sum if final else None
-            reason = why_not_kept(final, kept, before, known=known)
-        if reason is None:
-            counts.same += 1
-            return
+            return None
+
         counts.letters += 1
-        counts.ephemeral += ephemeral
-        counts.conflicts += reason.conflict and not ephemeral
-        yield DeadLetter(
-            0, zxid, part, time, session, kind, text_of(path), data, version, acl, owner, ephemeral, reason, disks, doubt,
-            KeptZnode(kept.mzxid, kept.version, kept.aversion) if kept else None, last,
-        )  # fmt: skip
+        if write.ephemeral:
+            counts.ephemeral += 1
+        elif why.conflict:
+            counts.conflicts += 1
+        return DeadLetter(
+            number=0,
+            zxid=source.zxid,
+            part=part,
+            time=source.time,
+            session=source.session,
+            kind=write.kind,
+            path=text_of(write.path),
+            data=write.data,
+            version=write.version,
+            acl=write.acl,
+            owner=write.owner,
+            ephemeral=write.ephemeral,
+            why=why,
+            disks=source.disks,
+            doubt=source.doubt,
+            kept=KeptZnode(kept.mzxid, kept.version, kept.aversion) if kept else None,
+            last=final_sum,
+        )
 
-    def _doubt(self, found: FoundTransaction, *, main: bool) -> str:
-        """Why the transaction may never have been acknowledged, or is from a separate history; empty if there is no sign of that.
+    def _compare_with_kept(
+        self, write: _Write, source: _WriteSource, kept: Znode | None
+    ) -> tuple[bytes | None, Why | None]:
+        """The hash of the znode's final data, and why the kept side lacks the write; None if it does not."""
+        if source.common and took_effect(write.kind, source.zxid, kept, self._kept_deletions.get(write.path, 0)):
+            return None, None
 
-        If the main disk has a later epoch, a leader had the transaction, so it counts.
-        """
-        if not main and found.side:
-            return f"only on {', '.join(sorted(found.side))}; the disk with the highest zxid does not have it"
-        if not found.side and (found.other or not self._joined & set(found.former)):
-            names = ", ".join(sorted(self._formers[n].files.name for n in found.former))
+        if source.former is not None:
+            final = source.former.tree.get(write.path)
+            why = why_not_kept(final, kept, before=None, known=False)
+        else:
+            final = self.tree.get(write.path)
+            if not source.on_main or self._is_discarded(write, source.zxid, final):
+                return _compare_outside_history(write, kept)
+            why = why_not_kept(final, kept, self._znode_at_split(write.path), known=self.known)
+        final_sum = final.sum if final else None
+        return final_sum, why
+
+    def _doubt(self, found: FoundTransaction, *, on_main: bool) -> str:
+        """Why the transaction may never have been acknowledged, or is from a separate history; empty without a sign of that."""
+        if found.side and not on_main:
+            names = ", ".join(sorted(found.side))
+            return f"only on {names}; the disk with the highest zxid does not have it"
+        if not found.side and (found.other or self._formers_of_losing_side.isdisjoint(found.former)):
+            names = ", ".join(sorted(former.files.name for former in self._formers_with(found)))
             return f"from a separate history, which only {names} of the kept side had"
-        if (main and found.zxid >> 32 < self.reaches >> 32) or self.members is None:
+        if on_main and epoch_of(found.zxid) < epoch_of(self.reaches):
+            return ""  # the leader of a later epoch had it, so it counts
+        return self._why_no_quorum_logged(found)
+
+    def _why_no_quorum_logged(self, found: FoundTransaction) -> str:
+        """Empty if a quorum may have logged the transaction. A voter whose disk was not read may have it."""
+        if self.members is None:
             return ""
-        ids = {f.name: f.myid for f in self.side} | {f.files.name: f.files.myid for f in self._formers}
-        if None in ids.values():
+        server_ids = {files.name: files.myid for files in self.side}
+        server_ids |= {former.files.name: former.files.myid for former in self._formers}
+        known_ids = {name: server_id for name, server_id in server_ids.items() if server_id is not None}
+        if len(known_ids) < len(server_ids):
             return ""
-        given = {i for i in ids.values() if i is not None}
-        has = {*found.side, *(self._formers[n].files.name for n in found.former)}
-        may = {i for name, i in ids.items() if name in has and i is not None} | (self.members.voters - given)
-        if self.members.quorums.contains_quorum(may):
+
+        disks_with_it = found.side | {former.files.name for former in self._formers_with(found)}
+        unread_voters = self.members.voters - set(known_ids.values())
+        may_have_it = {known_ids[name] for name in disks_with_it} | unread_voters
+        if self.members.quorums.contains_quorum(may_have_it):
             return ""
-        return f"on {len(has)} of {len(ids)} disks: no quorum of that side can have logged it"
+        return f"on {len(disks_with_it)} of {len(server_ids)} disks: no quorum of that side can have logged it"
 
 
-def _outside_history(kind: Kind, data: bytes | None, kept: Znode | None) -> tuple[bytes | None, Why | None]:
-    """For a change outside the main disk's history: the hash of what it wrote, and why the kept side lacks it."""
-    last = None if kind in (Kind.DELETE, Kind.ACL) else sum_of(data)
-    if kept is None:
-        return last, None if kind is Kind.DELETE else Why.NOT_KEPT
-    return last, None if last == kept.sum else Why.DIFFERS
+def _newest_snapshot(files: DataFiles) -> int:
+    return max((zxid for zxid, _ in files.snapshots), default=0)
+
+
+def _versions_at(zxid: int, node: Znode | None) -> ZnodeBefore | None:
+    """The versions that the znode had at this zxid; None if it did not exist."""
+    if node is None or node.czxid > zxid:
+        return None
+    # a snapshot may contain a later change that was made while it was written
+    mzxid = node.mzxid if node.mzxid <= zxid else -1
+    return ZnodeBefore(node.czxid, mzxid, node.aversion)
+
+
+def _writes_in(txn: Transaction, ephemerals: Ephemerals) -> Iterator[_Write]:
+    """The changes of a transaction, and the deletions that the end of a session causes. Updates `ephemerals`."""
+    for change in txn.changes:
+        kind = Kind(change.kind)
+        path = tree_path(change.path)
+        if kind is Kind.CREATE and change.owner and change.ephemeral:
+            ephemerals.add(path, change.owner)
+        yield _Write(
+            kind=kind,
+            path=path,
+            ephemeral=path in ephemerals,
+            data=change.data,
+            version=0 if kind is Kind.CREATE else change.version,
+            acl=change.acl,
+            owner=change.owner,
+        )
+        if kind is Kind.DELETE:
+            ephemerals.remove(path)
+    if txn.type == CLOSE_SESSION:
+        for path in ephemerals.end_session(txn):
+            yield _Write(Kind.DELETE, path, ephemeral=True)
+
+
+def _compare_outside_history(write: _Write, kept: Znode | None) -> tuple[bytes | None, Why | None]:
+    """For a write outside the main disk's history: the hash of its data, and why the kept side lacks it."""
+    data_sum = None if write.kind in (Kind.DELETE, Kind.ACL) else sum_of(write.data)
+    if kept is None and write.kind is not Kind.DELETE:
+        return data_sum, Why.NOT_KEPT
+    if kept is not None and kept.sum != data_sum:
+        return data_sum, Why.DIFFERS
+    return data_sum, None
 
 
 def kept_of(files: DataFiles) -> KeptSide:
     """The kept side, from the data of one of its members. Raises `BadInput`."""
     flaws = Flaws()
     tree = data_dir.load(files, flaws)
-    return KeptSide(files.name, tree, files, (), flaws.lines())
+    return KeptSide(files.name, tree, files, flaws=flaws.lines())
 
 
-def _members(tree: Tree) -> Members | None:
+def _members_in(tree: Tree) -> Members | None:
     """The configuration of the losing side by its data; None if it has none."""
     try:
-        found = membership_of(tree.config.decode(errors="replace").strip() + "\n", "/zookeeper/config")
+        members = membership_of(tree.config.decode(errors="replace").strip() + "\n", "/zookeeper/config")
     except ValueError:
         return None
-    return found if found.voters else None
+    return members if members.voters else None

@@ -13,21 +13,30 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from zkprov.checks.health import Condition, Health
+from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble import acls
 from zkprov.ensemble.lock import lost_connection_errors
 from zkprov.ensemble.write import znode_writes
 from zkprov.model.errors import InterruptedRun, NotHealthyError, Unsafe
 from zkprov.model.repair.dead_letter import SETTLED, DeadLetter, Fate, Kind, Outcome
-from zkprov.operations.salvage.conflicts import Decision, LiveZnode, decide
+from zkprov.model.suggestion import STATUS
+from zkprov.operations.salvage.conflicts import CREATING, Decision, LiveZnode, PathHistory, conflict, decide
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.storage.acls import acl_of, vector_of
 from zkprov.storage.data_tree import sum_of
 from zkprov.system.clock import Clock
+from zkprov.system.waiting import Deadline, attempts
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
+_NO_VERSION = -2
+"""No znode has this version, so a request that names it fails."""
+_UNREADABLE = LiveZnode(mzxid=0, version=-1, aversion=0, sum=b"")
+"""A znode of which only its existence is known."""
+RETRY_S = 0.1
 PATIENCE_S = 15.0
+"""How long one write is tried again after the connection was lost."""
 LOOK_AGAIN_S = 10.0
 """Seconds between two checks that the ensemble is still safe."""
 
@@ -43,24 +52,30 @@ def safe_to_write(health: Health) -> None:
     """Raises `Unsafe` or `NotHealthyError` unless the ensemble is safe."""
     if health.condition is Condition.SAFE:
         return
-    kind = Unsafe if health.condition is Condition.UNSAFE else NotHealthyError
-    raise kind(
-        f"{health.condition.value}: {health.headline or 'a gate failed'}; zkprov replays writes only if the ensemble is safe",
+    error_type = Unsafe if health.condition is Condition.UNSAFE else NotHealthyError
+    headline = health.headline or "a gate failed"
+    raise error_type(
+        f"{health.condition.value}: {headline}; zkprov replays writes only if the ensemble is safe",
         place=health.topology.survey.ensemble,
         remedy="zkprov check",
     )
 
 
 class Replayer:
-    """Replays the writes of one file over one session. `look`: raises an error if the ensemble is not safe any more."""
+    """Replays the writes of one file over one session.
 
-    def __init__(
+    `check_safe`: raises an error if the ensemble is not safe any more
+    `counts`: how many writes got each fate
+    `earlier`: how many writes an earlier replay has settled
+    """
+
+    def __init__(  # noqa: PLR0913 - five unrelated collaborators and one flag
         self,
         file: DeadLetterFile,
         client: KazooClient,
         clock: Clock,
         stop: threading.Event,
-        look: Callable[[], None],
+        check_safe: Callable[[], None],
         *,
         dry_run: bool = False,
     ) -> None:
@@ -68,184 +83,229 @@ class Replayer:
         self._client = client
         self._clock = clock
         self._stop = stop
-        self._look = look
+        self._check_safe = check_safe
         self._dry_run = dry_run
-        self._imagined: dict[str, LiveZnode | None] = {}
-        self._looked = clock.monotonic()
+        self._simulated: dict[str, LiveZnode | None] = {}
+        self._next_check = Deadline(LOOK_AGAIN_S, clock)
         self.counts: Counter[Fate] = Counter()
         self.earlier = 0
 
-    def carry_out(self, only: list[str], hear: Callable[[ReplayedLetter], None]) -> None:
+    def carry_out(self, only: list[str], report: Callable[[ReplayedLetter], None]) -> None:
         """Replay all writes to these paths in order. Raises `InterruptedRun` if it stops early; the file shows what is left."""
-        chosen = self._file.numbers(only)
+        numbers = self._file.numbers(only)
         with_acl = self._file.paths_with(Kind.ACL)
         previous: dict[str, Outcome] = {}
         blocked: set[str] = set()
-        self._caught_up()
-        for number in chosen:
+        self._catch_up()
+        for number in numbers:
             letter, outcome = self._file.letter(number)
+            path = letter.path
             if outcome.fate in SETTLED:
-                previous[letter.path] = outcome
+                previous[path] = outcome
                 self.earlier += 1
                 continue
-            if self._stop.is_set():
-                raise InterruptedRun("stopped by a signal", remedy="repeat the same command: it continues from here")
-            if self._clock.monotonic() - self._looked > LOOK_AGAIN_S:
-                self._look()
-                self._looked = self._clock.monotonic()
-            became = self._replay(
-                letter, outcome, previous.get(letter.path), letter.path in with_acl, letter.path in blocked
-            )
-            if became.fate in SETTLED:
-                previous[letter.path] = became
-            elif became.fate is Fate.CONFLICT:
-                blocked.add(letter.path)
-            self.counts[became.fate] += 1
-            hear(ReplayedLetter(letter, became))
 
-    def _replay(
-        self, letter: DeadLetter, outcome: Outcome, previous: Outcome | None, acl_follows: bool, blocked: bool
-    ) -> Outcome:
-        began = self._clock.monotonic()
-        while True:
-            try:
-                live, parent = self._read_live(letter)
-                found = decide(letter, outcome, live, parent, previous, acl_follows=acl_follows, blocked=blocked)
-                if found.do and not self._dry_run:
-                    if outcome.fate is not Fate.BEGUN:
-                        outcome = self._record(letter, Fate.BEGUN, "", live)
-                    said = self._act(letter, live)
-                    if said is None:
-                        return self._settle(letter, Fate.REPLAYED, "")
-                    # an earlier attempt may have succeeded after all, which the znode shows
-                    again = decide(letter, outcome, self._read_live(letter)[0], parent, previous)
-                    found = (
-                        again if not again.do and again.fate is Fate.REPLAYED else Decision(False, Fate.CONFLICT, said)
-                    )
-                return self._settle(letter, found.fate, found.said) if not found.do else self._imagine(letter, live)
-            except _lost() as error:
-                if self._stop.is_set() or self._clock.monotonic() - began > PATIENCE_S:
-                    raise InterruptedRun(
-                        f"the ensemble does not answer ({type(error).__name__}); write {letter.number} may have been replayed",
-                        place=letter.path,
-                        remedy="zkprov check  when it is safe, repeat the same command: it checks this write first",
-                    ) from None
-                self._clock.wait(self._stop, 0.1)
+            self._check_may_continue()
+            history = PathHistory(previous.get(path), acl_follows=path in with_acl, blocked=path in blocked)
+            outcome = self._replay(letter, outcome, history)
+            if outcome.fate in SETTLED:
+                previous[path] = outcome
+            elif outcome.fate is Fate.CONFLICT:
+                blocked.add(path)
+            self.counts[outcome.fate] += 1
+            report(ReplayedLetter(letter, outcome))
 
-    def _caught_up(self) -> None:
+    def _catch_up(self) -> None:
         try:
             znode_writes.catch_up(self._client)
-        except _lost() as error:
-            raise NotHealthyError(
-                f"the ensemble does not answer ({type(error).__name__})", remedy="zkprov status"
-            ) from None
+        except _unanswered_errors() as error:
+            raise NotHealthyError(f"the ensemble does not answer ({type(error).__name__})", remedy=STATUS) from None
 
-    def _read_live(self, letter: DeadLetter) -> tuple[LiveZnode | None, LiveZnode | None]:
-        """The znode, and its parent if that is needed."""
-        needs_parent = letter.kind in (Kind.CREATE, Kind.STOOD) and not letter.why.conflict and not letter.ephemeral
+    def _check_may_continue(self) -> None:
+        if self._stop.is_set():
+            raise InterruptedRun("stopped by a signal", remedy="repeat the same command: it continues from here")
+        if self._next_check.is_over:
+            self._check_safe()
+            self._next_check = Deadline(LOOK_AGAIN_S, self._clock)
+
+    def _replay(self, letter: DeadLetter, outcome: Outcome, history: PathHistory) -> Outcome:
+        """Decide about one write and carry it out. Tries again after a lost connection; raises `InterruptedRun`."""
+        error_name = ""
+        deadline = Deadline(PATIENCE_S, self._clock)
+        for _ in attempts(deadline, every_s=RETRY_S, pause=self._pause, stop=self._stop):
+            try:
+                live, parent = self._read_znode_and_parent(letter)
+                decision = decide(letter, outcome, live, parent, history)
+                if not decision.replay:
+                    return self._settle(letter, decision)
+                if self._dry_run:
+                    return self._simulate(letter, live)
+
+                if outcome.fate is not Fate.BEGUN:
+                    outcome = self._record(letter, Fate.BEGUN, live)
+                return self._settle(letter, self._write_and_verify(letter, outcome, live))
+            except _unanswered_errors() as error:
+                error_name = type(error).__name__
+        raise InterruptedRun(
+            f"the ensemble does not answer ({error_name}); write {letter.number} may have been replayed",
+            place=letter.path,
+            remedy=NarrowSuggestion(
+                "zkprov check", "when it is safe, repeat the same command: it checks this write first"
+            ),
+        )
+
+    def _pause(self, seconds: float) -> None:
+        """A signal ends the pause early. One more attempt follows, which may still settle the write."""
+        self._clock.wait(self._stop, seconds)
+
+    def _write_and_verify(self, letter: DeadLetter, begun: Outcome, live: LiveZnode | None) -> Decision:
+        refusal = self._write(letter, live)
+        if refusal is None:
+            return Decision(replay=False, fate=Fate.REPLAYED)
+        # an earlier attempt may have succeeded after all, which the znode shows
+        live, parent = self._read_znode_and_parent(letter)
+        decision = decide(letter, begun, live, parent, PathHistory())
+        return decision if decision.fate is Fate.REPLAYED else conflict(refusal)
+
+    def _read_znode_and_parent(self, letter: DeadLetter) -> tuple[LiveZnode | None, LiveZnode | None]:
+        """Each is None if it does not exist, or is not needed for the decision."""
         if letter.ephemeral:
             return None, None
-        live = self._live(letter.path, acl=letter.kind in (Kind.ACL, Kind.CREATE, Kind.STOOD))
-        parent = self._live(letter.path.rpartition("/")[0] or "/") if needs_parent else None
-        return live, parent
+        live = self._read_znode(letter.path, with_acl=letter.kind in (Kind.ACL, *CREATING))
+        if letter.kind in CREATING and not letter.why.conflict:
+            return live, self._read_znode(_parent_of(letter.path))
+        return live, None
 
-    def _live(self, path: str, *, acl: bool = False) -> LiveZnode | None:
+    def _read_znode(self, path: str, *, with_acl: bool = False) -> LiveZnode | None:
         from kazoo.exceptions import NoAuthError, NoNodeError
 
-        if path in self._imagined:
-            return self._imagined[path]
+        if path in self._simulated:
+            return self._simulated[path]
         try:
-            found = znode_writes.get(self._client, path)
+            reply = znode_writes.get(self._client, path)
         except NoAuthError:
-            # the znode exists, and its data is equal to no other
-            try:
-                stat = znode_writes.stat(self._client, path)
-            except NoAuthError:  # since 3.9.2, the stat needs the right to read too
-                return LiveZnode(0, -1, 0, b"", None, 0)
-            return None if stat is None else _live_of(None, stat, None)
-        if found is None:
+            return self._read_without_data(path)
+        if reply is None:
             return None
-        data, stat = found
-        vector = None
-        if acl:
-            try:
-                read = acls.read(self._client, path)[0]
-                vector = None if any(r.who.masked for r in read) else vector_of(read)
-            except NoAuthError:
-                pass
-            except NoNodeError:
-                return None
-        return _live_of(data, stat, vector)
 
-    def _act(self, letter: DeadLetter, live: LiveZnode | None) -> str | None:
-        """Carry out the write. Returns why the ensemble refused it, or None. Raises an error of `_lost` if that is unknown."""
-        from kazoo import exceptions as wrong
-
-        client = self._client
-        path = letter.path
+        data, stat = reply
         try:
-            if letter.kind is Kind.CREATE or (letter.kind is Kind.STOOD and live is None):
-                znode_writes.create(client, path, letter.data, acl_of(letter.acl), letter.owner)
-            elif letter.kind in (Kind.SET, Kind.STOOD):
-                znode_writes.set_data(client, path, letter.data, live.version if live else -2)
-            elif letter.kind is Kind.DELETE:
-                znode_writes.delete(client, path, live.version if live else -2)
-            else:
-                acls.write(client, path, acl_of(letter.acl), live.aversion if live else -2)
-        except _lost():
+            acl = self._read_acl(path) if with_acl else None
+        except NoNodeError:
+            return None
+        return _live_znode(data, stat, acl)
+
+    def _read_without_data(self, path: str) -> LiveZnode | None:
+        """A znode that zkprov may not read. Its data counts as equal to no other."""
+        from kazoo.exceptions import NoAuthError
+
+        try:
+            stat = znode_writes.stat(self._client, path)
+        except NoAuthError:  # since 3.9.2, the stat needs the right to read too
+            return _UNREADABLE
+        return None if stat is None else _live_znode(data=None, stat=stat, acl=None)
+
+    def _read_acl(self, path: str) -> bytes | None:
+        """The ACL as on disk; None if zkprov may not see all of it."""
+        from kazoo.exceptions import NoAuthError
+
+        try:
+            rights, _ = acls.read(self._client, path)
+        except NoAuthError:
+            return None
+        return None if any(right.who.masked for right in rights) else vector_of(rights)
+
+    def _write(self, letter: DeadLetter, live: LiveZnode | None) -> str | None:
+        """Carry out the write. Returns why the ensemble refused it, or None. May raise one of `_unanswered_errors`."""
+        from kazoo.exceptions import BadVersionError, KazooException, NodeExistsError, NoNodeError, NotEmptyError
+
+        try:
+            self._send(letter, live)
+        except _unanswered_errors():
             raise
-        except wrong.NotEmptyError:
+        except NotEmptyError:
             return "it has children on the kept side"
-        except (wrong.BadVersionError, wrong.NodeExistsError, wrong.NoNodeError):
+        except (BadVersionError, NodeExistsError, NoNodeError):
             return "it was changed at the same time"
-        except (wrong.KazooException, ValueError, RuntimeError) as refused:
-            return f"the ensemble refused it: {type(refused).__name__} {refused}".rstrip()
+        except (KazooException, ValueError, RuntimeError) as error:
+            return f"the ensemble refused it: {type(error).__name__} {error}".rstrip()
         return None
 
-    def _settle(self, letter: DeadLetter, fate: Fate, said: str) -> Outcome:
-        live = self._live(letter.path) if fate in SETTLED else None
-        if self._dry_run:
-            return _outcome(fate, said, live, 0.0)
-        return self._record(letter, fate, said, live)
+    def _send(self, letter: DeadLetter, live: LiveZnode | None) -> None:
+        client = self._client
+        version = live.version if live else _NO_VERSION
+        if letter.kind is Kind.CREATE or (letter.kind is Kind.STOOD and live is None):
+            znode_writes.create(client, letter.path, letter.data, acl_of(letter.acl), letter.owner)
+        elif letter.kind in (Kind.SET, Kind.STOOD):
+            znode_writes.set_data(client, letter.path, letter.data, version)
+        elif letter.kind is Kind.DELETE:
+            znode_writes.delete(client, letter.path, version)
+        else:
+            acl_version = live.aversion if live else _NO_VERSION
+            acls.write(client, letter.path, acl_of(letter.acl), acl_version)
 
-    def _record(self, letter: DeadLetter, fate: Fate, said: str, live: LiveZnode | None) -> Outcome:
-        outcome = _outcome(fate, said, live, self._clock.now())
+    def _settle(self, letter: DeadLetter, decision: Decision) -> Outcome:
+        live = self._read_znode(letter.path) if decision.fate in SETTLED else None
+        if self._dry_run:
+            return _outcome(decision.fate, live, decision.reason)
+        return self._record(letter, decision.fate, live, decision.reason)
+
+    def _record(self, letter: DeadLetter, fate: Fate, live: LiveZnode | None, reason: str = "") -> Outcome:
+        outcome = _outcome(fate, live, reason, at=self._clock.now())
         self._file.record(letter.number, outcome)
         return outcome
 
-    def _imagine(self, letter: DeadLetter, live: LiveZnode | None) -> Outcome:
-        """For `--dry-run`: remember how the znode would be, for the writes that follow."""
-        before = live or LiveZnode(-1, -1, 0, b"")
-        after: LiveZnode | None = {
-            Kind.DELETE: None,
-            Kind.ACL: msgspec.structs.replace(before, aversion=before.aversion + 1, acl=letter.acl),
-            Kind.SET: msgspec.structs.replace(
-                before, mzxid=-2 - letter.number, version=before.version + 1, sum=sum_of(letter.data)
-            ),
-        }.get(letter.kind, LiveZnode(-2 - letter.number, 0, 0, sum_of(letter.data), letter.acl))
-        self._imagined[letter.path] = after
-        if letter.kind in (Kind.CREATE, Kind.STOOD):
-            up = letter.path.rpartition("/")[0] or "/"
-            parent = self._live(up)
+    def _simulate(self, letter: DeadLetter, live: LiveZnode | None) -> Outcome:
+        """For `--dry-run`: remember how the znode and its parent would be, for the writes that follow."""
+        after = _znode_after(letter, live)
+        self._simulated[letter.path] = after
+        if letter.kind in CREATING:
+            parent_path = _parent_of(letter.path)
+            parent = self._read_znode(parent_path)
             if parent is not None:
-                self._imagined[up] = msgspec.structs.replace(parent, made=parent.made + 1)
-        return _outcome(Fate.REPLAYED, "", after, 0.0)
+                self._simulated[parent_path] = msgspec.structs.replace(parent, children_ever=parent.children_ever + 1)
+        return _outcome(Fate.REPLAYED, after)
 
 
-def _live_of(data: bytes | None, stat: Any, acl: bytes | None) -> LiveZnode:
-    # as clients see it, cversion counts removals too
-    made = (stat.cversion + stat.numChildren) // 2
-    return LiveZnode(stat.mzxid, stat.version, stat.aversion, b"" if data is None else sum_of(data), acl, made)
+def _parent_of(path: str) -> str:
+    return path.rpartition("/")[0] or "/"
 
 
-def _outcome(fate: Fate, said: str, live: LiveZnode | None, at: float) -> Outcome:
+def _znode_after(letter: DeadLetter, live: LiveZnode | None) -> LiveZnode | None:
+    """The znode as the write would leave it."""
+    before = live or LiveZnode(mzxid=-1, version=-1, aversion=0, sum=b"")
+    mzxid = -2 - letter.number  # differs from each real zxid, from −1 for none, and between writes
+    match letter.kind:
+        case Kind.DELETE:
+            return None
+        case Kind.ACL:
+            return msgspec.structs.replace(before, aversion=before.aversion + 1, acl=letter.acl)
+        case Kind.SET:
+            return msgspec.structs.replace(before, mzxid=mzxid, version=before.version + 1, sum=sum_of(letter.data))
+        case Kind.CREATE | Kind.STOOD:
+            return LiveZnode(mzxid=mzxid, version=0, aversion=0, sum=sum_of(letter.data), acl=letter.acl)
+
+
+def _live_znode(data: bytes | None, stat: Any, acl: bytes | None) -> LiveZnode:
+    return LiveZnode(
+        mzxid=stat.mzxid,
+        version=stat.version,
+        aversion=stat.aversion,
+        sum=b"" if data is None else sum_of(data),
+        acl=acl,
+        # as clients see it, cversion counts removals too
+        children_ever=(stat.cversion + stat.numChildren) // 2,
+    )
+
+
+def _outcome(fate: Fate, live: LiveZnode | None, reason: str = "", at: float = 0.0) -> Outcome:
     if live is None:
-        return Outcome(fate, said, at)
-    return Outcome(fate, said, at, live.mzxid, live.version, live.aversion)
+        return Outcome(fate, reason, at)
+    return Outcome(fate=fate, said=reason, at=at, mzxid=live.mzxid, version=live.version, aversion=live.aversion)
 
 
-def _lost() -> tuple[type[Exception], ...]:
-    """The exceptions after which nobody knows whether a request was carried out."""
+def _unanswered_errors() -> tuple[type[Exception], ...]:
+    """The exceptions after which it is unknown whether a request was carried out."""
     from kazoo.handlers.threading import KazooTimeoutError
 
     return (*lost_connection_errors(), KazooTimeoutError)

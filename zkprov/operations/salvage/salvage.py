@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path, PurePosixPath
 from types import MappingProxyType
+from typing import NamedTuple
 
 import msgspec
 
@@ -25,6 +26,7 @@ from zkprov.hosts import data_copy
 from zkprov.hosts.host import Host
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
 from zkprov.model.repair.dead_letter import SETTLED, Fate, Origin
+from zkprov.model.suggestion import STATUS
 from zkprov.model.text.shell import shell_command
 from zkprov.observe.host.data_dir import DataFiles, find
 from zkprov.observe.host.server_logs import cut_by_leaders
@@ -49,63 +51,102 @@ def check_can_be_made(out: Path) -> None:
         )
 
 
+class SalvageDisks(NamedTuple):
+    """The disks of the losing side, and those of the kept side that may have a history from before the merge."""
+
+    lost: list[DataFiles]
+    kept: list[DataFiles]
+
+
 def find_disks(
     sources: Sequence[Path], out: Path, beside: Sequence[Path] = (), copies: Mapping[Path, Path] = MappingProxyType({})
-) -> tuple[list[DataFiles], list[DataFiles]]:
+) -> SalvageDisks:
     """The disks of the losing side (`sources`), and those of the kept side (`beside`). Raises `BadInput`, before any is read.
 
     `copies`: the folders to which disks on hosts were copied
     """
     check_can_be_made(out)
 
-    def read(folders: Sequence[Path]) -> list[DataFiles]:
-        return [msgspec.structs.replace(find(copies.get(f, f)), name=str(f)) for f in dict.fromkeys(folders)]
+    def files_in(folder: Path) -> DataFiles:
+        files = find(copies.get(folder, folder))
+        return msgspec.structs.replace(files, name=str(folder))
 
-    side = read(sources)
-    found = [*side, *read(beside)]
-    for n, one in enumerate(found):
-        twice = next((o for o in found[:n] if one.myid is not None and o.myid == one.myid), None)
-        if twice is not None:
+    lost = [files_in(folder) for folder in dict.fromkeys(sources)]
+    kept = [files_in(folder) for folder in dict.fromkeys(beside)]
+    _check_one_disk_for_each_server([*lost, *kept])
+    return SalvageDisks(lost, kept)
+
+
+def _check_one_disk_for_each_server(disks: Sequence[DataFiles]) -> None:
+    names: dict[int, str] = {}
+    for disk in disks:
+        if disk.myid is None:
+            continue
+        if disk.myid in names:
             raise BadInput(
-                f"{twice.name} and {one.name} are both data of server {one.myid}",
+                f"{names[disk.myid]} and {disk.name} are both data of server {disk.myid}",
                 place="FROM",
                 remedy="name only one of them: as FROM for the losing side, with --kept-disk for the kept side",
             )
-    return side, found[len(side) :]
+        names[disk.myid] = disk.name
 
 
-def make(
-    side: Sequence[DataFiles], kept: KeptSide, out: Path, who: str, say: Callable[[str], None], beside: Sequence[DataFiles] = (),
-    server_logs: Sequence[Path] = (),
-) -> Origin:  # fmt: skip
-    """Write the file of stranded writes. Raises as `Extraction` and `dead_letter_file.write`."""
-    salvage = Extraction(side, kept, say, beside, [cut for log in server_logs for cut in cut_by_leaders(log)])
-    made: list[Origin] = []
+def write_stranded(extraction: Extraction, out: Path, who: str) -> Origin:
+    """Write the file of stranded writes. `who`: the operator. Raises as `dead_letter_file.write`."""
+    return write(out, extraction.letters(), lambda: _origin_of(extraction, who))
 
-    def origin() -> Origin:
-        notes = list(salvage.notes)
-        if kept.unread:
-            notes.append(f"{len(kept.unread)} znodes of the kept side cannot be read, so they are treated as different")
-        found = Origin(
-            ensemble=kept.name, sources=tuple(f.name for f in side), kept=kept.name, parted=salvage.parting.zxid,
-            how=salvage.parting.how, flaws=(*salvage.flaws.lines(), *kept.flaws), notes=tuple(notes), at=time.time(),
-            who=who, zkprov=__version__, cut_off=salvage.cut_off, beside=tuple(f.name for f in beside),
-            **msgspec.structs.asdict(salvage.counts),
-        )  # fmt: skip
-        made.append(found)
-        return found
 
-    write(out, salvage.letters(), origin)
-    return made[0]
+def start_extraction(
+    disks: SalvageDisks, kept: KeptSide, server_logs: Sequence[Path], say: Callable[[str], None]
+) -> Extraction:
+    """Compare the histories. `server_logs`: text logs in which leaders report truncations. Raises as `Extraction`."""
+    cuts = [cut for log in server_logs for cut in cut_by_leaders(log)]
+    return Extraction(disks.lost, kept, say, beside=disks.kept, cuts=cuts)
+
+
+def _origin_of(extraction: Extraction, who: str) -> Origin:
+    """Call this after the last write was extracted."""
+    kept = extraction.kept
+    notes = list(extraction.notes)
+    if kept.unread:
+        notes.append(f"{len(kept.unread)} znodes of the kept side cannot be read, so they are treated as different")
+    return Origin(
+        ensemble=kept.name,
+        sources=tuple(files.name for files in extraction.side),
+        kept=kept.name,
+        parted=extraction.parting.zxid,
+        how=extraction.parting.how,
+        flaws=(*extraction.flaws.lines(), *kept.flaws),
+        notes=tuple(notes),
+        at=time.time(),
+        who=who,
+        zkprov=__version__,
+        cut_off=extraction.cut_off,
+        beside=tuple(files.name for files in extraction.beside),
+        **msgspec.structs.asdict(extraction.counts),
+    )
+
+
+# TRANSITION: use start_extraction and write_stranded
+def make(  # noqa: PLR0913, PLR0917
+    side: list[DataFiles],
+    kept: KeptSide,
+    out: Path,
+    who: str,
+    say: Callable[[str], None],
+    beside: list[DataFiles],
+    server_logs: Sequence[Path],
+) -> Origin:
+    return write_stranded(start_extraction(SalvageDisks(side, beside), kept, server_logs, say), out, who)
 
 
 def kept_folder(folder: Path, *, logs: bool) -> KeptSide:
     """The kept side from a folder. Raises `BadInput`, with `logs` also if it has none: common writes would look stranded."""
     files = find(folder)
     if logs and not files.logs:
-        what = "it has no transaction log, so the current content of the kept side is unknown"
+        problem = "it has no transaction log, so the current content of the kept side is unknown"
         remedy = "if its dataLogDir is another folder, name both: --kept DATADIR:LOGDIR"
-        raise BadInput(what, place=files.name, remedy=remedy)
+        raise BadInput(problem, place=files.name, remedy=remedy)
     return kept_of(files)
 
 
@@ -113,18 +154,16 @@ def kept_live(ensemble: Ensemble) -> KeptSide:
     """The kept side from a running member. Raises `NotHealthyError` if none serves, `BadInput` if its tree is too large."""
     endpoints = endpoints_of(ensemble.survey(clients=False))
     if not endpoints:
-        raise NotHealthyError(
-            "no member of the kept side serves", place=ensemble.inventory.ensemble, remedy="zkprov status"
-        )
+        raise NotHealthyError("no member of the kept side serves", place=ensemble.inventory.ensemble, remedy=STATUS)
     client = ensemble.clients.connect(endpoints)
     try:
         tree, unread = read_tree(client, acls=ensemble.credentials.has_identity)
     finally:
         ensemble.servers.disconnect(client)
-    return KeptSide(ensemble.inventory.ensemble, tree, None, tuple(unread))
+    return KeptSide(ensemble.inventory.ensemble, tree, unread=tuple(unread))
 
 
-_NAMED = re.compile(r"([A-Za-z0-9][A-Za-z0-9._-]*):(/[^:]*)(?::(/[^:]*))?")
+_DISK_ON_HOST = re.compile(r"([A-Za-z0-9][A-Za-z0-9._-]*):(/[^:]*)(?::(/[^:]*))?")
 
 
 class HostDisk(msgspec.Struct, frozen=True):
@@ -144,10 +183,11 @@ class HostDisk(msgspec.Struct, frozen=True):
 
 def on_host(source: Path) -> HostDisk | None:
     """The disk that the source names; None if it names folders on this machine."""
-    found = _NAMED.fullmatch(str(source))
-    if found is None or source.exists() or Path(found[1]).is_dir():
+    match = _DISK_ON_HOST.fullmatch(str(source))
+    if match is None or source.exists():
         return None
-    return HostDisk(found[1], found[2], found[3] or "")
+    host, data, log = match.groups(default="")
+    return None if Path(host).is_dir() else HostDisk(host, data, log)
 
 
 def copies_beside(out: Path) -> Path:
@@ -162,57 +202,71 @@ def fetch_disks(
 
     Raises `BadInput` for an unknown host, an unwritable folder or too little disk space, `NotHealthyError` as `data_copy`.
     """
-    found: dict[HostDisk, Path] = {}
+    folders: dict[HostDisk, Path] = {}
     for disk in dict.fromkeys(named):
         if ensemble.inventory.host(disk.host) is None:
-            what = f"there is no such folder here, and no host {disk.host!r} in the inventory"
-            raise BadInput(what, place=str(disk), remedy="name a host of the inventory, with -i")
+            problem = f"there is no such folder here, and no host {disk.host!r} in the inventory"
+            raise BadInput(problem, place=str(disk), remedy="name a host of the inventory, with -i")
         host = ensemble.host(disk.host)
-        place = into / disk.folder
-        if place in found.values():
-            raise BadInput(
-                f"two disks have the name {disk.folder}", place=str(disk), remedy="read them in separate commands"
-            )
-        files = data_copy.files_on(host, disk.data, disk.log)
-        if place.is_dir():
-            if any(not (place / f.place).is_file() or (place / f.place).stat().st_size != f.size for f in files):
-                what = f"{place} is a copy of another disk, or of an earlier state"
-                move = shell_command("mv {} {}.old", str(place), str(place))
-                raise BadInput(what, place=str(disk), remedy=f"move it away: {move}")
-            say(f"{disk}: its copy {place} exists already")
+        folder = into / disk.folder
+        if folder in folders.values():
+            problem = f"two disks have the name {disk.folder}"
+            raise BadInput(problem, place=str(disk), remedy="read them in separate commands")
+
+        copy = _DiskCopy(disk, data_copy.files_on(host, disk.data, disk.log), folder)
+        if folder.is_dir():
+            _check_existing_copy(copy)
+            say(f"{disk}: its copy {folder} exists already")
         else:
-            _fetch(host, disk, files, place, say, meters)
-        found[disk] = place
-    return found
+            _fetch(host, copy, say, meters)
+        folders[disk] = folder
+    return folders
 
 
-def _fetch(
-    host: Host,
-    disk: HostDisk,
-    files: tuple[data_copy.DiskFile, ...],
-    place: Path,
-    say: Callable[[str], None],
-    meters: Meters,
-) -> None:
+class _DiskCopy(NamedTuple):
+    """A disk, its files on the host, and the folder for their copies."""
+
+    disk: HostDisk
+    files: tuple[data_copy.DiskFile, ...]
+    folder: Path
+
+
+def _check_existing_copy(copy: _DiskCopy) -> None:
+    """Raises `BadInput` unless the folder has each file in its present size."""
+    for file in copy.files:
+        path = copy.folder / file.place
+        if not path.is_file() or path.stat().st_size != file.size:
+            problem = f"{copy.folder} is a copy of another disk, or of an earlier state"
+            move = shell_command("mv {} {}.old", str(copy.folder), str(copy.folder))
+            raise BadInput(problem, place=str(copy.disk), remedy=f"move it away: {move}")
+
+
+def _fetch(host: Host, copy: _DiskCopy, say: Callable[[str], None], meters: Meters) -> None:
+    disk, files, folder = copy
     size = sum(file.size for file in files)
-    unfinished = place.with_name(f".{place.name}.part")
+    unfinished = folder.with_name(f".{folder.name}.part")
     try:
-        place.parent.mkdir(mode=0o700, exist_ok=True)
-        free = shutil.disk_usage(place.parent).free
-        if size > free:
-            what = f"not enough disk space for a copy: it needs {size / 1e6:.1f} MB; {free / 1e6:.1f} MB are free"
-            raise BadInput(what, place=str(place.parent), remedy="give --out a folder on another disk")
+        folder.parent.mkdir(mode=0o700, exist_ok=True)
+        _check_disk_space(folder.parent, size)
         shutil.rmtree(unfinished, ignore_errors=True)
         unfinished.mkdir(mode=0o700)
-        say(f"{disk}: copying {size / 1e6:.1f} MB to {place}")
+
+        say(f"{disk}: copying {size / 1e6:.1f} MB to {folder}")
         meter = meters.start("fetching", disk.host)
         data_copy.fetch(host, disk.data, files, unfinished, lambda done: meter.report("fetching", done, size, "bytes"))
-        unfinished.rename(place)
+        unfinished.rename(folder)
     except OSError as error:
-        what = f"cannot be written: {error.strerror}"
-        raise BadInput(what, place=str(error.filename or place), remedy="give --out another folder") from None
+        problem = f"cannot be written: {error.strerror}"
+        raise BadInput(problem, place=str(error.filename or folder), remedy="give --out another folder") from None
     finally:
         shutil.rmtree(unfinished, ignore_errors=True)
+
+
+def _check_disk_space(folder: Path, size: int) -> None:
+    free = shutil.disk_usage(folder).free
+    if size > free:
+        problem = f"not enough disk space for a copy: it needs {size / 1e6:.1f} MB; {free / 1e6:.1f} MB are free"
+        raise BadInput(problem, place=str(folder), remedy="give --out a folder on another disk")
 
 
 class Applied(msgspec.Struct):
@@ -252,34 +306,32 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
         """Replay the writes. Raises `Unsafe` or `NotHealthyError` if the ensemble is not safe, `BusyError` if it is paused or locked."""
         watcher = Watcher(self._ensemble, clients=False)
 
-        def look() -> None:
+        def check_safe() -> None:
             safe_to_write(watcher.watch_until_clear())
 
-        look()
+        check_safe()
         survey = self._ensemble.surveys.last or self._ensemble.survey(clients=False)
         client = self._ensemble.clients.connect(endpoints_of(survey), stop)
         ledger = Ledger.of(self._ensemble, client, stop)
-        applied = Applied([], Counter(), 0, 0, "")
+        applied = Applied(letters=[], counts=Counter(), earlier=0, more=0, stopped="")
 
         meter = meters.start("replaying writes")
         total = self.open(only)
 
-        def hear(done: ReplayedLetter) -> None:
+        def collect(done: ReplayedLetter) -> None:
             meter.report("replaying writes", len(applied.letters) + applied.more + 1, total)
             if len(applied.letters) < MOST_SHOWN or done.outcome.fate is Fate.CONFLICT:
                 applied.letters.append(done)
             else:
                 applied.more += 1
 
-        replayer = Replayer(self._file, client, self._ensemble.clock, stop, look, dry_run=dry_run)
+        replayer = Replayer(self._file, client, self._ensemble.clock, stop, check_safe, dry_run=dry_run)
         try:
             with contextlib.ExitStack() as held:
                 if not dry_run:
-                    not_paused(ledger)
-                    meters.start("waiting for the lock", limit_s=self._lock_timeout_s)
-                    ledger.lock(f"{self._who} salvage apply", self._lock_timeout_s, stop, lambda *_: not_paused(ledger))
+                    self._take_lock(ledger, stop, meters)
                     held.callback(ledger.unlock)
-                replayer.carry_out(list(only), hear)
+                replayer.carry_out(list(only), collect)
         except InterruptedRun as stopped:
             applied.stopped = f"{stopped}; next: {stopped.remedy}" if stopped.remedy else str(stopped)
         finally:
@@ -287,3 +339,9 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
         applied.counts = replayer.counts
         applied.earlier = replayer.earlier
         return applied
+
+    def _take_lock(self, ledger: Ledger, stop: threading.Event, meters: Meters) -> None:
+        """Raises `BusyError` if the ensemble is paused, or stays locked."""
+        not_paused(ledger)
+        meters.start("waiting for the lock", limit_s=self._lock_timeout_s)
+        ledger.lock(f"{self._who} salvage apply", self._lock_timeout_s, stop, lambda *_: not_paused(ledger))

@@ -6,15 +6,16 @@ log after the last common transaction (TRUNC: that disk has lost the rest for go
 The files show both. After SNAP, a snapshot is newer than the end of the log, and lacks what the log has. After TRUNC, a
 log has no zeros at its end, which ZooKeeper writes in advance (measured with 3.9.5).
 
-`Sources` then reads the transactions of all histories in the order of their zxids.
+`Histories` then reads the transactions of all histories in the order of their zxids.
 """
 
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable, Iterator, Sequence
-from itertools import repeat
+import os
+from collections.abc import Iterator, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
@@ -22,13 +23,15 @@ from zkprov.model.errors import BadInput
 from zkprov.model.repair.dead_letter import CutOff
 from zkprov.observe.host import data_dir
 from zkprov.observe.host.data_dir import Cover, CoverRecorder, DataFiles, Flawed
-from zkprov.operations.salvage.divergence import Divergence, by_logs, by_trees, contradicts, same_transaction
+from zkprov.operations.salvage.divergence import Body, Divergence, by_logs, by_trees, contradicts, same_transaction
 from zkprov.storage.damage import Flaw
 from zkprov.storage.data_tree import Tree
 from zkprov.storage.snapshot import Node
 from zkprov.storage.transactions import Transaction
 from zkprov.storage.tree_diff import is_own_path
 
+_LOG_HEADER_SIZE = 16
+_AFTER_ALL_ZXIDS = 1 << 63
 END = 0x42
 """The last byte of each transaction in a log. After the last transaction, ZooKeeper has written at least 4 kB of zeros."""
 
@@ -61,35 +64,52 @@ def switched_histories(files: DataFiles, cover: Cover, flawed: Flawed) -> tuple[
     A snapshot at the end of the log is the server's own. A newer one was sent by a leader. If it cannot have developed from
     the log, it is from another history.
     """
-    found: list[SwitchedHistory] = []
+    histories: list[SwitchedHistory] = []
     for zxid, path in files.snapshots:
-        last = max((min(end, zxid) for first, end in cover.stretches if first <= zxid), default=0)
-        if not last or last == zxid or (found and last <= found[-1].files.upto):
+        last_logged = max((min(end, zxid) for first, end in cover.stretches if first <= zxid), default=0)
+        if not last_logged or last_logged == zxid:
             continue
-        theirs = data_dir.tree_of(path, zxid, flawed)
-        if theirs is None:
+        if histories and last_logged <= histories[-1].files.upto:
             continue
-        before = tuple((z, p) for z, p in files.snapshots if z <= last)
-        own_log = msgspec.structs.replace(files, snapshots=before, upto=last, since=found[-1].snapshot if found else -1)
-        first = _first(own_log)
-        base = data_dir.starting_tree(own_log, flawed, first.__gt__) or data_dir.starting_tree(
-            own_log, flawed, lambda _: True, oldest=True
+        received = data_dir.tree_of(path, zxid, flawed)
+        if received is None:
+            continue
+
+        own_files = msgspec.structs.replace(
+            files,
+            snapshots=tuple((older, file) for older, file in files.snapshots if older <= last_logged),
+            since=histories[-1].snapshot if histories else -1,
+            upto=last_logged,
         )
-        tree = base.tree if base else Tree.founded()
-        parted = by_trees(data_dir.bodies(own_log, flawed), base.tree if base else None, theirs).zxid
-        for txn in data_dir.transactions(own_log, flawed, base.zxid if base else -1):
-            tree.apply(txn)
-        if contradicts(tree, theirs, parted, last):
-            found.append(SwitchedHistory(own_log, parted, tree, zxid))
-    return tuple(found)
+        if history := _replaced_history(own_files, received, zxid, flawed):
+            histories.append(history)
+    return tuple(histories)
 
 
-def present(files: DataFiles, former: tuple[SwitchedHistory, ...]) -> DataFiles:
+def _replaced_history(own_files: DataFiles, received: Tree, snapshot: int, flawed: Flawed) -> SwitchedHistory | None:
+    """The history in `own_files`; None if the tree of a leader's snapshot may have developed from it."""
+    first_logged = _first_zxid(own_files)
+    base = data_dir.starting_tree(own_files, flawed, lambda zxid: zxid < first_logged)
+    if base is None:
+        base = data_dir.starting_tree(own_files, flawed, lambda _: True, oldest=True)
+
+    tree = base.tree if base else Tree.founded()
+    parted = by_trees(data_dir.bodies(own_files, flawed), base.tree if base else None, received).zxid
+    for txn in data_dir.transactions(own_files, flawed, base.zxid if base else -1):
+        tree.apply(txn)
+
+    if not contradicts(tree, received, parted, own_files.upto):
+        return None
+    return SwitchedHistory(files=own_files, parted=parted, tree=tree, snapshot=snapshot)
+
+
+def present_history(files: DataFiles, former: tuple[SwitchedHistory, ...]) -> DataFiles:
     """Only the files that belong to the disk's present history."""
     if not former:
         return files
     since = former[-1].snapshot
-    return msgspec.structs.replace(files, since=since, snapshots=tuple(s for s in files.snapshots if s[0] >= since))
+    snapshots = tuple((zxid, path) for zxid, path in files.snapshots if zxid >= since)
+    return msgspec.structs.replace(files, since=since, snapshots=snapshots)
 
 
 def find_cuts(files: DataFiles, flawed: Flawed, *, kept: bool) -> tuple[CutOff, ...]:
@@ -98,20 +118,22 @@ def find_cuts(files: DataFiles, flawed: Flawed, *, kept: bool) -> tuple[CutOff, 
     ZooKeeper writes zeros in advance, and only TRUNC removes them. If no log of a disk has zeros, they may have been lost
     when the disk was copied.
     """
-    bare = [(zxid, path) for zxid, path in files.logs if _ends_bare(path)]
-    found = []
-    for named, path in bare:
-        one = msgspec.structs.replace(files, logs=((named, path),), since=-1, upto=-1)
-        if last := max((zxid for zxid, _ in data_dir.bodies(one, flawed)), default=0):
-            found.append(CutOff(files.name, last, len(bare) < len(files.logs), kept))
-    return tuple(found)
+    without_zeros = [(zxid, path) for zxid, path in files.logs if _ends_without_zeros(path)]
+    others_have_zeros = len(without_zeros) < len(files.logs)
+    cuts = []
+    for log in without_zeros:
+        only_this_log = msgspec.structs.replace(files, logs=(log,), since=-1, upto=-1)
+        last = max((zxid for zxid, _ in data_dir.bodies(only_this_log, flawed)), default=0)
+        if last:
+            cuts.append(CutOff(disk=files.name, after=last, sure=others_have_zeros, kept=kept))
+    return tuple(cuts)
 
 
-def _ends_bare(path: str) -> bool:
+def _ends_without_zeros(path: str) -> bool:
     try:
         with Path(path).open("rb") as stream:
-            size = stream.seek(0, 2)
-            if size <= 16:
+            size = stream.seek(0, os.SEEK_END)
+            if size <= _LOG_HEADER_SIZE:
                 return False
             stream.seek(size - 1)
             return stream.read(1) == bytes([END])
@@ -119,77 +141,125 @@ def _ends_bare(path: str) -> bool:
         return False  # reading the log reports this error
 
 
-def parting_of(
-    main: DataFiles,
-    cover: Cover,
-    kept: Tree,
-    kept_logs: Sequence[DataFiles],
-    went_over: Sequence[SwitchedHistory],
-    flawed: Flawed,
-) -> Divergence:
+class LosingDisk(NamedTuple):
+    """A disk of the losing side, what its logs cover, and the histories that it had before its present one."""
+
+    files: DataFiles
+    cover: Cover
+    switches: Sequence[SwitchedHistory]
+
+
+def find_divergence(losing: LosingDisk, kept: Tree, kept_logs: Sequence[DataFiles], flawed: Flawed) -> Divergence:
     """Where the history of a losing disk diverges from the kept one: by the longest kept log, otherwise by the kept tree.
 
     After a merge, both have common transactions again. These do not show that the histories were equal before.
     """
-    begin = cover.stretches[0][0] if cover.stretches else 0
-    found = Divergence(0, False, "")
-    for first, files in sorted(((_first(files), files) for files in kept_logs), key=lambda x: x[0]):
-        found = by_logs(data_dir.bodies(main, flawed), data_dir.bodies(files, ignore_flaw))
-        if found.sure and first <= begin and data_dir.logs_begin_with_ensemble(main):
-            return found
-        if found.sure:
-            break
-    # first the snapshot that the log continues; a server that got its first one from a leader also has an empty one
-    ordered = [s for s in reversed(main.snapshots) if s[0] < begin] + [s for s in main.snapshots if s[0] >= begin]
-    beginning = next((t for z, p in ordered if (t := data_dir.tree_of(p, z, flawed))), None)
-    trees = by_trees(data_dir.bodies(main, flawed), beginning, kept)
-    if not trees.zxid and data_dir.logs_begin_with_ensemble(main):
-        trees = msgspec.structs.replace(trees, how=f"{trees.how}: treated as without a common history")
-    if not found.sure or (trees.merged and trees.zxid < found.zxid):
-        found = trees
-    for former in went_over:
-        if former.parted < found.zxid:
+    main = losing.files
+    stretches = losing.cover.stretches
+    log_begin = stretches[0][0] if stretches else 0
+
+    divergence = Divergence(0, sure=False, how="")
+    for files in sorted(kept_logs, key=_first_zxid):
+        divergence = by_logs(data_dir.bodies(main, flawed), data_dir.bodies(files, ignore_flaw))
+        if not divergence.sure:
+            continue
+        if _first_zxid(files) <= log_begin and data_dir.logs_begin_with_ensemble(main):
+            return divergence
+        break
+
+    of_trees = _divergence_by_trees(main, log_begin, kept, flawed)
+    if not divergence.sure or (of_trees.merged and of_trees.zxid < divergence.zxid):
+        divergence = of_trees
+
+    for former in losing.switches:
+        if former.parted < divergence.zxid:
             how = f"{main.name} switched to another history at {former.snapshot:#x}, and its own log differs from that"
-            found = Divergence(former.parted, False, how, True)
-    return found
+            divergence = Divergence(former.parted, sure=False, how=how, merged=True)
+    return divergence
 
 
-def _first(files: DataFiles) -> int:
-    return next((zxid for zxid, _ in data_dir.bodies(files, ignore_flaw)), 1 << 63)
+def _divergence_by_trees(main: DataFiles, log_begin: int, kept: Tree, flawed: Flawed) -> Divergence:
+    base = _tree_that_log_continues(main, log_begin, flawed)
+    divergence = by_trees(data_dir.bodies(main, flawed), base, kept)
+    if not divergence.zxid and data_dir.logs_begin_with_ensemble(main):
+        return msgspec.structs.replace(divergence, how=f"{divergence.how}: treated as without a common history")
+    return divergence
+
+
+def _tree_that_log_continues(files: DataFiles, log_begin: int, flawed: Flawed) -> Tree | None:
+    """The newest intact snapshot before the log, otherwise the oldest one.
+
+    A server that got its first snapshot from a leader also has an older, empty one.
+    """
+    before = [(zxid, path) for zxid, path in reversed(files.snapshots) if zxid < log_begin]
+    after = [(zxid, path) for zxid, path in files.snapshots if zxid >= log_begin]
+    for zxid, path in before + after:
+        if tree := data_dir.tree_of(path, zxid, flawed):
+            return tree
+    return None
+
+
+def _first_zxid(files: DataFiles) -> int:
+    for zxid, _ in data_dir.bodies(files, ignore_flaw):
+        return zxid
+    return _AFTER_ALL_ZXIDS
 
 
 def ignore_flaw(_: Flaw) -> None:
     """For a disk whose flaws are reported when it is read on its own."""
 
 
+class UnloggedZnode(NamedTuple):
+    """A znode in a snapshot of `disk`, whose log was truncated before the znode was written."""
+
+    disk: str
+    node: Node
+    acl: bytes
+
+
 def nodes_missing_from_logs(
     cut_off: Sequence[CutOff], disks: Sequence[DataFiles], logs: Sequence[DataFiles], kept: Tree, flawed: Flawed
-) -> Iterator[tuple[str, Node, bytes]]:
-    """(disk, znode, ACL) of each znode that a transaction after the end of a truncated log wrote, by zxid.
+) -> Iterator[UnloggedZnode]:
+    """Each znode that a transaction after the end of a truncated log wrote, by zxid.
 
-    Left out are those that another log or the kept tree has.
+    Those that another log or the kept tree has are left out.
     """
-    found: dict[tuple[int, bytes], tuple[str, Node, bytes]] = {}
+    by_write: dict[tuple[int, bytes], UnloggedZnode] = {}
     for files in disks:
-        after = min((c.after for c in cut_off if c.disk == files.name), default=None)
-        if after is None:
+        log_ends = [cut.after for cut in cut_off if cut.disk == files.name]
+        if not log_ends:
             continue
-        for zxid, path in files.snapshots:
-            if data_dir.tree_of(path, zxid, flawed) is None:
-                continue
-            for node, acls in data_dir.nodes_of(path):
-                mzxid = mzxid_of(node)
-                living = kept.get(node.path)
-                if mzxid <= after or is_own_path(node.path) or (living is not None and living.mzxid == mzxid):
-                    continue
-                found.setdefault((mzxid, node.path), (files.name, node, acls.get(node.acl, b"")))
-    first = min((zxid for zxid, _ in found), default=0)
-    for files in logs if found else ():
+        for unlogged in _nodes_written_after(files, min(log_ends), kept, flawed):
+            by_write.setdefault((mzxid_of(unlogged.node), unlogged.node.path), unlogged)
+    if not by_write:
+        return
+
+    first = min(zxid for zxid, _ in by_write)
+    for files in logs:
         for txn in data_dir.transactions(files, flawed, first - 1):
             for change in txn.changes:
-                found.pop((txn.zxid, change.path), None)
-    for key in sorted(found):
-        yield found[key]
+                by_write.pop((txn.zxid, change.path), None)
+    for write in sorted(by_write):
+        yield by_write[write]
+
+
+def _nodes_written_after(files: DataFiles, log_end: int, kept: Tree, flawed: Flawed) -> Iterator[UnloggedZnode]:
+    """The znodes in intact snapshots that were written after `log_end`, unless the kept tree has that write."""
+    for zxid, path in files.snapshots:
+        if data_dir.tree_of(path, zxid, flawed) is None:
+            continue
+        for node, acls in data_dir.nodes_of(path):
+            mzxid = mzxid_of(node)
+            if mzxid <= log_end or is_own_path(node.path):
+                continue
+            kept_node = kept.get(node.path)
+            if kept_node is None or kept_node.mzxid != mzxid:
+                yield UnloggedZnode(files.name, node, acls.get(node.acl, b""))
+
+
+def tree_path(logged_path: bytes) -> bytes:
+    """The path as trees have it: logs call the root `/`, trees give it an empty path."""
+    return b"" if logged_path == b"/" else logged_path
 
 
 def mzxid_of(node: Node) -> int:
@@ -199,7 +269,7 @@ def mzxid_of(node: Node) -> int:
 
 def writes_missing_from_tree(txn: Transaction, tree: Tree) -> list[bytes]:
     """The paths that a transaction wrote, but that the tree lacks afterwards. The transaction is then from another history."""
-    written = [(c.path if c.path != b"/" else b"", c.kind) for c in txn.changes]
+    written = [(tree_path(change.path), change.kind) for change in txn.changes]
     deleted = {path for path, kind in written if kind == "delete"}
     return [path for path, kind in written if kind in ("create", "set") and path not in tree and path not in deleted]
 
@@ -216,14 +286,17 @@ class Flaws:
 
     def __call__(self, flaw: Flaw) -> None:
         text = str(flaw)
-        if text not in self.found:
-            if len(self.found) < MOST_FLAWS:
-                self.found[text] = None
-            else:
-                self.more += 1
+        if text in self.found:
+            return
+        if len(self.found) < MOST_FLAWS:
+            self.found[text] = None
+        else:
+            self.more += 1
 
     def lines(self) -> tuple[str, ...]:
-        return (*self.found, *([f"and {self.more} more"] if self.more else []))
+        if self.more:
+            return (*self.found, f"and {self.more} more")
+        return tuple(self.found)
 
 
 class FoundTransaction(msgspec.Struct, gc=False):
@@ -243,7 +316,7 @@ class FoundTransaction(msgspec.Struct, gc=False):
     other: bool = False
 
 
-class Sources:
+class Histories:
     """All disks of a salvage.
 
     `side`: the disks of the losing side
@@ -258,7 +331,7 @@ class Sources:
         self.formers = tuple(formers)
         self.kept = tuple(kept)
 
-    def __call__(self, beyond: int, flawed: Callable[[Flaw], None]) -> Iterator[FoundTransaction]:
+    def transactions(self, beyond: int, flawed: Flawed) -> Iterator[FoundTransaction]:
         """The transactions after zxid `beyond`, in order. Of several with one zxid, that of the losing side comes first.
 
         Raises `BadInput` if two disks of the losing side differ.
@@ -266,55 +339,68 @@ class Sources:
         if len(self.side) == 1 and not self.formers and not self.kept:
             name = self.side[0].name
             for zxid, body in data_dir.bodies(self.side[0], flawed, beyond):
-                yield FoundTransaction(zxid, body, {name}, [])
+                yield FoundTransaction(zxid, body, side={name}, former=[])
             return
-        held: list[FoundTransaction] = []
-        for n, (zxid, body) in heapq.merge(*self._streams(beyond, flawed), key=lambda found: (found[1][0], found[0])):
-            if held and held[0].zxid != zxid:
-                yield from self._one_history(held)
-                held = []
-            found = next((f for f in held if same_transaction(f.body, body)), None)
+
+        same_zxid: list[FoundTransaction] = []
+        for zxid, log_number, body in self._merged_logs(beyond, flawed):
+            if same_zxid and same_zxid[0].zxid != zxid:
+                yield from _possibly_stranded(same_zxid)
+                same_zxid = []
+            found = next((other for other in same_zxid if same_transaction(other.body, body)), None)
             if found is None:
-                found = FoundTransaction(zxid, body, set(), [])
-                held.append(found)
-            self._note_source(found, n)
-        yield from self._one_history(held)
+                found = FoundTransaction(zxid, body, side=set(), former=[])
+                same_zxid.append(found)
+            self._note_source(found, log_number)
+        yield from _possibly_stranded(same_zxid)
 
-    def _streams(self, beyond: int, flawed: Callable[[Flaw], None]) -> list[Iterator[tuple[int, tuple[int, bytes]]]]:
-        read = [data_dir.bodies(files, flawed, beyond) for files in self.side]
-        read += [data_dir.bodies(f.files, ignore_flaw, max(beyond, f.parted)) for f in self.formers]
-        read += [data_dir.bodies(files, ignore_flaw, beyond) for files in self.kept]
-        return [zip(repeat(n), bodies, strict=False) for n, bodies in enumerate(read)]
+    def _merged_logs(self, beyond: int, flawed: Flawed) -> Iterator[tuple[int, int, bytes]]:
+        """The zxid, the number of the log and the body of each transaction, in that order.
 
-    def _note_source(self, found: FoundTransaction, number: int) -> None:
-        former = number - len(self.side)
-        if former < 0:
-            found.side.add(self.side[number].name)
-        elif former < len(self.formers):
-            found.former.append(former)
+        The logs are numbered through `side`, `formers` and `kept`. Plain tuples are used because they sort fast.
+        """
+
+        def numbered(log_number: int, log: Iterator[Body]) -> Iterator[tuple[int, int, bytes]]:
+            return ((zxid, log_number, body) for zxid, body in log)
+
+        logs = [data_dir.bodies(files, flawed, beyond) for files in self.side]
+        logs += [data_dir.bodies(former.files, ignore_flaw, max(beyond, former.parted)) for former in self.formers]
+        logs += [data_dir.bodies(files, ignore_flaw, beyond) for files in self.kept]
+        return iter(heapq.merge(*(numbered(number, log) for number, log in enumerate(logs))))
+
+    def _note_source(self, found: FoundTransaction, log_number: int) -> None:
+        former_number = log_number - len(self.side)
+        if former_number < 0:
+            found.side.add(self.side[log_number].name)
+        elif former_number < len(self.formers):
+            found.former.append(former_number)
         else:
             found.kept = True
 
-    def _one_history(self, held: list[FoundTransaction]) -> Iterator[FoundTransaction]:
-        lost = [f for f in held if f.side and not f.kept]
-        if len(lost) > 1:
-            first, second = (min(f.side) for f in lost[:2])
-            raise BadInput(
-                f"{second} and {first} have different histories: transaction {lost[0].zxid:#x} differs",
-                place=second,
-                remedy="salvage each side separately; zkprov status  shows the servers of each side",
-            )
-        for found in held:
-            found.other = len(held) > 1
-            if found.side or (found.former and not found.kept):
-                yield found
+
+def _possibly_stranded(same_zxid: list[FoundTransaction]) -> Iterator[FoundTransaction]:
+    """Those that the losing side has, or only a separate history. Raises `BadInput` if losing disks differ."""
+    lost = [found for found in same_zxid if found.side and not found.kept]
+    if len(lost) > 1:
+        first_disk = min(lost[0].side)
+        second_disk = min(lost[1].side)
+        raise BadInput(
+            f"{second_disk} and {first_disk} have different histories: transaction {lost[0].zxid:#x} differs",
+            place=second_disk,
+            remedy="salvage each side separately; zkprov status  shows the servers of each side",
+        )
+    for found in same_zxid:
+        found.other = len(same_zxid) > 1
+        if found.side or (found.former and not found.kept):
+            yield found
 
 
-def deleted_in(logs: Sequence[DataFiles], beyond: int) -> dict[bytes, int]:
+def last_deletions(logs: Sequence[DataFiles], beyond: int) -> dict[bytes, int]:
     """Path → zxid of its last deletion in these logs."""
-    found: dict[bytes, int] = {}
+    deletions: dict[bytes, int] = {}
     for files in logs:
         for txn in data_dir.transactions(files, ignore_flaw, beyond):
-            for path in (*(c.path for c in txn.changes if c.kind == "delete"), *txn.closed):
-                found[path] = max(found.get(path, 0), txn.zxid)
-    return found
+            deleted = [change.path for change in txn.changes if change.kind == "delete"]
+            for path in (*deleted, *txn.closed):
+                deletions[path] = max(deletions.get(path, 0), txn.zxid)
+    return deletions

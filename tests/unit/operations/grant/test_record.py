@@ -18,7 +18,7 @@ from zkprov.engine.journal.store import Journal
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.security.acls import parse_identity
-from zkprov.operations.grant.grant import GrantRecord, GrantRun
+from zkprov.operations.grant.grant import GrantRecord, GrantRun, grant_plan
 from zkprov.plan.run_state import State
 from zkprov.reports.run.build import run_report
 
@@ -36,7 +36,7 @@ def record(journal: Journal) -> GrantRecord:
     health = healthy(3).health()
     live = health.topology.live
     assert live is not None
-    return GrantRecord(journal, health, live, INVENTORY, who="ann", notes=NOTES)
+    return GrantRecord(journal, grant_plan(health, live, INVENTORY, who="ann", notes=NOTES), INVENTORY)
 
 
 def test_each_is_written_before_it_is_done(journal: Journal) -> None:

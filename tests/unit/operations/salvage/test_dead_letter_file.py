@@ -18,7 +18,7 @@ from zkprov.cli import zkprov
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
 from zkprov.model.security.acls import ALL, ANYONE, READ, Right
-from zkprov.operations.salvage.conflicts import LiveZnode, decide
+from zkprov.operations.salvage.conflicts import LiveZnode, PathHistory, decide
 from zkprov.operations.salvage.dead_letter_file import FORMAT, DeadLetterFile, write
 from zkprov.storage.acls import vector_of
 from zkprov.storage.data_tree import sum_of
@@ -229,14 +229,14 @@ def of(live: LiveZnode, **changes: Any) -> LiveZnode:
 def test_a_change_is_replayed_only_on_what_it_rests_on(
     what: DeadLetter, live: LiveZnode | None, parent: LiveZnode | None, previous: Outcome | None, said: str
 ) -> None:
-    found = decide(what, NO, live, parent, previous)
-    told = "do" if found.do else found.said if found.fate is Fate.CONFLICT else found.fate.value
+    found = decide(what, NO, live, parent, PathHistory(previous))
+    told = "do" if found.replay else found.reason if found.fate is Fate.CONFLICT else found.fate.value
     assert told.startswith(said), found
 
 
 def test_what_follows_one_that_was_set_aside_is_set_aside() -> None:
-    assert decide(SET, NO, LIVE, None, None, blocked=True).said.startswith("an earlier write")
-    assert decide(SET, NO, of(LIVE, sum=sum_of(b"2")), None, None, blocked=True).fate is Fate.THERE
+    assert decide(SET, NO, LIVE, None, PathHistory(blocked=True)).reason.startswith("an earlier write")
+    assert decide(SET, NO, of(LIVE, sum=sum_of(b"2")), None, PathHistory(blocked=True)).fate is Fate.THERE
 
 
 def begun(live: LiveZnode | None) -> Outcome:
@@ -265,8 +265,8 @@ def begun(live: LiveZnode | None) -> Outcome:
 def test_after_a_crash_it_is_looked_whether_it_came_through(
     what: DeadLetter, before: LiveZnode | None, now: LiveZnode | None, said: str
 ) -> None:
-    found = decide(what, begun(before), now, LIVE, None)
-    told = "do" if found.do else found.said if found.fate is Fate.CONFLICT else found.fate.value
+    found = decide(what, begun(before), now, LIVE, PathHistory())
+    told = "do" if found.replay else found.reason if found.fate is Fate.CONFLICT else found.fate.value
     assert told.startswith(said), found
 
 

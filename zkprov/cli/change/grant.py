@@ -79,11 +79,14 @@ def _confirm_and_grant(granter: GrantRun, plan: GrantRequest, args: GrantArgumen
 
 def _test_permission(granter: GrantRun, plan: GrantRequest) -> None:
     """Raises `NotHealthyError` if zkprov's own user still cannot change members."""
-    from zkprov.ensemble.write.reconfig import DISABLED
+    from zkprov.ensemble.write.reconfig import Rejection
 
-    if why := granter.why_not_granted(plan):
-        remedy = "zkprov adopt" if DISABLED in why else "zkprov status"
-        raise NotHealthyError(f"{plan.who} still cannot change members: {why}", place=plan.ensemble, remedy=remedy)
+    blocker = granter.find_blocker(plan)
+    if blocker is not None:
+        remedy = "zkprov adopt" if blocker.rejection is Rejection.DISABLED else "zkprov status"
+        raise NotHealthyError(
+            f"{plan.who} still cannot change members: {blocker.why}", place=plan.ensemble, remedy=remedy
+        )
     click.echo("tested: this works without the super user, whom zkprov no longer needs")
 
 

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from zkprov.model.host.disk_facts import Disk
     from zkprov.model.survey.facts import Fact, Survey
     from zkprov.proof.possible_configs import ServerUnderProof
+    from zkprov.proof.prove import Proof
     from zkprov.reports.proof import ProofDocument
 
 SURVEY_S = 3.0
@@ -99,10 +100,26 @@ def prove_folders(folder: Path, search_s: float = SEARCH_S) -> ProofDocument:
     from zkprov.checks.cluster.electorate import servers_on_disks
 
     disks = _disks(folder)
-    read = [fact.value for _, fact in disks if fact.value]
-    notes = [problem for disk in read for problem in disk.problems]
-    notes += [f"a server cannot start: {problem}" for disk in read for problem in disk.start_problems]
-    return _prove(str(folder), servers_on_disks(disks), tuple(notes), search_s)
+    servers = servers_on_disks(disks)
+    search = _search(servers, search_s)
+
+    read = {name: fact.value for name, fact in disks if fact.value}
+    # the list of files to fetch has the problems of these folders already
+    to_fetch = _folders_to_fetch(servers, {name for name, _ in disks}, search.proof)
+    notes = [problem for name, disk in read.items() if name not in to_fetch for problem in disk.problems]
+    notes += [f"a server cannot start: {problem}" for disk in read.values() for problem in disk.start_problems]
+    return _document(str(folder), search, tuple(notes))
+
+
+def _folders_to_fetch(servers: Sequence[ServerUnderProof], folders: set[str], proof: Proof) -> set[str]:
+    """The folders whose files the proof asks for. One without an id may belong to any voter that has no folder."""
+    from zkprov.checks.cluster.electorate import NO_ID
+
+    names = {server.name for server in servers if server.fetch in proof.fetch}
+    lacks_a_voter = not names <= folders
+    if lacks_a_voter:
+        names |= {server.name for server in servers if server.id <= NO_ID}
+    return names & folders
 
 
 def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
@@ -113,26 +130,37 @@ def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
 
     topology = topology_of(survey)
     notes = tuple(map(str, next_start(topology, Purpose.LOOK).warnings))
-    return _prove(survey.ensemble, servers_of(topology), notes, search_s)
+    return _document(survey.ensemble, _search(servers_of(topology), search_s), notes)
 
 
-def _prove(target: str, servers: Sequence[ServerUnderProof], notes: tuple[str, ...], search_s: float) -> ProofDocument:
+class _Search(NamedTuple):
+    """A search for a second leader among `servers`, and its result."""
+
+    servers: Sequence[ServerUnderProof]
+    proof: Proof
+    took_s: float
+
+
+def _search(servers: Sequence[ServerUnderProof], search_s: float) -> _Search:
     from zkprov.proof import prove
-    from zkprov.reports.proof import proof_document
 
     began = time.monotonic()
-    result = prove.Proof(prove.Verdict.UNKNOWN, reason="no server's configuration could be read")
+    proof = prove.Proof(prove.Verdict.UNKNOWN, reason="no server's configuration could be read")
     if servers:
-        result = prove.prove(servers, steps=UNBOUNDED, clock=time.monotonic, budget_s=search_s)
-    # the files to fetch are listed with the same text
-    fetch = "\n".join(result.fetch)
-    notes = tuple(note for note in notes if note not in fetch)
-    unseen = ", ".join(server.name for server in servers if not server.seen and not server.gone)
-    if unseen and result.safe:
+        proof = prove.prove(servers, steps=UNBOUNDED, clock=time.monotonic, budget_s=search_s)
+    return _Search(servers, proof, time.monotonic() - began)
+
+
+def _document(target: str, search: _Search, notes: tuple[str, ...]) -> ProofDocument:
+    from zkprov.reports.proof import proof_document
+
+    proof = search.proof
+    unseen = ", ".join(server.name for server in search.servers if not server.seen and not server.gone)
+    if unseen and proof.safe:
         notes += (f"the files of {unseen} were not read: they may have any configuration that was found",)
-    if result.witness and not result.smallest:
+    if proof.witness and not proof.smallest:
         notes += ("fewer servers may be enough: a longer --timeout finds the smallest example",)
-    return proof_document(target, result, notes=notes, took_s=time.monotonic() - began)
+    return proof_document(target, proof, notes=notes, took_s=search.took_s)
 
 
 def _disks(folder: Path) -> list[tuple[str, Fact[Disk]]]:

@@ -203,11 +203,8 @@ def _loses_super_user(drift: Drift) -> Refusal | None:
 
 def remaining_differences(drift: Drift) -> tuple[str, ...]:
     """What still differs after `zkprov restart --config`, though it matters to the server; a line for each host."""
-    lines = []
-    for host in drift.restarts:
-        if differences := "; ".join(map(str, host.remaining)):
-            lines.append(f"{host.host}: {differences}")
-    return tuple(lines)
+    by_host = {host.host: "; ".join(map(str, host.remaining)) for host in drift.restarts if host.remaining}
+    return tuple(f"{name}: {differences}" for name, differences in by_host.items())
 
 
 def _restart_does_not_help(drift: Drift) -> Refusal:

@@ -13,7 +13,7 @@ import msgspec
 from zkprov.checks.cluster.topology import release_of
 from zkprov.checks.gates.rendered_config import Violation, check_rendered_files
 from zkprov.checks.health import Health, check_health
-from zkprov.engine.run.suggestions import NarrowSuggestion
+from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_installed
 from zkprov.hosts.templates import render_host

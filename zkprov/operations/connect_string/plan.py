@@ -87,7 +87,7 @@ def why_no_string(health: Health) -> ZkprovError | None:
     leader = health.gate(Gate.ONE_LEADER)
     if leader.verdict is not Verdict.PASS:
         error_type = Unsafe if leader.unsafe and leader.verdict is Verdict.FAIL else NotHealthyError
-        return error_type(f"no connect string is certain now: {leader.summary}", remedy=leader.remedy or STATUS)
+        return error_type(f"no connect string is certain now: {leader.summary}", remedy=leader.next or STATUS)
     if health.topology.live is None or health.spare < 0:
         return NotHealthyError("no quorum serves clients", remedy=STATUS)
     return None

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.topology import ServerStanding, Topology, topology_of
-from zkprov.engine.run.suggestions import NarrowSuggestion
+from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.templates import DEFAULTS, OF_VOTERS
 from zkprov.inventory.ansible import OPENINGS

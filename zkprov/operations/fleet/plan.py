@@ -14,7 +14,8 @@ import msgspec
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 
-_DIFFERENCES_FOUND = 10
+_HAS_CHANGES = 10
+"""The exit code of `--detailed-exitcode` if there is something to change."""
 WORST = (
     ExitCode.UNSAFE,
     ExitCode.FAILED,
@@ -23,7 +24,7 @@ WORST = (
     ExitCode.STALE_PLAN,
     ExitCode.BUSY,
     ExitCode.WRONG_USAGE,
-    _DIFFERENCES_FOUND,
+    _HAS_CHANGES,
     ExitCode.DONE,
 )
 """Exit codes, the worst first: danger, unexpected errors, unfinished runs, then what may be tried later."""

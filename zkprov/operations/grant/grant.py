@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov import __version__
-from zkprov.checks.cluster.topology import live_list
+from zkprov.checks.cluster.live_config import live_list
 from zkprov.checks.health import Health, check_health
 from zkprov.engine.journal.event_kinds import Acting, RunBegun, RunEnded
 from zkprov.engine.journal.events import Events
@@ -21,8 +21,8 @@ from zkprov.engine.journal.store import Journal
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.protection import CLOSED
-from zkprov.ensemble.write import reconfig
 from zkprov.ensemble.write.endpoints import endpoints_of
+from zkprov.ensemble.write.reconfig import ReconfigBlocker, Reconfigurer
 from zkprov.inventory.identities import identities_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
@@ -229,11 +229,11 @@ class GrantRun:
         if not permissions.get(who, 0) & WRITE:
             raise NotHealthyError(f"{who} still has no right there", place=acls.CONFIG, remedy=self._repeat)
 
-    def why_not_granted(self, granting: GrantRequest) -> str:
-        """Why zkprov, as `granting.who` only, still cannot change members; empty if it can."""
+    def find_blocker(self, granting: GrantRequest) -> ReconfigBlocker | None:
+        """Why zkprov, as `granting.who` only, still cannot change members; None if it can."""
         client = self.ensemble.clients.connect_as(granting.who, endpoints_of(self._survey))
         try:
-            return reconfig.why_no_reconfig(client, self._members.servers[0], self.ensemble.clock)
+            return Reconfigurer(client, clock=self.ensemble.clock).find_blocker(self._members.servers[0])
         finally:
             self.ensemble.servers.disconnect(client)
 

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.engine.journal import database
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
@@ -263,7 +264,7 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
             raise BadInput(
                 f"{path!r} matches no write in {self.path}; {content}",
                 place="--only",
-                remedy=f"{listing}  # lists the writes",
+                remedy=NarrowSuggestion(listing, "# lists the writes"),
             )
 
     def letter(self, number: int) -> tuple[DeadLetter, Outcome]:

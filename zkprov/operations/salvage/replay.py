@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from zkprov.checks.health import Condition, Health
-from zkprov.engine.run.suggestions import NarrowSuggestion
+from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.ensemble import acls
 from zkprov.ensemble.lock import lost_connection_errors
 from zkprov.ensemble.write import znode_writes
@@ -37,7 +37,7 @@ _UNREADABLE = LiveZnode(mzxid=0, version=-1, aversion=0, sum=b"")
 RETRY_S = 0.1
 PATIENCE_S = 15.0
 """How long one write is tried again after the connection was lost."""
-LOOK_AGAIN_S = 10.0
+SAFETY_CHECK_S = 10.0
 """Seconds between two checks that the ensemble is still safe."""
 
 
@@ -86,7 +86,7 @@ class Replayer:
         self._check_safe = check_safe
         self._dry_run = dry_run
         self._simulated: dict[str, LiveZnode | None] = {}
-        self._next_check = Deadline(LOOK_AGAIN_S, clock)
+        self._next_check = Deadline(SAFETY_CHECK_S, clock)
         self.counts: Counter[Fate] = Counter()
         self.earlier = 0
 
@@ -126,7 +126,7 @@ class Replayer:
             raise InterruptedRun("stopped by a signal", remedy="repeat the same command: it continues from here")
         if self._next_check.is_over:
             self._check_safe()
-            self._next_check = Deadline(LOOK_AGAIN_S, self._clock)
+            self._next_check = Deadline(SAFETY_CHECK_S, self._clock)
 
     def _replay(self, letter: DeadLetter, outcome: Outcome, history: PathHistory) -> Outcome:
         """Decide about one write and carry it out. Tries again after a lost connection; raises `InterruptedRun`."""

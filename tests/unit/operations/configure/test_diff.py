@@ -1,4 +1,4 @@
-"""Drift: what a server reads from its files is compared, not how they are written; each way of reading them gives the same."""
+"""Drift compares what a server reads from its files, not their text. Each way of reading them gives the same result."""
 
 from __future__ import annotations
 
@@ -100,7 +100,7 @@ def test_one_setting_is_one_difference(given_settings: dict[str, str], data: st.
     assert [(s.key, f.restart) for f in found for s in f.settings] == ([] if same else [(key, True)])
 
 
-def test_a_secret_is_told_to_differ_and_no_more() -> None:
+def test_a_secret_that_differs_is_reported_without_its_value() -> None:
     want = SEAL.text("zoo.cfg", "ssl.keyStore.password=c4nary\n")
     there = SEAL.text("zoo.cfg", "ssl.keyStore.password=other-c4nary\n")
     (found,) = drift_of(WantedFiles({"zoo.cfg": want}), Installed({"zoo.cfg": there}))
@@ -115,7 +115,7 @@ def test_a_file_without_flags_need_not_be_there() -> None:
     assert drift_of(WantedFiles({"jvm_flags": "-Xmx1g\n"}, stands_in=frozenset({"jvm_flags"})), Installed({})) == ()
 
 
-def test_flags() -> None:
+def test_jvm_flags_are_parsed_into_names_and_values() -> None:
     assert flags_in(" -Xmx1g\n#no\n-XX:-UsePerfData\n-Da=b=c\n-Xmx2g\n-Xlog:cds=off\n-ea\n") == {
         "-Xmx": "2g",
         "-XX:UsePerfData": "off",
@@ -125,7 +125,7 @@ def test_flags() -> None:
     }
 
 
-def test_unit_settings() -> None:
+def test_a_unit_is_parsed_into_settings() -> None:
     text = "# x\n[Unit]\nAfter=a\nAfter=b\n[Service]\nExecStart=java \\\n   -cp x\n; y\n"
     assert unit_settings(text) == {"Unit.After": "a; b", "Service.ExecStart": "java -cp x"}
 
@@ -141,7 +141,7 @@ def test_the_flags_of_a_server_that_has_no_such_file(tmp_path: Path) -> None:
         assert found and not found.flags_of_process and "jvm_flags" not in found.files
 
 
-def test_what_cannot_be_read_is_told_and_is_no_difference(tmp_path: Path) -> None:
+def test_an_unreadable_file_is_reported_and_is_no_difference(tmp_path: Path) -> None:
     host, files = rendered(tmp_path, {}, ["-Xmx1g"])
     conf = tmp_path / "conf"
     (conf / "zoo.cfg").write_bytes(b"password=\\uZZZZ c4nary\n")

@@ -1,4 +1,4 @@
-"""Which servers clients are told, at each moment of a change, and where they are."""
+"""Which servers are in the connect string at each moment of a change, and at which addresses."""
 
 from __future__ import annotations
 
@@ -78,11 +78,11 @@ def test_a_joiner_is_left_out_until_its_last_step_is_recorded(head: int) -> None
     assert found.left_out[0].reason == f"run 4f1c00 has not confirmed it yet (step {head} of 4)"
 
 
-def test_a_confirmed_joiner_is_in() -> None:
+def test_a_confirmed_joiner_is_listed() -> None:
     assert ids(chosen(healthy(4), adding(4))) == [1, 2, 3, 4]
 
 
-def test_a_confirmed_joiner_that_is_down_is_out_while_the_run_goes_on() -> None:
+def test_a_confirmed_joiner_that_is_down_is_left_out_during_the_run() -> None:
     made = healthy(4, leader=3).down(4)
     assert ids(chosen(made, adding(4))) == [1, 2, 3]
     assert ids(chosen(made, adding(4, State.DONE))) == [1, 2, 3, 4]
@@ -93,7 +93,7 @@ def test_a_stopped_run_has_confirmed_nothing_more() -> None:
     assert ids(chosen(healthy(4), adding(3, State.ABORTED))) == [1, 2, 3, 4], "it stays a voter"
 
 
-def test_who_is_being_removed_is_out_from_the_beginning() -> None:
+def test_a_server_that_is_being_removed_is_left_out_from_the_start() -> None:
     found = chosen(healthy(5), removing(2, 4, of=5))
     assert ids(found) == [1, 3, 5]
     assert {x.reason for x in found.left_out} == {"run 4f1c00 removes it"}
@@ -123,7 +123,7 @@ def test_the_string_is_never_empty_while_all_members_are_replaced() -> None:
     assert ids(chosen(healthy(2), msgspec.structs.replace(run, head=2))) == [2]
 
 
-def test_a_server_of_others_at_a_members_address_is_out() -> None:
+def test_an_unrelated_server_at_a_members_address_is_left_out() -> None:
     other = serving(9, members((9,), version=VERSION), 9, name="zk3", host="10.0.0.3")
     made = healthy(3, leader=1)
     made = msgspec.structs.replace(made, servers=(*made.servers[:2], other))

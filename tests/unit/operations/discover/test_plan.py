@@ -69,7 +69,7 @@ def document(draft: Draft) -> tuple[dict[str, Any], dict[str, Any]]:
     return group["hosts"], group["vars"]
 
 
-def test_common_values_stand_once_and_defaults_nowhere() -> None:
+def test_common_values_are_written_once_and_defaults_are_left_out() -> None:
     hosts, shared = document(drafted(three(), stopped=True))
     assert hosts == {f"zk{n}": {"ansible_host": f"10.0.0.{n}", "zkprov_id": n} for n in (1, 2, 3)}
     assert shared == {
@@ -98,7 +98,7 @@ def test_id_0_and_further_addresses_are_written() -> None:
     }
 
 
-def test_values_that_differ_stand_at_their_hosts() -> None:
+def test_values_that_differ_are_written_for_each_host() -> None:
     found = three(lambda one: msgspec.structs.replace(one, unit="zookeeper" if one.my_id == 2 else "zk-prod"))
     hosts, shared = document(drafted(found))
     assert "zkprov_unit" not in shared, "zk2 has the default, which the group must not replace"

@@ -1,4 +1,4 @@
-"""Other zkprovs as they are started, watched and told to stop: what each is called with, and what is made of how it ended."""
+"""The zkprov processes of a fleet change: their arguments, how they are stopped, and how their results are reported."""
 
 from __future__ import annotations
 
@@ -73,7 +73,9 @@ def ended(code: int, headline: str, *following: str) -> tuple[int, ChangeOutput]
     )
 
 
-def test_what_was_typed_goes_on_as_it_was_written_to_whom_it_is_for(fakes: type[Fake], write, tmp_path: Path) -> None:
+def test_typed_options_are_passed_unchanged_to_the_process_that_needs_them(
+    fakes: type[Fake], write, tmp_path: Path
+) -> None:
     path = write(FLEET)
     typed = [
         "restart",
@@ -125,7 +127,7 @@ def test_the_commands_of_a_refused_plan_select_its_ensemble(capsys: pytest.Captu
     assert "zkprov restart --only zk1 -i a.yml -E beta  # again" in capsys.readouterr().err
 
 
-def test_the_order_and_the_table(fakes: type[Fake], write) -> None:
+def test_ensembles_run_in_order_and_their_results_form_a_table(fakes: type[Fake], write) -> None:
     fakes.ends |= {"test": ended(0, "done: {1,2}"), "beta": ended(7, "Stopped", "zkprov resume  goes on")}
     command = ["-i", write(FLEET), "restart", "--all", "--yes", "--output", "json"]
     done = CliRunner().invoke(zkprov, command)
@@ -142,7 +144,7 @@ def test_the_order_and_the_table(fakes: type[Fake], write) -> None:
     assert lines == [["alpha", "done"], ["test", "done"], ["beta", "interrupted"]]
 
 
-def test_until_is_one_time_for_all_and_nobody_is_begun_after_it(
+def test_until_is_one_time_for_all_and_no_ensemble_starts_after_it(
     fakes: type[Fake], write, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     fakes.ends |= {"test": ended(0, "done: {1,2}")}
@@ -160,7 +162,7 @@ def test_until_is_one_time_for_all_and_nobody_is_begun_after_it(
     assert {r.outcome for r in msgspec.json.decode(done.stdout, type=FleetChangeDocument).ensembles} == {"not begun"}
 
 
-def test_rows_of_what_was_only_planned() -> None:
+def test_ensembles_that_were_only_planned_get_rows() -> None:
     planned = {
         "a": Planned("a", 0, plan(), "f"),
         "b": Planned("b", 0, headline="nothing to do"),
@@ -180,7 +182,7 @@ def program(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], None]:
     return becomes
 
 
-def test_those_that_go_on_are_told_to_stop_and_killed_where_they_do_not(
+def test_running_processes_are_asked_to_stop_and_killed_if_they_do_not(
     program, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     program(
@@ -208,7 +210,7 @@ def test_those_that_go_on_are_told_to_stop_and_killed_where_they_do_not(
     assert f"signal {signal.SIGKILL:d}" in ends[1].headline and ends[1].next == ("zkprov resume",)
 
 
-def test_what_a_zkprov_complains_of(program, tmp_path: Path) -> None:
+def test_the_error_message_of_a_process_is_read(program, tmp_path: Path) -> None:
     said = "error: i.yml: 2 things are wrong:\\n  one\\n  two\\nnext   correct them\\n       then: zkprov status\\n"
     program(f"import sys; sys.stderr.write('a warning\\n{said}'); print('no json'); sys.exit(2)")
     child = Child([], tmp_path / "c")

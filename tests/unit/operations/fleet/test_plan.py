@@ -1,4 +1,4 @@
-"""Which groups are ensembles, in which order they are changed, who is begun no more after a failure, and which code the whole ends with."""
+"""Which groups are ensembles, the order of their changes, which are not started after a failure, and the final exit code."""
 
 from __future__ import annotations
 
@@ -190,7 +190,7 @@ class TestLimit:
         assert {e.name for e in fleet_of(LISTED, "i.ini", f"@{tmp_path / 'later'}").ensembles} == {"alpha", "test"}
 
 
-def test_pure_choices_by_hand() -> None:
+def test_groups_and_limits_select_the_ensembles() -> None:
     groups = {"all": ("x", "y", "z"), "top": ("x", "y"), "a": ("x",), "b": ("y",), "ungrouped": ("z",)}
     children = {"all": ("ungrouped", "top"), "top": ("b", "a")}
     assert ensembles_in(groups, children, {}, {"x", "y", "z"}, "i") == ("b", "a")
@@ -251,7 +251,7 @@ class TestOrder:
         assert len(begun) == len(names) or len(failed) > options.max_fail or set(failed) & set(canaries)
 
 
-def test_codes() -> None:
+def test_exit_codes_of_several_ensembles_are_combined() -> None:
     assert worst_exit_code([0, 0]) == 0 and worst_exit_code([]) == 0
     assert (
         worst_exit_code([0, 4, 3, 4]) == 3
@@ -284,7 +284,7 @@ def test_wrong_usage(write, arguments: tuple[str, ...], words: str) -> None:
     assert done.exit_code == 2 and words in done.output
 
 
-def test_an_unknown_canary_is_told_before_anything_is_planned(write, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unknown_canary_is_reported_before_anything_is_planned(write, monkeypatch: pytest.MonkeyPatch) -> None:
     from zkprov.operations.fleet import change as fleet_change
 
     def never(*_: Any) -> None:
@@ -391,7 +391,7 @@ def test_ensembles_that_are_not_there(write, tmp_path: Path) -> None:
         (("upgrade", "--all", "--to", "nonsense", "--yes"), "not a ZooKeeper release"),
     ],
 )
-def test_what_one_of_them_takes_for_a_wrong_call_ends_it_for_all(write, arguments: tuple[str, ...], words: str) -> None:
+def test_wrong_usage_in_one_ensemble_ends_the_whole_change(write, arguments: tuple[str, ...], words: str) -> None:
     done = CliRunner().invoke(zkprov, ["-i", write(NOBODY), *arguments])
     assert isinstance(done.exception, BadInput) and words in str(done.exception)
     assert done.exception.place in ("alpha", "beta") and "ensemble  outcome" not in done.output

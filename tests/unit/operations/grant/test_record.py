@@ -1,4 +1,4 @@
-"""A grant in the journal: what is to be set stands there before it is, and a grant that was cut off is in no other run's way."""
+"""A grant in the journal: each change is recorded before it is made, and an interrupted grant blocks no other run."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def record(journal: Journal) -> GrantRecord:
     return GrantRecord(journal, grant_plan(health, live, INVENTORY, who="ann", notes=NOTES), INVENTORY)
 
 
-def test_each_is_written_before_it_is_done(journal: Journal) -> None:
+def test_each_change_is_recorded_before_it_is_made(journal: Journal) -> None:
     with record(journal) as grant:
         (run,) = find_runs(journal, kinds=("grant",))
         assert (run.state, run.who, run.plan.notes) == (State.RUNNING, "ann", NOTES)
@@ -54,7 +54,7 @@ def test_each_is_written_before_it_is_done(journal: Journal) -> None:
     assert "/zkprov/run" not in {a.where for a in report.artifacts}
 
 
-def test_one_that_fails_says_what_stands(journal: Journal) -> None:
+def test_a_failed_grant_says_which_changes_remain(journal: Journal) -> None:
     with pytest.raises(NotHealthyError), record(journal) as grant:
         grant.record_intent(NOTES[0])
         raise NotHealthyError("somebody else changed its ACL just now", place="/zookeeper/config")
@@ -65,7 +65,7 @@ def test_one_that_fails_says_what_stands(journal: Journal) -> None:
     assert report.last is not None and report.last.stands == "up to 1 of 2 ACLs were changed, and remain so"
 
 
-def test_one_that_was_cut_off_is_nothing_to_resume_and_over_with_the_next(journal: Journal) -> None:
+def test_an_interrupted_grant_is_not_resumed_and_ends_with_the_next_one(journal: Journal) -> None:
     record(journal).__enter__()
     assert journal.unfinished("kafka_zk") == ()
     (cut_off,) = journal.runs()

@@ -1,4 +1,4 @@
-"""The file of dead letters, and what is decided of each: what is refused, what was begun, and what is set aside."""
+"""The file of stranded writes, and the decision about each write: replay it, skip it, or leave it to the operator."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ LETTERS = [
 # -- the file
 
 
-def test_what_is_written_is_read(tmp_path: Path) -> None:
+def test_a_written_file_is_read_back_unchanged(tmp_path: Path) -> None:
     file = made(tmp_path / "f", LETTERS)
     assert stat.S_IMODE(file.stat().st_mode) == 0o600 and os.listdir(tmp_path) == ["f"]
     with DeadLetterFile(file) as found:
@@ -72,7 +72,7 @@ def test_an_ephemeral_znode_is_never_replayed(tmp_path: Path) -> None:
         assert [o.fate for _, o in found.letters()] == [Fate.NEVER]
 
 
-def test_nothing_is_written_over(tmp_path: Path) -> None:
+def test_an_existing_file_is_not_overwritten(tmp_path: Path) -> None:
     (tmp_path / "f").write_text("mine")
     with pytest.raises(BadInput, match="the file exists already"):
         made(tmp_path / "f")
@@ -81,7 +81,7 @@ def test_nothing_is_written_over(tmp_path: Path) -> None:
     assert (tmp_path / "f").read_text() == "mine" and os.listdir(tmp_path) == ["f"]
 
 
-def test_one_that_breaks_off_leaves_nothing(tmp_path: Path) -> None:
+def test_an_interrupted_write_leaves_no_file(tmp_path: Path) -> None:
     def broken() -> Any:
         yield LETTERS[0]
         raise BadInput("two histories")
@@ -114,7 +114,7 @@ WRONG: dict[str, tuple[Callable[[Path], object], str]] = {
 
 
 @pytest.mark.parametrize("wrong", WRONG)
-def test_what_is_no_such_file_is_one_clear_error(tmp_path: Path, wrong: str) -> None:
+def test_an_invalid_file_gives_one_clear_error(tmp_path: Path, wrong: str) -> None:
     file = made(tmp_path / "f", LETTERS)
     spoil, said = WRONG[wrong]
     spoil(file)
@@ -137,7 +137,7 @@ def test_a_file_that_another_process_applies_is_busy(tmp_path: Path) -> None:
     DeadLetterFile(file, to_apply=True).close()
 
 
-def test_a_fate_is_on_disk_when_it_is_recorded(tmp_path: Path) -> None:
+def test_a_recorded_outcome_is_on_disk_at_once(tmp_path: Path) -> None:
     file = made(tmp_path / "f", LETTERS)
     with DeadLetterFile(file, to_apply=True) as found:
         found.record(2, Outcome(Fate.BEGUN, "", 1.0, -1, -1, -1))
@@ -161,7 +161,7 @@ def test_a_name_to_copy_is_never_wrapped(tmp_path: Path) -> None:
     assert any(line.endswith(f"  {path}") for line in shown.splitlines())
 
 
-def test_show_tells_everything_and_data_only_when_asked(tmp_path: Path) -> None:
+def test_show_lists_all_writes_and_prints_data_only_on_request(tmp_path: Path) -> None:
     file = made(tmp_path / "f", LETTERS)
     run = CliRunner().invoke
     plain = run(zkprov, ["salvage", "show", str(file)], catch_exceptions=False).output
@@ -226,7 +226,7 @@ def of(live: LiveZnode, **changes: Any) -> LiveZnode:
         (msgspec.structs.replace(CREATE, ephemeral=True), None, LIVE, None, "never"),
     ],
 )
-def test_a_change_is_replayed_only_on_what_it_rests_on(
+def test_a_write_is_replayed_only_on_the_version_that_it_changed(
     what: DeadLetter, live: LiveZnode | None, parent: LiveZnode | None, previous: Outcome | None, said: str
 ) -> None:
     found = decide(what, NO, live, parent, PathHistory(previous))
@@ -234,7 +234,7 @@ def test_a_change_is_replayed_only_on_what_it_rests_on(
     assert told.startswith(said), found
 
 
-def test_what_follows_one_that_was_set_aside_is_set_aside() -> None:
+def test_a_write_after_a_conflict_on_its_znode_is_a_conflict() -> None:
     assert decide(SET, NO, LIVE, None, PathHistory(blocked=True)).reason.startswith("an earlier write")
     assert decide(SET, NO, of(LIVE, sum=sum_of(b"2")), None, PathHistory(blocked=True)).fate is Fate.THERE
 
@@ -262,7 +262,7 @@ def begun(live: LiveZnode | None) -> Outcome:
         (ACL, LIVE, LIVE, "do"),
     ],
 )
-def test_after_a_crash_it_is_looked_whether_it_came_through(
+def test_after_a_crash_the_znode_shows_whether_the_write_succeeded(
     what: DeadLetter, before: LiveZnode | None, now: LiveZnode | None, said: str
 ) -> None:
     found = decide(what, begun(before), now, LIVE, PathHistory())
@@ -273,7 +273,7 @@ def test_after_a_crash_it_is_looked_whether_it_came_through(
 @pytest.mark.parametrize(
     "damage", ["ALTER TABLE fate RENAME COLUMN aversion TO other", "INSERT INTO fate SELECT 1, 'x', '', 0, 0, 0, 0"]
 )
-def test_what_became_of_letters_is_damaged(tmp_path: Path, damage: str) -> None:
+def test_damaged_outcomes_are_reported(tmp_path: Path, damage: str) -> None:
     file = made(tmp_path / "f", LETTERS)
     with sqlite3.connect(file) as database:
         database.execute(damage)

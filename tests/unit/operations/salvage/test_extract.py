@@ -1,4 +1,4 @@
-"""A losing side's disks against a kept side: what becomes a dead letter and why, from histories written byte by byte."""
+"""Which writes of the losing side are stranded, and why. The histories are written byte by byte."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def told(letters: Sequence[DeadLetter]) -> list[tuple[str, str, bytes | None, Wh
     return [(x.kind.value, x.path, x.data, x.why) for x in letters]
 
 
-def test_every_change_since_the_parting_is_a_letter_in_order_with_its_reason(tmp_path: Path) -> None:
+def test_each_write_since_the_split_is_listed_in_order_with_its_reason(tmp_path: Path) -> None:
     made, letters = salvage(tmp_path, one=[*COMMON, *LOST])
     assert (made.parting.zxid, made.parting.sure) == (P, True) and made.known
     assert told(letters) == [
@@ -75,14 +75,14 @@ def test_every_change_since_the_parting_is_a_letter_in_order_with_its_reason(tmp
     assert not made.flaws.lines() and not made.notes
 
 
-def test_what_is_on_the_kept_side_anyway_is_no_letter(tmp_path: Path) -> None:
+def test_a_write_whose_result_the_kept_side_has_is_not_stranded(tmp_path: Path) -> None:
     lost = bodies(zk.put("/a", b"same", 1), zk.create("/t", b"t"), zk.delete("/t"), first=E2 + 1, session=0x20)
     kept = bodies(zk.put("/a", b"x", 1), zk.put("/a", b"same", 2), first=E2 + 1, session=0x30)
     made, letters = salvage(tmp_path, [*COMMON, *kept], one=[*COMMON, *lost])
     assert not letters and made.counts.same == 3
 
 
-def test_zookeepers_own_and_zkprovs_own_stay_where_they_are(tmp_path: Path) -> None:
+def test_znodes_of_zookeeper_and_zkprov_are_left_out(tmp_path: Path) -> None:
     lost = bodies(
         zk.create("/zkprov", b"secret"), zk.create("/zkprov/run", b"secret"), (16, zk.put("/zookeeper/config", b"x", -1)[1]),
         zk.create("/zkprovider", b"ours"), first=E2 + 1, session=0x20,
@@ -106,14 +106,14 @@ def test_ephemeral_znodes_are_listed_as_such_from_birth_to_the_end_of_their_sess
     assert made.counts.ephemeral == 3
 
 
-def test_two_ensembles_of_their_own_have_nothing_in_common(tmp_path: Path) -> None:
+def test_independent_ensembles_have_no_common_history(tmp_path: Path) -> None:
     lost = bodies(zk.opened(), zk.create("/a", b"lost"), zk.create("/x", b"x"), session=0x20)
     made, letters = salvage(tmp_path, COMMON, one=lost)
     assert (made.parting.zxid, made.parting.sure) == (0, True)
     assert told(letters) == [("create", "/a", b"lost", Why.CREATED_BOTH), ("create", "/x", b"x", Why.CREATED_THERE)]
 
 
-def test_without_the_kept_logs_the_znodes_that_both_have_tell_where_they_part(tmp_path: Path) -> None:
+def test_without_kept_logs_the_common_znodes_show_the_split(tmp_path: Path) -> None:
     lost = find(zk.disk(tmp_path / "lost", [*COMMON, *LOST], nodes=ROOT))
     kept = kept_of(find(zk.disk(tmp_path / "kept", [*COMMON, *KEPT], nodes=ROOT)))
     full = list(Extraction([lost], kept, lambda _: None).letters())
@@ -132,7 +132,7 @@ def test_the_root_is_a_znode_like_any_other(tmp_path: Path) -> None:
 # -- several disks
 
 
-def test_of_each_letter_it_is_told_on_how_many_disks_it_is(tmp_path: Path) -> None:
+def test_each_write_says_how_many_disks_have_it(tmp_path: Path) -> None:
     config = "\n".join(f"server.{i}=h{i}:2888:3888:participant;2181" for i in (1, 2, 3, 4, 5)) + "\nversion=100000000"
     common = [*COMMON[:4], zk.body(E1 + 5, (16, zk.put("/zookeeper/config", config.encode(), -1)[1]))]
     side = []
@@ -149,7 +149,7 @@ def test_of_each_letter_it_is_told_on_how_many_disks_it_is(tmp_path: Path) -> No
     assert "on 1 of 4 disks: no quorum" in letters[2].doubt
 
 
-def test_what_only_a_server_had_that_the_rest_went_on_without_is_in_doubt(tmp_path: Path) -> None:
+def test_a_write_that_the_other_servers_continued_without_is_in_doubt(tmp_path: Path) -> None:
     alone = bodies(zk.create("/alone", b"1"), first=E1 + 6, session=0x20)
     _, letters = salvage(tmp_path, one=[*COMMON, *alone], two=[*COMMON, *LOST])
     first = letters[0]
@@ -157,7 +157,7 @@ def test_what_only_a_server_had_that_the_rest_went_on_without_is_in_doubt(tmp_pa
     assert all(not x.doubt for x in letters[1:]) and len(letters) == 9
 
 
-def test_disks_of_two_sides_are_no_side(tmp_path: Path) -> None:
+def test_disks_of_two_sides_are_refused(tmp_path: Path) -> None:
     with pytest.raises(BadInput, match="different histories"):
         salvage(tmp_path, COMMON, one=[*COMMON, *LOST], two=[*COMMON, *KEPT])
 
@@ -176,7 +176,7 @@ def test_a_log_cut_off_in_the_middle(tmp_path: Path) -> None:
     assert str(log) in made.flaws.lines()[0]
 
 
-def test_a_snapshot_younger_than_the_parting_tells_what_stood_and_nobody_knows_what_was_before(tmp_path: Path) -> None:
+def test_a_snapshot_after_the_split_gives_its_znodes_but_no_earlier_versions(tmp_path: Path) -> None:
     young = [
         *ROOT,
         zk.node("/a", b"lost", czxid=E1 + 2, mzxid=E2 + 1),
@@ -196,7 +196,7 @@ def test_a_snapshot_younger_than_the_parting_tells_what_stood_and_nobody_knows_w
     ]
 
 
-def test_after_a_merge_they_part_where_they_first_differ(tmp_path: Path) -> None:
+def test_after_a_merge_the_split_is_at_the_first_difference(tmp_path: Path) -> None:
     """What both have from after the merge says nothing of what came before it."""
     both = bodies(zk.create("/after", b"m"), zk.put("/d", b"m", 1), first=E3 + 1, session=0x40)
     lost = find(zk.disk(tmp_path / "lost", [*COMMON, *LOST[:4], *both], nodes=ROOT))
@@ -207,7 +207,7 @@ def test_after_a_merge_they_part_where_they_first_differ(tmp_path: Path) -> None
     assert ("create", "/new", b"n", Why.CREATED_THERE) in told(list(made.letters()))
 
 
-def test_what_a_server_threw_away_for_another_s_snapshot_is_a_letter(tmp_path: Path) -> None:
+def test_writes_discarded_for_a_leaders_snapshot_are_stranded(tmp_path: Path) -> None:
     """It joined another leader, and has its own log still, below a snapshot that knows nothing of it."""
     disk = zk.disk(tmp_path / "lost", LOST[:4], nodes=None)
     theirs = [*ROOT, *(zk.node(f"/{n}", b"0", czxid=E1 + i, mzxid=E1 + i) for i, n in enumerate("abcd", 2))]
@@ -219,7 +219,7 @@ def test_what_a_server_threw_away_for_another_s_snapshot_is_a_letter(tmp_path: P
     assert all(x.last is not None for x in made.letters() if x.path.startswith("/new")), "it is replayed, and not there"
 
 
-def test_a_hole_in_the_log_is_told_and_a_snapshot_behind_it_is_used(tmp_path: Path) -> None:
+def test_a_hole_in_the_log_is_reported_and_a_later_snapshot_is_used(tmp_path: Path) -> None:
     stood = [
         *ROOT, *(zk.node(f"/{n}", b"0", czxid=E1 + i, mzxid=E1 + i) for i, n in enumerate("abcd", 2)),
         zk.node("/new", b"n", czxid=E2 + 2, mzxid=E2 + 2), zk.node("/new/x", b"1", czxid=E2 + 3, mzxid=E2 + 3),
@@ -242,7 +242,7 @@ def test_a_hole_in_the_log_is_told_and_a_snapshot_behind_it_is_used(tmp_path: Pa
     assert ("delete", "/d", None, Why.DELETED_THERE) in letters
 
 
-def test_a_damaged_snapshot_is_told_and_the_one_before_is_used(tmp_path: Path) -> None:
+def test_a_damaged_snapshot_is_reported_and_the_previous_one_is_used(tmp_path: Path) -> None:
     disk = zk.disk(tmp_path / "lost", [*COMMON, *LOST], nodes=ROOT)
     bad = disk / f"version-2/snapshot.{E1 + 4:x}"
     bad.write_bytes(zk.snapshot(ROOT)[:-3])
@@ -253,7 +253,7 @@ def test_a_damaged_snapshot_is_told_and_the_one_before_is_used(tmp_path: Path) -
     )
 
 
-def test_a_data_folder_without_its_logs_is_told(tmp_path: Path) -> None:
+def test_a_data_folder_without_its_logs_is_reported(tmp_path: Path) -> None:
     disk = find(
         zk.disk(tmp_path / "lost", [], nodes=[*ROOT, zk.node("/x", b"x", czxid=E1 + 9, mzxid=E1 + 9)], at=E1 + 9)
     )
@@ -271,7 +271,7 @@ def test_data_and_logs_in_two_folders_are_named_together(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize("what", ["nothing", "empty", "text", "two", "ids", "folders"])
-def test_what_is_no_servers_data_is_one_clear_error(tmp_path: Path, what: str) -> None:
+def test_a_folder_without_server_data_gives_one_clear_error(tmp_path: Path, what: str) -> None:
     folder = tmp_path / "x"
     if what != "nothing":
         folder.mkdir()
@@ -304,7 +304,7 @@ def test_a_kept_side_without_its_logs_is_refused(tmp_path: Path) -> None:
 # -- the parts
 
 
-def test_logs_part_where_their_transactions_do() -> None:
+def test_logs_diverge_after_their_last_common_transaction() -> None:
     def of(*bodies: bytes) -> list[tuple[int, bytes]]:
         return [(head_of(b)[2], b) for b in bodies]
 
@@ -322,7 +322,7 @@ def test_logs_part_where_their_transactions_do() -> None:
     assert not by_logs(of(), of(*COMMON)).sure and not by_logs(of(*COMMON), of()).sure
 
 
-def test_stretches_of_a_log_tell_what_they_reach() -> None:
+def test_the_stretches_of_a_log_show_which_zxids_it_covers() -> None:
     cover = Cover(((E1 + 1, E1 + 9), (E2 + 4, E2 + 6)))
     assert cover.has(E1 + 9) and cover.has(E2 + 4) and not cover.has(E2 + 3) and cover.last == E2 + 6
     assert cover.reaches(E1, E1 + 9) and cover.reaches(E1 + 5, E1 + 7) and cover.reaches(E2 + 3, E2 + 6)
@@ -351,7 +351,7 @@ def znode(data: int, mzxid: int, **more: int) -> Znode:
         (znode(1, 5), znode(1, 5, owner=7), ZnodeBefore(1, 2, 0), True, Why.CHANGED_BOTH),
     ],
 )
-def test_why(
+def test_the_reason_depends_on_which_sides_changed_the_znode(
     final: Znode | None, kept: Znode | None, before: ZnodeBefore | None, known: bool, reason: Why | None
 ) -> None:
     assert why_not_kept(final, kept, before, known=known) is reason
@@ -375,7 +375,7 @@ def test_two_trees_are_compared_znode_by_znode(tmp_path: Path) -> None:
     assert not list(differences(here, here)) and not flaws
 
 
-def test_who_reaches_furthest_came_in_by_a_snapshot_after_a_merge(tmp_path: Path) -> None:
+def test_the_main_disk_may_have_received_a_snapshot_after_a_merge(tmp_path: Path) -> None:
     """Its log has only what both sides went on with; what tells that they parted is another disk's log, or its own snapshot."""
     theirs = bodies(*map(zk.create, ("/l1", "/l2", "/l3")), first=E2 + 1, session=0x20, time=1_000)
     ours = bodies(*map(zk.create, ("/k1", "/k2", "/k3")), first=E2 + 1, session=0x30, time=2_000)

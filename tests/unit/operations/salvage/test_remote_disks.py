@@ -1,4 +1,4 @@
-"""Disks of the losing side on their hosts, as `salvage` is given them: named, copied whole, and refused where that cannot be."""
+"""Disks of the losing side on remote hosts: how they are named and copied, and when that is refused."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def of(server: Server) -> HostDisk:
     return HostDisk("zk4", str(server.data), str(server.logs))
 
 
-def test_what_names_a_host_and_what_a_folder_here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_source_names_either_a_host_or_a_local_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     assert on_host(Path("zk4:/srv/data.heal-1")) == HostDisk("zk4", "/srv/data.heal-1")
     assert str(on_host(Path("zk4:/srv/data:/srv/log"))) == "zk4:/srv/data:/srv/log"
@@ -56,7 +56,7 @@ def test_what_names_a_host_and_what_a_folder_here(tmp_path: Path, monkeypatch: p
     assert on_host(Path("data:/srv/log")) is None, "DATADIR:LOGDIR of this machine"
 
 
-def test_a_disk_is_copied_whole_for_us_alone_and_read_under_its_own_name(
+def test_a_disk_is_copied_privately_and_read_under_its_own_name(
     server: Server, world: Ensemble, tmp_path: Path
 ) -> None:
     out = tmp_path / "lost"
@@ -88,7 +88,7 @@ def test_a_disk_is_copied_whole_for_us_alone_and_read_under_its_own_name(
         fetch_disks(world, [of(server)], copies_beside(out), said.append)
 
 
-def test_a_copy_that_was_cut_off_is_begun_anew(
+def test_an_interrupted_copy_starts_again(
     server: Server, world: Ensemble, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     into = tmp_path / "lost.disks"
@@ -112,7 +112,7 @@ def test_a_copy_that_was_cut_off_is_begun_anew(
         (HostDisk("zk4", "/no/such/folder"), NotHealthyError, "no ZooKeeper snapshot or transaction log in /no"),
     ],
 )
-def test_what_cannot_be_copied(
+def test_a_disk_that_cannot_be_copied_is_an_error(
     world: Ensemble, tmp_path: Path, disk: HostDisk, problem: type[Exception], words: str
 ) -> None:
     with pytest.raises(problem, match=words):
@@ -120,7 +120,9 @@ def test_what_cannot_be_copied(
     assert not (tmp_path / "lost.disks").exists()
 
 
-def test_no_room(server: Server, world: Ensemble, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_copy_is_refused_without_enough_disk_space(
+    server: Server, world: Ensemble, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     nearly_full = shutil.disk_usage(tmp_path)._replace(free=10)
     monkeypatch.setattr(shutil, "disk_usage", lambda _: nearly_full)
     with pytest.raises(BadInput, match="not enough disk space for a copy"):
@@ -144,7 +146,7 @@ def typed(*arguments: str) -> Result:
     return CliRunner().invoke(salvage, arguments)
 
 
-def test_what_is_typed_wrong_is_said_before_anything_is_reached(tmp_path: Path) -> None:
+def test_wrong_arguments_are_reported_before_any_host_is_contacted(tmp_path: Path) -> None:
     inventory = tmp_path / "inventory.yml"
     inventory.write_text("all: {children: {kafka: {hosts: {zk4: {ansible_connection: local}}}}}\n")
     out = tmp_path / "lost"

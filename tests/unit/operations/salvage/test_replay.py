@@ -1,4 +1,4 @@
-"""The replay of dead letters: what a crash at any instant leaves, that twice is as once, and where nothing is written."""
+"""Replaying stranded writes: a crash at any time loses nothing, a repetition changes nothing, and some states forbid it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, Unsa
 from zkprov.model.repair.dead_letter import Fate, KeptZnode, Kind, Outcome, Why
 from zkprov.model.security.acls import ALL, ANYONE, READ, Acl, Right
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
-from zkprov.operations.salvage.replay import LOOK_AGAIN_S, ReplayedLetter, Replayer, safe_to_write
+from zkprov.operations.salvage.replay import SAFETY_CHECK_S, ReplayedLetter, Replayer, safe_to_write
 from zkprov.storage.data_tree import sum_of
 
 pytestmark = pytest.mark.slow
@@ -185,7 +185,7 @@ def apply(client: Any, file: Path, only: Sequence[str] = ("/",), *, dry_run: boo
     return {done.letter.number: done.outcome for done in heard}
 
 
-def test_letters_are_replayed_once_and_conflicts_set_aside(tmp_path: Path, client: FakeClient) -> None:
+def test_writes_are_replayed_once_and_conflicts_are_left_to_the_operator(tmp_path: Path, client: FakeClient) -> None:
     file = made(tmp_path / "f", STORY)
     dry = {n: o.fate for n, o in apply(client, file, dry_run=True).items()}
     assert client.writes == 0
@@ -207,7 +207,7 @@ def test_letters_are_replayed_once_and_conflicts_set_aside(tmp_path: Path, clien
     assert (client.writes, client.state()) == (writes, state)
 
 
-def test_a_crash_at_any_write_and_the_rest_afterwards_is_as_if_nothing_had_happened(tmp_path: Path) -> None:
+def test_a_replay_repeated_after_a_crash_at_any_write_has_the_same_result(tmp_path: Path) -> None:
     whole = FakeClient()
     apply(whole, made(tmp_path / "whole", STORY))
     for number in range(1, whole.writes + 1):
@@ -224,7 +224,7 @@ def test_a_crash_at_any_write_and_the_rest_afterwards_is_as_if_nothing_had_happe
                 assert Fate.BEGUN not in {o.fate for _, o in found.letters()}
 
 
-def test_only_what_is_asked_for(tmp_path: Path, client: FakeClient) -> None:
+def test_only_the_chosen_paths_are_replayed(tmp_path: Path, client: FakeClient) -> None:
     file = made(tmp_path / "f", STORY)
     assert set(apply(client, file, ["/n/x"])) == {3, 5} and "/n" not in client.nodes
     assert {o.said for o in apply(client, file, ["/n/x"]).values()} == {
@@ -234,7 +234,7 @@ def test_only_what_is_asked_for(tmp_path: Path, client: FakeClient) -> None:
     assert client.nodes["/n/x"].data == b"2" and client.nodes["/s"].data == b"1"
 
 
-def test_what_somebody_changes_in_between_is_not_overwritten(tmp_path: Path, client: FakeClient) -> None:
+def test_a_concurrent_change_is_not_overwritten(tmp_path: Path, client: FakeClient) -> None:
     client.nodes["/s"] = replace(client.nodes["/s"], data=b"mine", mzxid=99, version=5)
     found = apply(client, made(tmp_path / "f", STORY), ["/s"])
     assert {o.fate for o in found.values()} == {Fate.CONFLICT} and client.nodes["/s"].data == b"mine"
@@ -255,7 +255,7 @@ def test_a_full_disk_stops_before_anything_is_done(
 
 
 @pytest.mark.parametrize("after", [False, True])
-def test_an_answer_that_is_lost_is_looked_for_and_nothing_is_written_twice(tmp_path: Path, after: bool) -> None:
+def test_after_a_lost_answer_nothing_is_written_twice(tmp_path: Path, after: bool) -> None:
     whole = FakeClient()
     apply(whole, made(tmp_path / "whole", STORY))
     for number in range(1, whole.writes + 1):
@@ -267,7 +267,7 @@ def test_an_answer_that_is_lost_is_looked_for_and_nothing_is_written_twice(tmp_p
         assert [o.said for o in found.values()].count("it was replayed already") == after
 
 
-def test_an_ensemble_that_does_not_answer_ends_it_with_something_begun(tmp_path: Path, client: FakeClient) -> None:
+def test_a_silent_ensemble_ends_the_replay_with_the_write_marked_as_begun(tmp_path: Path, client: FakeClient) -> None:
     client.loses_creates = True
     file = made(tmp_path / "f", STORY)
     with pytest.raises(InterruptedRun, match="write 2 may have been replayed") as told:
@@ -277,7 +277,7 @@ def test_an_ensemble_that_does_not_answer_ends_it_with_something_begun(tmp_path:
         assert [o.fate for _, o in found.letters()][:3] == [Fate.REPLAYED, Fate.BEGUN, Fate.OPEN]
 
 
-def test_a_signal_ends_it_before_the_next_letter(tmp_path: Path, client: FakeClient) -> None:
+def test_a_signal_ends_the_replay_before_the_next_write(tmp_path: Path, client: FakeClient) -> None:
     stop = threading.Event()
     stop.set()
     with (
@@ -288,14 +288,14 @@ def test_a_signal_ends_it_before_the_next_letter(tmp_path: Path, client: FakeCli
     assert client.writes == 0
 
 
-def test_it_is_looked_again_whether_the_ensemble_is_safe(tmp_path: Path, client: FakeClient) -> None:
+def test_safety_is_checked_again_during_the_replay(tmp_path: Path, client: FakeClient) -> None:
     def look() -> None:
         raise Unsafe("two leaders")
 
     clock = simulated_clock()
     with DeadLetterFile(made(tmp_path / "f", STORY), to_apply=True) as letters, pytest.raises(Unsafe):
         replayer = Replayer(letters, client, clock, threading.Event(), look)
-        replayer.carry_out(["/"], lambda _: clock.sleep(LOOK_AGAIN_S + 1))
+        replayer.carry_out(["/"], lambda _: clock.sleep(SAFETY_CHECK_S + 1))
     assert client.writes == 1
 
 
@@ -320,7 +320,7 @@ def test_nothing_is_written_to_an_ensemble_that_check_does_not_find_safe(
             safe_to_write(health)
 
 
-def test_a_pause_holds_it_up() -> None:
+def test_a_paused_ensemble_refuses_the_replay() -> None:
     scene = Scene("healthy 3")
     not_paused(Operator(scene.world, "zk1").ledger)
     scene.play("zkprov pause --reason 'hands off'")

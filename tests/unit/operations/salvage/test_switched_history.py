@@ -1,4 +1,4 @@
-"""A server that took over another history: what its own log has from before becomes letters, and what was cut off is named."""
+"""A server that switched to another history: its earlier writes are stranded, and truncated logs are reported."""
 
 from __future__ import annotations
 
@@ -62,20 +62,20 @@ def letters_of(side: Sequence[DataFiles], kept: KeptSide, *beside: DataFiles) ->
     return made, list(made.letters())
 
 
-def test_what_a_leader_s_snapshot_laid_over_a_log_is_told_by_what_it_does_not_hold(tmp_path: Path) -> None:
+def test_a_snapshot_that_lacks_logged_writes_shows_a_switch_of_history(tmp_path: Path) -> None:
     files = took_over(tmp_path / "x", [*COMMON, *LOST[:4]])
     (former,) = switched_histories(files, cover_of(files, lambda _: None), lambda _: None)
     assert (former.parted, former.files.upto, former.snapshot) == (P, E2 + 4, E3 + 3) and b"/new/x" in former.tree
 
 
 @pytest.mark.parametrize("own", [COMMON, COMMON[:3], [*COMMON, zk.body(E2 + 1, zk.create("/e", b"", ephemeral=True))]])
-def test_one_that_only_lagged_behind_was_sent_its_own_history(tmp_path: Path, own: list[bytes]) -> None:
+def test_a_server_that_only_lagged_has_not_switched_history(tmp_path: Path, own: list[bytes]) -> None:
     own = [b for b in own if b != COMMON[3]]  # /c, which was deleted meanwhile
     files = took_over(tmp_path / "x", own, THEIRS)
     assert not switched_histories(files, cover_of(files, lambda _: None), lambda _: None)
 
 
-def test_the_losing_disk_that_took_the_kept_history_over_parts_from_it_in_its_own_log(tmp_path: Path) -> None:
+def test_a_losing_disk_that_switched_history_shows_the_split_in_its_own_log(tmp_path: Path) -> None:
     """What both have since is no sign that they never parted."""
     made, letters = letters_of([took_over(tmp_path / "lost", [*COMMON, *LOST[:4]])], kept_side(tmp_path / "kept"))
     assert made.parting.zxid == P and "switched to another history" in made.parting.how
@@ -84,7 +84,7 @@ def test_the_losing_disk_that_took_the_kept_history_over_parts_from_it_in_its_ow
     )
 
 
-def test_what_only_a_kept_server_had_before_it_took_the_kept_history_over_is_a_letter(tmp_path: Path) -> None:
+def test_writes_of_a_kept_server_from_before_its_switch_are_stranded(tmp_path: Path) -> None:
     """The losing disk is short; the one that has all of it is on the kept side by now."""
     lost = find(zk.disk(tmp_path / "lost", [*COMMON, *LOST[:2]], nodes=ROOT, myid=1))
     beside = took_over(tmp_path / "beside", [*COMMON, *LOST], myid=2)
@@ -110,7 +110,7 @@ def test_a_history_that_only_kept_servers_had_is_never_mixed_with_another(tmp_pa
     assert "from a separate history" in found["/other"].doubt and made.counts.transactions == 5
 
 
-def test_what_the_kept_history_has_too_is_no_letter_though_it_looks_different_by_now(tmp_path: Path) -> None:
+def test_a_common_write_is_not_stranded_even_if_its_znode_changed_later(tmp_path: Path) -> None:
     """By the kept disks' logs, and not by what is left of it: a value that was written over since."""
     both = bodies(zk.put("/d", b"1", 1), first=E3 + 1, session=0x40)
     later = bodies(zk.put("/d", b"2", 2), first=E3 + 2, session=0x40)
@@ -122,7 +122,7 @@ def test_what_the_kept_history_has_too_is_no_letter_though_it_looks_different_by
     assert [x.path for x in letters] == ["/a", "/new", "/new/x", "/new/x"] and made.counts.same == 1
 
 
-def test_what_the_kept_history_has_too_and_could_not_do_there_is_a_letter(tmp_path: Path) -> None:
+def test_a_common_write_without_effect_on_the_kept_side_is_stranded(tmp_path: Path) -> None:
     """After a merge a leader's create goes to servers that have such a znode already: it is acknowledged, and nothing on them."""
     kept_own = bodies(zk.create("/both", b"kept"), zk.create("/gone", b"k"), first=E2 + 1, session=0x30)
     both = bodies(
@@ -151,7 +151,7 @@ def test_a_kept_log_that_begins_after_the_merge_says_nothing_of_the_time_before(
     assert made.parting.zxid == P and ("create", "/new", b"n", Why.CREATED_THERE) in told(letters)
 
 
-def test_two_snapshots_tell_that_they_differ_where_no_log_goes_back_so_far(tmp_path: Path) -> None:
+def test_snapshots_show_a_split_that_is_older_than_the_logs(tmp_path: Path) -> None:
     """Of one zxid each has another znode: what both have since is from after a merge."""
     both = bodies(zk.create("/after", b"m"), first=E2 + 4, session=0x40)
     times = {"ctime": 1_700_000_000_009, "mtime": 1_700_000_000_009}
@@ -164,7 +164,7 @@ def test_two_snapshots_tell_that_they_differ_where_no_log_goes_back_so_far(tmp_p
         assert told(letters) == [("stood", "/new", b"n", Why.NOT_KEPT)] and made.parting.zxid == P
 
 
-def test_an_empty_snapshot_is_no_beginning_of_a_log_that_goes_on_from_another(tmp_path: Path) -> None:
+def test_an_empty_snapshot_is_not_the_base_of_a_log_that_continues_another(tmp_path: Path) -> None:
     """A server that joined has an empty one, one that it was sent, and a log of a later epoch: by the numbers nothing lacks before that."""
     lost = zk.disk(tmp_path / "lost", LOST[:4], nodes=ROOT)
     nodes = [n for n in STOOD if n[0] != "/c"]
@@ -184,7 +184,7 @@ def test_an_empty_snapshot_is_no_beginning_of_a_log_that_goes_on_from_another(tm
     assert made.parting.zxid == P and [x.path for x in letters] == ["/a", "/new", "/new/x", "/new/x"]
 
 
-def test_what_a_log_writes_and_its_tree_cannot_hold_is_a_letter(tmp_path: Path) -> None:
+def test_a_logged_write_that_its_own_tree_lacks_is_stranded(tmp_path: Path) -> None:
     """Never taken for something that came and went: here the first epoch lacks, and with it the parent."""
     deep = bodies(
         zk.create("/far/x", b"1"), zk.put("/far/y", b"2", 1), zk.multi(zk.create("/t"), zk.delete("/t")), first=E2 + 1
@@ -197,7 +197,7 @@ def test_what_a_log_writes_and_its_tree_cannot_hold_is_a_letter(tmp_path: Path) 
 # -- what was cut off
 
 
-def test_a_log_that_ends_without_the_zeros_ahead_was_cut_off(tmp_path: Path) -> None:
+def test_a_log_without_zeros_at_its_end_was_truncated(tmp_path: Path) -> None:
     both = bodies(zk.create("/after", b"m"), first=E2 + 4, session=0x40)
     files = cut(tmp_path / "x", [*COMMON, *LOST[:3]], both)
     assert find_cuts(files, pytest.fail, kept=False) == (CutOff(files.name, E2 + 3),)
@@ -207,7 +207,7 @@ def test_a_log_that_ends_without_the_zeros_ahead_was_cut_off(tmp_path: Path) -> 
     assert find_cuts(find(copy), pytest.fail, kept=True) == (CutOff(str(copy), P, False, True),)
 
 
-def test_what_was_cut_off_since_the_parting_is_named_and_of_which_disk(tmp_path: Path) -> None:
+def test_a_truncation_since_the_split_is_reported_with_its_disk(tmp_path: Path) -> None:
     both = bodies(zk.create("/after", b"m"), first=E2 + 4, session=0x40)
     lost = cut(tmp_path / "lost", [*COMMON, *LOST[:3]], both, myid=1)
     early = cut(tmp_path / "early", COMMON[:4], [COMMON[4], *KEPT], myid=2)  # long before they parted
@@ -221,7 +221,7 @@ def test_what_was_cut_off_since_the_parting_is_named_and_of_which_disk(tmp_path:
 
 
 @pytest.mark.parametrize(("at", "why", "doubt"), [(E2 + 5, Why.CREATED_THERE, False), (E2 + 2, Why.NOT_KEPT, True)])
-def test_a_snapshot_that_holds_what_was_cut_off_is_read(tmp_path: Path, at: int, why: Why, doubt: bool) -> None:
+def test_truncated_writes_are_read_from_a_snapshot(tmp_path: Path, at: int, why: Why, doubt: bool) -> None:
     """One that the server made before, and one that it was writing meanwhile."""
     both = bodies(zk.create("/after", b"m"), first=E2 + 4, session=0x40)
     lost = cut(tmp_path / "lost", [*COMMON, *LOST[:3]], both)
@@ -240,7 +240,7 @@ def test_a_snapshot_that_holds_what_was_cut_off_is_read(tmp_path: Path, at: int,
     assert made.cut_off[0].after == E2 + 3
 
 
-def test_the_command_names_it_and_the_file_keeps_it(tmp_path: Path) -> None:
+def test_a_truncation_is_printed_and_stored_in_the_file(tmp_path: Path) -> None:
     both = bodies(zk.create("/after", b"m"), first=E2 + 4, session=0x40)
     lost = cut(tmp_path / "lost", [*COMMON, *LOST[:3]], both, myid=1)
     kept = zk.disk(tmp_path / "kept", [*COMMON, *KEPT, *both], nodes=ROOT, myid=3)
@@ -274,7 +274,7 @@ SENT = (
 )
 
 
-def test_a_leader_s_log_tells_how_much_was_cut_off(tmp_path: Path) -> None:
+def test_the_leaders_log_shows_how_much_was_truncated(tmp_path: Path) -> None:
     log = tmp_path / "zookeeper.log"
     log.write_text(SENT)
     told = list(cut_by_leaders(log))

@@ -39,6 +39,9 @@ from zkprov.storage.snapshot import Node
 from zkprov.storage.transactions import CLOSE_SESSION, OPEN, Transaction, is_ephemeral
 from zkprov.storage.tree_diff import is_own_path, text_of
 
+_KINDS = {kind.value: kind for kind in Kind}
+"""Faster than `Kind(text)`, which matters with millions of writes."""
+
 
 class KeptSide(msgspec.Struct, frozen=True):
     """The kept side, from a folder or a running ensemble.
@@ -515,7 +518,7 @@ def _versions_at(zxid: int, node: Znode | None) -> ZnodeBefore | None:
 def _writes_in(txn: Transaction, ephemerals: Ephemerals) -> Iterator[_Write]:
     """The changes of a transaction, and the deletions that the end of a session causes. Updates `ephemerals`."""
     for change in txn.changes:
-        kind = Kind(change.kind)
+        kind = _KINDS[change.kind]
         path = tree_path(change.path)
         if kind is Kind.CREATE and change.owner and change.ephemeral:
             ephemerals.add(path, change.owner)

@@ -30,7 +30,7 @@ from zkprov.plan.plan import (
     Plan,
     Restarted,
 )
-from zkprov.plan.step import CORRECTED, CURRENT, FORMER, Step, StepKind
+from zkprov.plan.step import CORRECTED, CURRENT, FORMER, LEAVING, Step, StepKind
 from zkprov.plan.traits import Permit
 
 MOST_ATTEMPTS = 100_000
@@ -101,6 +101,8 @@ def _flaws(plan: Plan, head: int, attempt: int, inventory: Inventory, bounds: Bo
             yield f"step {step.number} names the wrong host for its server"
 
     yield from _forbidden_fields(plan, bounds.permits)
+    if _excuses_unrelated_members(plan, bounds):
+        yield f"it excuses members that a run of kind {plan.kind} must wait for"
     if not _is_in_range(plan.options):
         yield "its options are out of range"
 
@@ -154,6 +156,17 @@ def _forbidden_fields(plan: Plan, permits: Permit) -> Iterator[str]:
         yield f"a run of kind {plan.kind} must name the sides of a split"
     if not repairs_split and plan.split is not None:
         yield f"a run of kind {plan.kind} repairs no split"
+
+
+def _excuses_unrelated_members(plan: Plan, bounds: Bounds) -> bool:
+    """Whether a field that `excused.py` reads names servers, although the plan has no use for that field."""
+    starts_members = StepKind.RESTART in bounds.steps or StepKind.RETURN in bounds.steps
+    if (plan.restarted or plan.stay_down) and not starts_members:
+        return True
+    if plan.moved and StepKind.MOVE not in bounds.steps:
+        return True
+    leaving = {step.server for step in plan.steps if step.kind in LEAVING}
+    return not plan.leaving <= leaving
 
 
 def _is_in_range(options: Options) -> bool:

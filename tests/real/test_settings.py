@@ -191,11 +191,11 @@ def cause_transactions(zkprov: Zkprov, count: int) -> None:
     with Ensemble(read_inventory(str(zkprov.inventory)), timeout_s=10) as ensemble:
         follower = next(host for host in zkprov.lab.founders if "Mode: follower" in word(host))
         ensemble.survey()
-        wanted = (ensemble.zxid_at(follower.client) or 0) + count
+        wanted = (ensemble.probes.zxid_at(follower.client) or 0) + count
 
         def reached() -> bool:
-            ensemble.opens_session(follower.client)
-            return (ensemble.zxid_at(follower.client) or 0) >= wanted
+            ensemble.probes.opens_session(follower.client)
+            return (ensemble.probes.zxid_at(follower.client) or 0) >= wanted
 
         wait_for(reached, 60, f"{count} transactions")
 

@@ -33,6 +33,7 @@ from zkprov.engine.journal.events import Events
 from zkprov.ensemble.write import znode_writes
 from zkprov.hosts.ansible.playbooks import PlayFailed, Plays, _log_task
 from zkprov.hosts.local.host import LocalHost
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.system.notify.attempt import deliver
@@ -199,8 +200,8 @@ def test_a_create_of_any_kind_is_called_create() -> None:
 
 def test_changes_on_a_local_host_are_logged(log: Log, tmp_path: Path) -> None:
     host = LocalHost(InventoryHost("zk1", "127.0.0.1", connection="local", config_dir=str(tmp_path / "conf")))
-    host.fence("r1")
-    host.disable()
+    host.fence.take(FenceHolder("r1"))
+    host.service.disable()
     assert log().splitlines() == ["zk1  take the fence -> ok", "zk1  disable the server -> ok"]
     changes = (
         *(host.new_server.install, host.new_server.configure, host.releases.switch, host.data.set_aside),

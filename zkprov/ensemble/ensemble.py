@@ -8,8 +8,6 @@ from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from zkprov.checks.changes.data_size import DataSize
-from zkprov.connect.keyring import Keyring
 from zkprov.connect.tls import Tls, admin_context, context_of, tls_of
 from zkprov.connect.tunnels import Tunnels
 from zkprov.ensemble.credentials import OwnCredentials
@@ -17,30 +15,25 @@ from zkprov.ensemble.hosts.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.machines import Machines, PlaySettings
 from zkprov.ensemble.real.network_servers import NetworkServers
 from zkprov.ensemble.real.real_machines import RealMachines
-from zkprov.ensemble.servers import Questions, Servers
+from zkprov.ensemble.servers import Servers
 from zkprov.ensemble.surveys.probes import ServerProbes
 from zkprov.ensemble.surveys.surveys import Surveys
 from zkprov.ensemble.surveys.targets import SurveyTargets
 from zkprov.ensemble.write.change_clients import ChangeClients
 from zkprov.hosts.host import Host
 from zkprov.inventory.sasl_users import sasl_of
-from zkprov.model.cluster.server import HostPort, Server
-from zkprov.model.host.disk_facts import Disk
-from zkprov.model.host.start_facts import UNCHANGED, StartChange, StartFacts
-from zkprov.model.inventory.dependents import Dependent
+from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
-from zkprov.model.security.acls import Identity
 from zkprov.model.security.sasl import Sasl
 from zkprov.model.security.tls_mode import ClientFiles
-from zkprov.model.survey.facts import Fact, ServerFacts, Survey
-from zkprov.model.survey.ledger_entries import Retired
+from zkprov.model.survey.facts import Survey
 from zkprov.observe.sessions import Loop, Sessions
 from zkprov.system.clock import SYSTEM_CLOCK, Clock
 from zkprov.system.ids import SYSTEM_IDS, Ids
 from zkprov.system.tasks import THREADS, Tasks
 
 if TYPE_CHECKING:
-    from kazoo.client import KazooClient
+    pass
 
 
 class Ensemble:
@@ -189,113 +182,3 @@ class Ensemble:
     def templates_digest(self) -> str:
         """The digest of the operator's templates and playbooks."""
         return self.machines.own_files_digest(self.templates, self.playbooks)
-
-    # TRANSITION: everything from here to the end of the file. Use the part that each method calls.
-
-    def is_listed(self, at: HostPort) -> bool:
-        return self.credentials.may_be_sent_to(at)
-
-    def acting_keyring(self) -> Keyring:
-        return self.credentials.for_changes()
-
-    def connect(self, endpoints: Sequence[HostPort], stop: threading.Event | None = None) -> KazooClient:
-        return self.clients.connect(endpoints, stop)
-
-    def connect_as(self, who: Identity, endpoints: Sequence[HostPort]) -> KazooClient:
-        return self.clients.connect_as(who, endpoints)
-
-    def use_endpoints(self, endpoints: Sequence[HostPort]) -> None:
-        self.clients.use_endpoints(endpoints)
-
-    def recent_survey(self, *, clients: bool = True) -> Survey:
-        return self.surveys.recent(clients=clients)
-
-    def forget_survey(self) -> None:
-        self.surveys.forget_recent()
-
-    def whole_survey(self) -> Survey:
-        return self.surveys.take_patiently()
-
-    def questions(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Questions:
-        return self.surveys.questions(names, clients=clients)
-
-    def opens_session(self, at: HostPort) -> bool | None:
-        return self.probes.opens_session(at)
-
-    def zxid_at(self, at: HostPort) -> int | None:
-        return self.probes.zxid_at(at)
-
-    def quick_look(self, name: str) -> ServerFacts:
-        return self.probes.ask(name)
-
-    def quick_looks(self, names: Sequence[str]) -> tuple[ServerFacts, ...]:
-        return self.probes.ask_all(names)
-
-    def wake_admin_server(self, name: str) -> None:
-        self.probes.wake_admin_server(name)
-
-    def has_hook(self, name: str) -> bool:
-        return self.hosts.has_hook(name)
-
-    def hooks(self, when: str, phase: str, host: str, run: str, *, limit_s: float = 0.0) -> bool:
-        return self.hosts.run_hooks(when, phase, host, run, limit_s=limit_s)
-
-    def next_start_of(self, name: str, change: StartChange = UNCHANGED) -> Fact[StartFacts]:
-        return self.hosts.read_next_start(name, change)
-
-    def disk_of(self, name: str) -> Disk | None:
-        return self.hosts.read_disk(name)
-
-    @property
-    def last(self) -> Survey | None:
-        return self.surveys.last
-
-    @last.setter
-    def last(self, last: Survey | None) -> None:
-        self.surveys.last = last
-
-    @property
-    def retired(self) -> tuple[Retired, ...]:
-        return self.surveys.retired
-
-    @property
-    def dependents(self) -> tuple[Dependent, ...]:
-        return self.surveys.dependents
-
-    @dependents.setter
-    def dependents(self, dependents: tuple[Dependent, ...]) -> None:
-        self.surveys.dependents = dependents
-
-    @property
-    def size(self) -> DataSize | None:
-        return self.surveys.data_size()
-
-    @property
-    def tls(self) -> bool:
-        return self.credentials.uses_tls
-
-    @property
-    def is_known(self) -> bool:
-        return self.credentials.has_identity
-
-    @property
-    def has_credentials(self) -> bool:
-        return self.credentials.are_configured
-
-    @property
-    def identities(self) -> frozenset[Identity]:
-        return self.credentials.identities
-
-    @property
-    def places(self) -> dict[str, Server]:
-        return self.hosts.places
-
-    @property
-    def own_session_ids(self) -> frozenset[str]:
-        return self.clients.own_session_ids()
-
-    def read_credential(self) -> None:
-        self.credentials.read_ahead(self.tasks)
-
-    def knows_more_retired(self, survey: Survey) -> bool:
-        return not self.surveys.accept(survey)

@@ -13,20 +13,12 @@ from zkprov.hosts.parts.layout import UnitLayout
 from zkprov.hosts.parts.machine import HostMachine
 from zkprov.hosts.parts.new_server import NewServer
 from zkprov.hosts.parts.releases import HostReleases
-from zkprov.hosts.parts.service import STOP_S as STOP_S  # noqa: PLC0414 - TRANSITION
 from zkprov.hosts.parts.service import Service
-from zkprov.hosts.paths import INITIALIZE as INITIALIZE  # noqa: PLC0414 - TRANSITION
-from zkprov.hosts.paths import MYID as MYID  # noqa: PLC0414 - TRANSITION
-from zkprov.hosts.paths import checked_label as checked_label  # noqa: PLC0414 - TRANSITION
-from zkprov.hosts.paths import folders_of as folders_of  # noqa: PLC0414 - TRANSITION
-from zkprov.hosts.paths import place_aside as place_aside  # noqa: PLC0414 - TRANSITION
-from zkprov.hosts.paths import place_of as place_of  # noqa: PLC0414 - TRANSITION
-from zkprov.hosts.transition import OldHostMethods
 from zkprov.hosts.transport import Transport
 
 
 @dataclass(kw_only=True, eq=False, repr=False)
-class Host(OldHostMethods, ABC):
+class Host(ABC):
     """One host. A subclass for each kind of host chooses the transport, and the parts that differ between the kinds.
 
     These rules hold for the methods of all parts:

@@ -88,16 +88,16 @@ def test_without_credentials_every_address_is_usable():
 def test_a_client_for_changes_never_connects_to_an_unlisted_server(servers):
     listed, unlisted, ensemble = servers
     for _ in range(8):  # kazoo picks a server at random
-        kazoo_client.close(ensemble.connect([unlisted.at, listed.at]))
+        kazoo_client.close(ensemble.clients.connect([unlisted.at, listed.at]))
     assert listed.got_password
     assert unlisted.sessions == 0
 
 
 def test_a_client_for_changes_cannot_be_moved_to_an_unlisted_server(servers):
     listed, unlisted, ensemble = servers
-    client = ensemble.connect([listed.at])
+    client = ensemble.clients.connect([listed.at])
     try:
-        ensemble.use_endpoints([unlisted.at, listed.at])
+        ensemble.clients.use_endpoints([unlisted.at, listed.at])
         assert client.hosts == [(listed.at.host, listed.at.port)]
         kazoo_client.reconnect_to(client, [unlisted.at])
         assert client.hosts == [(listed.at.host, listed.at.port)]
@@ -109,7 +109,7 @@ def test_a_client_for_changes_cannot_be_moved_to_an_unlisted_server(servers):
 def test_with_only_unlisted_members_the_error_names_them(servers):
     _, unlisted, ensemble = servers
     with pytest.raises(NotHealthyError, match=f"only to servers that you list, not to {unlisted.at}") as refused:
-        ensemble.connect([unlisted.at])
+        ensemble.clients.connect([unlisted.at])
     assert "inventory" in refused.value.remedy
     assert unlisted.sessions == 0
 
@@ -118,7 +118,7 @@ def test_a_session_of_the_canary_is_anonymous_at_an_unlisted_server(servers):
     listed, unlisted, ensemble = servers
 
     async def visit(at):
-        session = await ensemble.sessions.open_separate(MemberSession, at, ensemble.acting_keyring(), AMPLE_S)
+        session = await ensemble.sessions.open_separate(MemberSession, at, ensemble.credentials.for_changes(), AMPLE_S)
         await session.close()
 
     for server in (listed, unlisted):
@@ -133,7 +133,7 @@ def test_a_cut_session_is_closed_without_credentials_at_an_unlisted_server(serve
     sessions = ensemble.sessions
 
     async def move():
-        session = await sessions.open_separate(MemberSession, listed.at, ensemble.acting_keyring(), AMPLE_S)
+        session = await sessions.open_separate(MemberSession, listed.at, ensemble.credentials.for_changes(), AMPLE_S)
         session.cut()
         await sessions.close_cut(unlisted.at, sessions.dialer(AMPLE_S))
 
@@ -150,10 +150,10 @@ def test_a_former_address_is_listed_only_while_it_is_known_to_be_the_host(addres
     zk1 = host(1)
     disk = msgspec.structs.replace(disk_of(1, members([1, 2, 3])), active=is_running)
     with Ensemble(Inventory("hosts.yml", "zk", (zk1,), "")) as ensemble:
-        ensemble.last = healthy(3).having(1, disk=found("disk", disk)).survey
-        ensemble.places[zk1.name] = Server(1, (ServerAddress(address, 2888, 3888),), client=ClientAddress(2999))
-        assert ensemble.is_listed(HostPort(address, 2999)) is is_listed
-        assert ensemble.is_listed(zk1.client)
+        ensemble.surveys.last = healthy(3).having(1, disk=found("disk", disk)).survey
+        ensemble.hosts.places[zk1.name] = Server(1, (ServerAddress(address, 2888, 3888),), client=ClientAddress(2999))
+        assert ensemble.credentials.may_be_sent_to(HostPort(address, 2999)) is is_listed
+        assert ensemble.credentials.may_be_sent_to(zk1.client)
 
 
 SENDERS = {

@@ -148,7 +148,7 @@ def test_replaced_files_can_be_dropped(either: Host, host: InventoryHost) -> Non
     assert not either.files.has_replaced("r1")
     either.files.drop_replaced(FenceHolder("r1"))
     either.files.replace({"zoo.cfg": "tickTime=3000\n"}, FenceHolder("r1"))
-    assert either.files.has_replaced("r1") and not either.has_replaced_files("r2")
+    assert either.files.has_replaced("r1") and not either.files.has_replaced("r2")
     either.files.drop_replaced(FenceHolder("r1"))
     assert not either.files.has_replaced("r1") and not either.files.put_back(FenceHolder("r1"))
     assert (Path(host.config_dir) / "zoo.cfg").read_text() == "tickTime=3000\n"

@@ -87,7 +87,7 @@ def test_a_reboot_is_noted_once_for_a_run_and_a_server(remote: AnsibleHost, tmp_
     with pytest.raises(InterruptedRun):
         remote.machine.note_reboot(1, FenceHolder(RUN, 0))
     remote.fence.take(FenceHolder(RUN, 0))
-    assert remote.machine.note_reboot(1, FenceHolder(RUN, 0)) and remote.note_reboot(RUN, 0, 1), (
+    assert remote.machine.note_reboot(1, FenceHolder(RUN, 0)) and remote.machine.note_reboot(1, FenceHolder(RUN, 0)), (
         "in the same boot it is still to be done"
     )
     now = remote.machine.boot()
@@ -95,7 +95,7 @@ def test_a_reboot_is_noted_once_for_a_run_and_a_server(remote: AnsibleHost, tmp_
     note.write_text(f"{RUN} 1 another boot 1 pid:[1]")
     assert remote.machine.boot().was_rebooted(RUN, 1) and not remote.machine.note_reboot(1, FenceHolder(RUN, 0))
     # for another server of the plan, or another run, it is another reboot
-    assert not remote.machine.boot().was_rebooted(RUN, 2) and not remote.boot().was_rebooted("other", 1)
+    assert not remote.machine.boot().was_rebooted(RUN, 2) and not remote.machine.boot().was_rebooted("other", 1)
     assert remote.machine.note_reboot(2, FenceHolder(RUN, 0)) and remote.machine.boot().ordered == (RUN, 2, now.boot)
     # whoever was taken over, or has another's host, notes nothing
     remote.fence.take(FenceHolder(RUN, 1))

@@ -58,7 +58,7 @@ def test_ssh_and_a_proxy_command_get_no_password(told: Path, tmp_path: Path, mon
 
 def test_a_command_of_the_operator_gets_no_password(told: Path, tmp_path: Path) -> None:
     command = program(tmp_path / "status", told, "exit 0")
-    assert LocalHost(InventoryHost("zk1", "zk1", connection="local", is_active_command=command)).is_active()
+    assert LocalHost(InventoryHost("zk1", "zk1", connection="local", is_active_command=command)).service.is_active()
     handed_on(told)
 
 

@@ -48,7 +48,7 @@ def apply(args: ApplyArguments) -> None:
     add_to_ci_reports(plan)
     with ensemble_of(args.target) as ensemble:
         check_journal(ensemble)
-        ensemble.recent_survey()
+        ensemble.surveys.recent()
         check_no_open_run(ensemble, plan, needs_lock_now=args.run.needs_lock_now)
         if refusal := why_outgrown(ensemble, plan):
             exit_refused(refusal, args.run.output)

@@ -46,7 +46,7 @@ def list_retired(args: RetiredListArguments) -> None:
 
     with ensemble_of(args.target) as ensemble:
         invalid_paths = invalid_entries(topology_of(ensemble.survey()))
-        servers = ensemble.retired
+        servers = ensemble.surveys.retired
     for path in invalid_paths:
         if path.startswith("/zkprov/retired/"):
             click.echo(f"warning: {printable(path)} is invalid, and is not used", err=True)

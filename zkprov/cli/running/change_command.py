@@ -193,8 +193,8 @@ def _check_not_paused(ensemble: Ensemble) -> None:
     from zkprov.checks.cluster.newcomers import ledger_of
     from zkprov.engine.admission.write_access import paused
 
-    if ensemble.last is None:
+    if ensemble.surveys.last is None:
         return
-    ledger = ledger_of(ensemble.last)
+    ledger = ledger_of(ensemble.surveys.last)
     if ledger and ledger.paused:
         raise paused(ledger.paused)

@@ -55,7 +55,7 @@ def make_checked_plan(planner: Planner, change: ChangeInput, playbooks: Path | N
 
     ensemble = change.ensemble
     check_journal(ensemble)
-    ensemble.read_credential()
+    ensemble.credentials.read_ahead(ensemble.tasks)
     with working("planning"):
         outcome = _check_against_ensemble(ensemble, planner(change))
 
@@ -94,7 +94,7 @@ def _check_server_settings(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     from zkprov.operations.registry import traits_of
     from zkprov.plan.server_settings import with_server_settings
 
-    survey = ensemble.last or ensemble.survey()
+    survey = ensemble.surveys.last or ensemble.survey()
     return with_server_settings(plan, topology_of(survey), traits_of(plan).command(plan))
 
 
@@ -103,7 +103,7 @@ def _with_notes(ensemble: Ensemble, plan: Plan, playbooks: Path | None) -> Plan:
     from zkprov.plan.host_changes import with_host_changes
     from zkprov.plan.release_notes import with_release_notes
 
-    plan = with_host_changes(plan, ensemble.inventory, ensemble.last, _joiners_without_unit(ensemble, plan))
+    plan = with_host_changes(plan, ensemble.inventory, ensemble.surveys.last, _joiners_without_unit(ensemble, plan))
     plan = with_release_notes(plan)
     if playbooks:
         from zkprov.operations.hook_checks import check_hooks

@@ -23,7 +23,7 @@ def open_run_of(ensemble: Ensemble) -> OpenRun | None:
     from zkprov.operations.registry import HANDLERS
 
     with contextlib.suppress(ZkprovError), open_journal() as journal:
-        return find_open_run(ensemble.last, journal, ensemble.inventory.ensemble, HANDLERS)
+        return find_open_run(ensemble.surveys.last, journal, ensemble.inventory.ensemble, HANDLERS)
     return None
 
 
@@ -34,7 +34,7 @@ def with_open_run(ensemble: Ensemble, refusal: Refusal) -> Refusal:
     from zkprov.plan.refusals import as_command, name_open_run
     from zkprov.reports.run_advice import repairs_before_resume
 
-    survey = ensemble.last
+    survey = ensemble.surveys.last
     run = open_run_of(ensemble)
     if run is None:
         return refusal
@@ -131,6 +131,6 @@ def _has_fenced(ensemble: Ensemble, run: OpenRun, plan: Plan) -> bool:
         # the run reports a host or a journal that cannot be read
         with contextlib.suppress(ZkprovError), open_journal() as journal:
             may_start = plan.kind == PlanKind.START and idle_run_on(journal, run.run, name, HANDLERS)
-            if not may_start and ensemble.host(name).fenced_by() == run.run:
+            if not may_start and ensemble.host(name).fence.held_by() == run.run:
                 return True
     return False

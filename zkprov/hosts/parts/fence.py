@@ -34,6 +34,3 @@ class HostFence:
         """The run that has the fence."""
         run = self._transport.act("fenced_by")
         return str(run) if run else None
-
-    def __call__(self, run: str, attempt: int = 0) -> bool:  # TRANSITION: use take
-        return self.take(FenceHolder(run, attempt))

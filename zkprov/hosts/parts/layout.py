@@ -32,6 +32,3 @@ class UnitLayout(Protocol):
 
     def leave(self, live: Members, holder: FenceHolder) -> None:
         """Undo `take`. A server that has not taken over the dynamic configuration `live` yet gets it."""
-
-    def __call__(self) -> Layout:  # TRANSITION: use read
-        return self.read()

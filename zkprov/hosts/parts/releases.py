@@ -22,6 +22,3 @@ class HostReleases(Protocol):
 
     def switch(self, release: str, holder: FenceHolder) -> None:
         """Make the next start run `release`. Raises `NotHealthyError` if a server runs or the release is not installed."""
-
-    def __call__(self) -> tuple[str, ...]:  # TRANSITION: use installed
-        return self.installed()

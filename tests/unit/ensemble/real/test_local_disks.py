@@ -12,6 +12,7 @@ from zkprov.ensemble.real.local_disks import LocalDisks
 from zkprov.hosts.local import processes
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.host.disk_facts import Peer
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.process import tcp_peers
@@ -101,7 +102,7 @@ def test_a_server_on_a_file_with_another_name_is_reported_with_that_file(
 def test_reads_the_run_in_the_fence(machine: dict[str, Any], tmp_path: Path) -> None:
     fenced = host(tmp_path, 1, 2888)
     free = host(tmp_path, 2, 2890)
-    LocalHost(fenced).fence("4f1c00", 2)
+    LocalHost(fenced).fence.take(FenceHolder("4f1c00", 2))
     look = LocalDisks([fenced, free]).of_look()
     disks = [look.read(one).value for one in (fenced, free)]
     assert [disk.fence for disk in disks if disk] == ["4f1c00", ""]

@@ -60,7 +60,7 @@ class TestReleases:
         )
         two.releases.switch("3.9.5", FenceHolder("r1"))
         two.releases.switch("3.9.5", FenceHolder("r1"))
-        assert two.releases.current() == LocalHost(two.host).current() == "3.9.5"
+        assert two.releases.current() == LocalHost(two.host).releases.current() == "3.9.5"
 
     @pytest.mark.parametrize(("major", "enough"), [(11, False), (17, True)])
     def test_an_old_java_is_refused_before_the_server_is_stopped(

@@ -37,31 +37,31 @@ class TestMark:
 
     def test_without_data_the_mark_has_no_copy(self, local: LocalHost) -> None:
         configure(local, FILES, "r1")
-        mark = local.mark_disk()
+        mark = local.data.mark_disk()
         assert self.seen(local) == (mark, False)
-        assert not local.has_data(), "a mark would make the joiner's disk look used"
+        assert not local.data.has_content(), "a mark would make the joiner's disk look used"
 
     def test_the_mark_is_copied_to_the_data_and_stays(self, local: LocalHost) -> None:
         configure(local, FILES, "r1")
-        mark = local.mark_disk()
+        mark = local.data.mark_disk()
         for folder in {local.host.data_dir, local.host.data_log_dir}:
             Path(folder, "version-2").mkdir()
             Path(folder, "version-2", "currentEpoch").write_text("1")
         assert self.seen(local) == (mark, False), "an older zkprov's mark, or a joiner's, is no wiped one"
-        assert local.mark_disk() == mark == local.mark_disk()
+        assert local.data.mark_disk() == mark == local.mark_disk()
         assert self.seen(local) == (mark, True)
 
     def test_deleted_data_files_count_as_another_disk(self, local: LocalHost, folders: set[Path]) -> None:
-        mark = local.mark_disk()
+        mark = local.data.mark_disk()
         for folder in folders:
             for file in [f for f in folder.iterdir() if f.name != COPY]:
                 file.unlink()
         assert self.seen(local) == ("", False)
-        assert local.mark_disk() != mark
+        assert local.data.mark_disk() != mark
 
     @pytest.mark.parametrize("how", ["the folders", "what they hold", "the last of it"])
     def test_a_wipe_of_the_data_alone_is_another_disk(self, local: LocalHost, folders: set[Path], how: str) -> None:
-        mark = local.mark_disk()
+        mark = local.data.mark_disk()
         assert self.seen(local) == (mark, True)
         wiped = folders if how != "the last of it" else {max(folders)}
         for folder in wiped:
@@ -74,16 +74,16 @@ class TestMark:
             folder.mkdir(exist_ok=True)
             (folder / "snapshot.700000000").write_text("x")
         assert self.seen(local) == ("", False)
-        again = local.mark_disk()
+        again = local.data.mark_disk()
         assert again != mark
         assert self.seen(local) == (again, True)
-        assert local.mark_disk() == again
+        assert local.data.mark_disk() == again
 
     def test_after_a_wipe_a_new_mark_waits_for_data(self, local: LocalHost, folders: set[Path]) -> None:
-        mark = local.mark_disk()
+        mark = local.data.mark_disk()
         for folder in folders:
             shutil.rmtree(folder)
-        again = local.mark_disk()
+        again = local.data.mark_disk()
         assert again != mark
         assert self.seen(local) == (again, False)
 
@@ -92,7 +92,7 @@ class TestMark:
         self, local: LocalHost, folders: set[Path], monkeypatch: pytest.MonkeyPatch, writes: int
     ) -> None:
         """The mark is the same before and after, whatever was written of it."""
-        mark = local.mark_disk()
+        mark = local.data.mark_disk()
         for folder in (*folders, Path(local.host.data_dir)):
             for name in (COPY, NOTE):
                 (folder / name).unlink(missing_ok=True)
@@ -107,16 +107,16 @@ class TestMark:
 
         monkeypatch.setattr(local_module, "write_file", write)
         with contextlib.suppress(KeyboardInterrupt):
-            local.mark_disk()
+            local.data.mark_disk()
         assert self.seen(local)[0] == mark
         monkeypatch.setattr(local_module, "write_file", whole)
-        assert local.mark_disk() == mark
+        assert local.data.mark_disk() == mark
         assert self.seen(local) == (mark, True)
 
     def test_the_copy_alone_is_no_data(self, local: LocalHost, folders: set[Path]) -> None:
-        local.mark_disk()
+        local.data.mark_disk()
         for folder in folders:
             (folder / "currentEpoch").unlink()
-        assert not local.has_data()
+        assert not local.data.has_content()
         disk = read_host(local.host).value
         assert disk is not None and not disk.has_data

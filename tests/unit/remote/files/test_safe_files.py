@@ -81,7 +81,7 @@ def all_acts(host: InventoryHost, control: Path) -> Iterator[Any]:
     yield str(look)
     yield str(read_host(host))
     try:
-        yield LocalHost(host).mark_disk()
+        yield LocalHost(host).data.mark_disk()
     except ZkprovError as problem:
         yield str(problem)
     text = {f"{host.config_dir}/{name}": "new\n" for name in ("jvm_flags", "zoo.cfg")}
@@ -131,7 +131,7 @@ def test_a_refusal_names_the_link_and_what_to_do(
     assert said["problem"] == "unhealthy" and said["text"].startswith(f"{mark}: it is a link that root did not make")
     assert "replace the link by a copy of the target" in said["remedy"]
     with pytest.raises(NotHealthyError, match="it is a link that root did not make") as refused:
-        LocalHost(host).mark_disk()
+        LocalHost(host).data.mark_disk()
     assert refused.value.remedy == said["remedy"]
 
 
@@ -139,7 +139,7 @@ def test_a_refusal_names_the_link_and_what_to_do(
 def test_only_a_mark_that_zkprov_wrote_counts(host: InventoryHost, server: Server, text: str) -> None:
     for mark_disk in (
         lambda: host_actions.answer({"act": "mark_disk", "folders": [host.data_dir]})["ok"],
-        LocalHost(host).mark_disk,
+        LocalHost(host).data.mark_disk,
     ):
         (server.data / ".zkprov-disk").write_text(text)
         found = read_host(host).value

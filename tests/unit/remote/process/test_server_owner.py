@@ -74,7 +74,7 @@ def seen(host: InventoryHost) -> tuple[Any, ...]:
         not host_actions.answer({"act": "at_rest", **arguments})["ok"],
         look.active,
         bool(look.servers),
-        LocalHost(host).is_active(),
+        LocalHost(host).service.is_active(),
     )
 
 

@@ -134,7 +134,7 @@ def test_the_mark_tells_a_wiped_disk(either: Host, host: InventoryHost, mutate: 
 def test_local_and_ssh_hosts_read_each_other_s_marks(remote: AnsibleHost, host: InventoryHost) -> None:
     put(host.data_dir, {"version-2/snapshot.0": "s"})
     put(host.data_log_dir, {"version-2/log.1": "l"})
-    assert remote.data.mark_disk() == LocalHost(host).mark_disk()
+    assert remote.data.mark_disk() == LocalHost(host).data.mark_disk()
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root gives files away")

@@ -14,6 +14,7 @@ from tests.support.acted_on_host import Here
 from zkprov.hosts.ansible import host as ansible_host
 from zkprov.hosts.ansible.host import AnsibleHost
 from zkprov.hosts.ansible.playbooks import PlayResult, Plays
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, NotSwitchable
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.operations.upgrade.steps import installed_releases
@@ -91,11 +92,11 @@ def unit(host: InventoryHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
 
 @pytest.mark.usefixtures("unit")
 def test_installed_releases_are_listed_oldest_first(remote: AnsibleHost, lay: Callable[..., None]) -> None:
-    assert remote.releases() == () and remote.current() == ""
+    assert remote.releases.installed() == () and remote.releases.current() == ""
     for release in ("3.10.1", "3.9.5", "3.8.6", "3.9.5-rc1"):
         lay(release)
     lay("3.7.2", jars=False)
-    assert remote.releases() == ("3.8.6", "3.9.5", "3.10.1") and remote.current() == ""
+    assert remote.releases.installed() == ("3.8.6", "3.9.5", "3.10.1") and remote.releases.current() == ""
 
 
 def test_the_release_is_switched_while_no_server_runs(
@@ -106,19 +107,19 @@ def test_the_release_is_switched_while_no_server_runs(
     lay("3.7.2", jars=False)
     # what a switch that was cut off has left
     (Path(host.install_dir) / ".current-next").symlink_to("apache-zookeeper-3.7.2-bin")
-    remote.fence("r1", 1)
+    remote.fence.take(FenceHolder("r1", 1))
     for release in ("3.7.2", "3.6.4"):
         with pytest.raises(NotHealthyError, match=rf"ZooKeeper {release} is not in .*install") as caught:
-            remote.switch(release, "r1", 1)
+            remote.releases.switch(release, FenceHolder("r1", 1))
         assert "release.yml" in caught.value.remedy
     for _ in range(2):
-        remote.switch("3.9.5", "r1", 1)
-        assert remote.current() == "3.9.5"
+        remote.releases.switch("3.9.5", FenceHolder("r1", 1))
+        assert remote.releases.current() == "3.9.5"
     assert sorted(p.name for p in Path(host.install_dir).glob("*curr*")) == ["current"]
     unit(f"java -cp {host.install_dir}/current/lib/*", "active")
     with pytest.raises(NotHealthyError, match="a server is running here"):
-        remote.switch("3.8.6", "r1", 1)
-    assert remote.current() == "3.9.5"
+        remote.releases.switch("3.8.6", FenceHolder("r1", 1))
+    assert remote.releases.current() == "3.9.5"
 
 
 def test_a_current_that_is_not_a_link_is_left_alone(
@@ -127,8 +128,8 @@ def test_a_current_that_is_not_a_link_is_left_alone(
     lay("3.9.5")
     (Path(host.install_dir) / "current").mkdir()
     with pytest.raises(NotHealthyError, match=r"current is not a link"):
-        remote.switch("3.9.5", "", 0)
-    assert remote.current() == ""
+        remote.releases.switch("3.9.5", FenceHolder("", 0))
+    assert remote.releases.current() == ""
 
 
 @pytest.mark.usefixtures("unit")
@@ -137,13 +138,13 @@ def test_only_the_run_that_has_the_fence_may_change_the_release(
 ) -> None:
     lay("3.8.6", current=True)
     lay("3.9.5")
-    remote.fence("r1", 1)
-    for act in (remote.install_release, remote.switch):
+    remote.fence.take(FenceHolder("r1", 1))
+    for act in (remote.releases.install, remote.releases.switch):
         with pytest.raises(BusyError):
-            act("3.9.5", "r2")
+            act("3.9.5", FenceHolder("r2"))
         with pytest.raises(InterruptedRun):
-            act("3.9.5", "r1", 0)
-    assert remote.current() == "3.8.6" and not plays.played
+            act("3.9.5", FenceHolder("r1", 0))
+    assert remote.releases.current() == "3.8.6" and not plays.played
 
 
 @pytest.mark.usefixtures("unit")
@@ -151,14 +152,14 @@ def test_an_installed_release_is_not_installed_again(
     remote: AnsibleHost, lay: Callable[..., None], plays: Told
 ) -> None:
     lay("3.7.2")
-    remote.fence("r1")
-    remote.install_release("3.7.2", "r1")
+    remote.fence.take(FenceHolder("r1"))
+    remote.releases.install("3.7.2", FenceHolder("r1"))
     assert not plays.played
     with pytest.raises(BadInput, match=r"no archive is set for 3\.6\.4") as caught:
-        remote.install_release("3.6.4", "r1")
+        remote.releases.install("3.6.4", FenceHolder("r1"))
     assert "zkprov_releases, as 3.6.4: {archive" in caught.value.remedy and not plays.played
     for release in ("3.9.5", "3.8.6"):
-        remote.install_release(release, "r1")
+        remote.releases.install(release, FenceHolder("r1"))
     assert [(name, extra["zkprov_release"], extra["zkprov_run"]) for name, extra in plays.played] == [
         ("release", "3.9.5", "r1"),
         ("release", "3.8.6", "r1"),
@@ -196,9 +197,9 @@ def test_a_unit_that_starts_something_else_is_not_switched(
     unit(words.format(install=host.install_dir))
     acts: tuple[Callable[[], object], ...] = (
         remote.releases,
-        remote.current,
-        lambda: remote.install_release("3.8.6", ""),
-        lambda: remote.switch("3.8.6", ""),
+        remote.releases.current,
+        lambda: remote.releases.install("3.8.6", FenceHolder("")),
+        lambda: remote.releases.switch("3.8.6", FenceHolder("")),
     )
     for act in acts:
         with pytest.raises(
@@ -213,11 +214,11 @@ def test_a_host_is_not_asked_if_the_inventory_starts_its_server_otherwise(
     remote: AnsibleHost, host: InventoryHost, plays: Told, more: dict[str, str]
 ) -> None:
     own = AnsibleHost(msgspec.structs.replace(host, **more), Here(), plays)
-    for act in (own.install_release, own.switch):
+    for act in (own.releases.install, own.releases.switch):
         with pytest.raises(NotSwitchable, match=f"zkprov_{next(iter(more))}") as caught:
-            act("3.9.5", "r1")
+            act("3.9.5", FenceHolder("r1"))
         assert "your own commands" in caught.value.remedy
-    for told in (own.releases, own.current):
+    for told in (own.releases.installed, own.releases.current):
         with pytest.raises(NotSwitchable):
             told()
 
@@ -225,7 +226,7 @@ def test_a_host_is_not_asked_if_the_inventory_starts_its_server_otherwise(
 def test_a_host_without_systemd(remote: AnsibleHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(NotSwitchable, match=r"zookeeper\.service does not start"):
-        remote.releases()
+        remote.releases.installed()
 
 
 def test_the_planner_gets_the_releases_of_each_host(

@@ -97,7 +97,7 @@ def script(made) -> tuple[float, float, float, float]:
     The server votes once the leader counts it. Its own `srvr` does not show that: it still says
     follower for a moment after reconfig, then nothing, then follower again.
     """
-    from zkprov.checks.gates.rendered_config import joiner_list
+    from zkprov.checks.gates.rendered_config import joiner_config
     from zkprov.hosts.local.host import LocalHost
     from zkprov.hosts.templates import render_host
     from zkprov.inventory.read import read_auth
@@ -112,7 +112,7 @@ def script(made) -> tuple[float, float, float, float]:
     began = time.monotonic()
     live = parse_members(client.get("/zookeeper/config")[0].decode(), "bench")
     server = server_of(inventory_host)
-    wish = joiner_list(live, server)
+    wish = joiner_config(live, server)
     local.fence.take(FenceHolder("bench"))
     local.new_server.configure(
         render_host(inventory_host, wish, release=Release.parse(made.release), server_id=4), FenceHolder("bench")

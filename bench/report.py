@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 
 from tests.support.plans import plan
-from tests.support.runs import Told
+from tests.support.runs import RunStory
 from zkprov.engine.journal.store import Journal
 from zkprov.plan.plan import ROLLING
 from zkprov.plan.run_state import State
@@ -29,12 +29,12 @@ LIMIT_BYTES = 2_000_000
 PER_STEP = 50
 
 
-def told(count: int) -> Told:
+def told(count: int) -> RunStory:
     """A rolling restart of many members that was resumed twice."""
     three = plan().base
     members = max(1, count // PER_STEP)
     steps = tuple(Step(n, StepKind.RESTART, n, f"zk{n}", three, three, 1) for n in range(1, members + 1))
-    made = Told(of=plan(kind=ROLLING, steps=steps, joiners=())).begin()
+    made = RunStory(of=plan(kind=ROLLING, steps=steps, joiners=())).begin()
     for number in range(1, members + 1):
         if number in (members // 3, members // 2):
             made.resume(number, after_s=3600)

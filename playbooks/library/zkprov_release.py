@@ -26,7 +26,7 @@ from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.fence import check_fence
 from ansible.module_utils.zkprov.process.service import at_rest
 from ansible.module_utils.zkprov.software.releases import folder_of, has_release
-from ansible.module_utils.zkprov.software.releases import point as point_to
+from ansible.module_utils.zkprov.software.releases import point_current_to as point_to
 from ansible.module_utils.zkprov_failure import failing_on_problem
 
 MOST = 2_000_000_000

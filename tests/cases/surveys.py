@@ -33,7 +33,7 @@ from zkprov.model.host.certificates import KeyForm, KeyStore, Stores, TrustStore
 from zkprov.model.host.disk_facts import DiskSpace, FailedWrite, History
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.model.survey.facts import Digests, Fact, Mode, Outcome, Srvr, ZabState
+from zkprov.model.survey.facts import Digests, Fact, FactOutcome, Mode, Srvr, ZabState
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.host.key_stores import certificates_of
 
@@ -107,14 +107,14 @@ def _late(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
 def _standalone(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     alone = Srvr(Mode.STANDALONE, 9, "3.9.5", 0, 5)
     at = HostPort(f"10.0.0.{rest[0]}", 2181)
-    return made.also(facts(f"zk{rest[0]}", at, srvr=alone, config=Outcome.ABSENT, identity=Outcome.ABSENT))
+    return made.also(facts(f"zk{rest[0]}", at, srvr=alone, config=FactOutcome.ABSENT, identity=FactOutcome.ABSENT))
 
 
 def _port(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     """`port 4 junk`: how its client port answers."""
     name = " ".join(rest[1:])
     detail = {"junk": "not ZooKeeper's: 'HTTP/1.1 400 Bad Request'", "timeout": "no answer within 3 s"}.get(name, "")
-    return made.having(int(rest[0]), srvr=Fact("srvr", Outcome(name), detail=detail))
+    return made.having(int(rest[0]), srvr=Fact("srvr", FactOutcome(name), detail=detail))
 
 
 def _disk(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
@@ -124,7 +124,7 @@ def _disk(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     server_id = int(rest[0])
     what = rest[1]
     if what in ("denied", "unread", "gone"):
-        outcome = {"denied": Outcome.DENIED, "gone": Outcome.ABSENT}.get(what, Outcome.NOT_ASKED)
+        outcome = {"denied": FactOutcome.DENIED, "gone": FactOutcome.ABSENT}.get(what, FactOutcome.NOT_ASKED)
         return made.having(server_id, disk=outcome)
     empty = msgspec.structs.replace(disk_of(server_id, NOTHING, has_data=False, active=False, disk_id=""), acting=None)
     old = members((*made.live.ids, server_id), version=0)
@@ -191,7 +191,7 @@ def _overwritten(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
             ledger = next(s.ledger for s in made.servers if s.ledger.value)
             shown = made.live if server_id == leader else static
             made = made.without(server_id).also(serving(server_id, static, leader))
-            made = made.having(server_id, config=shown, conf=Outcome.CLOSED, ledger=ledger)
+            made = made.having(server_id, config=shown, conf=FactOutcome.CLOSED, ledger=ledger)
         made = made.having(server_id, disk=disk)
     return made
 
@@ -249,7 +249,7 @@ def _tls(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
 
 def _unread(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     for server in made.servers:
-        made = made.having(server.name, **dict.fromkeys(rest, Outcome.TIMEOUT))
+        made = made.having(server.name, **dict.fromkeys(rest, FactOutcome.TIMEOUT))
     return made
 
 
@@ -271,7 +271,7 @@ def _beside(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     listed = [int(i) for i in given["list"].split(",")] if "list" in given else ids
     own = members(listed, version=int(given.get("version", "0x100000000"), 0))
     leader = int(given.get("leader", ids[-1]))
-    identity = OURS if "ours" in rest else OTHERS if "theirs" in rest else Outcome.ABSENT
+    identity = OURS if "ours" in rest else OTHERS if "theirs" in rest else FactOutcome.ABSENT
     at = int(given.get("zxid", "0x10000000c"), 0)
     return made.without(*ids).also(*(serving(i, own, leader, zxid=at, identity=identity) for i in ids))
 
@@ -282,7 +282,7 @@ def _alone(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     at = HostPort(f"10.0.0.{rest[0]}", 2181)
     known = ("inventory",)
     return made.also(
-        facts(f"zk{rest[0]}", at, known_as=known, srvr=alone, config=Outcome.ABSENT, identity=Outcome.ABSENT)
+        facts(f"zk{rest[0]}", at, known_as=known, srvr=alone, config=FactOutcome.ABSENT, identity=FactOutcome.ABSENT)
     )
 
 
@@ -293,14 +293,14 @@ def _digests(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
 
 def _stopping(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     """`stopping 2`: it told its words, a mismatch that it had counted among them, and refuses whatever was asked after that."""
-    gone = dict.fromkeys(("hash", "config", "identity", "ledger"), Outcome.REFUSED)
+    gone = dict.fromkeys(("hash", "config", "identity", "ledger"), FactOutcome.REFUSED)
     return made.having(int(rest[0]), mntr={"zk_server_state": "follower", "zk_digest_mismatches_count": "1"}, **gone)
 
 
 def _shut(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     """`shut`: every server answers its words, and opens no session in time."""
     for server in made.servers:
-        made = made.having(server.name, **dict.fromkeys(("config", "identity", "ledger"), Outcome.TIMEOUT))
+        made = made.having(server.name, **dict.fromkeys(("config", "identity", "ledger"), FactOutcome.TIMEOUT))
     return made
 
 
@@ -362,12 +362,12 @@ WORDS: dict[str, Callable[[FakeSurvey, list[str]], FakeSurvey]] = {
     "shut": _shut,
     "room": _room,
     "no-ledger": lambda made, rest: made._with(
-        tuple(msgspec.structs.replace(s, identity=found("identity", Outcome.ABSENT)) for s in made.servers)
+        tuple(msgspec.structs.replace(s, identity=found("identity", FactOutcome.ABSENT)) for s in made.servers)
     ),
     "tls": _tls,
     "history": lambda made, rest: made.having(int(rest[0]), identity=OTHERS),
     "digest": lambda made, rest: made.having(int(rest[0]), hash=Digests({ZXID - 33: int(rest[1])}), new_mismatches=1),
     "no-digests": lambda made, rest: made._with(
-        tuple(msgspec.structs.replace(s, hash=found("hash", Outcome.CLOSED)) for s in made.servers)
+        tuple(msgspec.structs.replace(s, hash=found("hash", FactOutcome.CLOSED)) for s in made.servers)
     ),
 }

@@ -15,7 +15,7 @@ from tests.cases.surveys import WORDS, survey_of
 from tests.support.surveys import host
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.installed import Installed, InstalledUnit
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.configure.diff import WantedFiles
 from zkprov.operations.configure.plan import ComparedHost, configure_plan, files_to_write, remaining_differences
 from zkprov.plan.plan import Refusal
@@ -91,9 +91,9 @@ class Scene:
             installed = msgspec.structs.replace(installed, unread={file: why})
         if "bare" in more:
             installed = Installed({})
-        fact = Fact("installed", Outcome.OK, installed)
+        fact = Fact("installed", FactOutcome.OK, installed)
         if "unreached" in more:
-            fact = Fact("installed", Outcome.TIMEOUT, detail=more["unreached"])
+            fact = Fact("installed", FactOutcome.TIMEOUT, detail=more["unreached"])
         refused = (more["refused"],) if "refused" in more else ()
         release = more.get("release", "3.9.5")
         meant = None if refused else WantedFiles(wanted, wanted.pop("unit", None), release)

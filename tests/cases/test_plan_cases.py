@@ -37,7 +37,7 @@ from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
 from zkprov.operations.heal.proposal import identity_text, propose
 from zkprov.operations.registry import HANDLERS
-from zkprov.operations.remove_node.plan import RemoveRequest, excused, plan_remove
+from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
 from zkprov.operations.replace_node.plan import NewDiskRequest, ReplaceRequest, plan_new_disk, plan_replace
 from zkprov.operations.restart.plan import RestartRequest, excused_in_restart, plan_restart
 from zkprov.operations.set_address.plan import SetAddressRequest, plan_address
@@ -147,7 +147,7 @@ def removed(made: FakeSurvey, words: list[str]) -> Plan | Refusal:
         reason=given.get("reason", ""),
         overrides={given["override"]: given.get("reason", "")} if "override" in given else {},
     )
-    silent = excused([member_named(made.health().topology, n) for n in names])
+    silent = excused_leavers([member_named(made.health().topology, n) for n in names])
     health = check_health(made.health().topology.survey, Purpose.CHANGE, excused=silent)
     request = RemoveRequest(PROVENANCE, check_options(options, listed), names)
     return plan_remove(health, listed, request)
@@ -264,7 +264,7 @@ def upgraded(made: FakeSurvey, words: list[str], kind: type[SwitchRequest] = Upg
         tuple(s.name for s in topology.members),
         no_right=given.get("right", "").replace("_", " "),
         target=Release.parse(words[0]),
-        laid={h.name: tuple(given.get("laid", "3.8.6,3.9.5").split(",")) for h in known},
+        written_files={h.name: tuple(given.get("laid", "3.8.6,3.9.5").split(",")) for h in known},
     )
     health = check_health(topology.survey, Purpose.CHANGE, releases=told)
     if isinstance(request, DowngradeRequest):

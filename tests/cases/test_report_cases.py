@@ -11,7 +11,7 @@ import pytest
 
 from tests.cases.cases import check
 from tests.support.plans import plan
-from tests.support.runs import Told
+from tests.support.runs import RunStory
 from zkprov.plan.plan import Options
 from zkprov.plan.run_state import State
 from zkprov.reports.run.build import run_report
@@ -24,7 +24,7 @@ class Scene:
     """`begin WHO`, `step 2`, `gates 3 7 100000000`, `pause 0.48`, `done SAID`, `failed GATE WHY`, `end STATE CODE HEADLINE`, …"""
 
     def __init__(self, overrides: dict[str, str]) -> None:
-        self.told = Told(of=plan(options=Options(overrides=overrides, reason="" if overrides else "capacity")))
+        self.told = RunStory(of=plan(options=Options(overrides=overrides, reason="" if overrides else "capacity")))
 
     def say(self, word: str, rest: str) -> None:
         told = self.told

@@ -20,8 +20,8 @@ from zkprov.hosts.local.processes import MAIN_CLASS
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import Access, InventoryHost
-from zkprov.model.survey.facts import Outcome
-from zkprov.observe.host.remote import look_remote, read_remote
+from zkprov.model.survey.facts import FactOutcome
+from zkprov.observe.host.remote import read_remote, read_remote_host
 
 LIST = "".join(f"server.{i}=zk{i}:2888:3888:participant;2181\n" for i in (1, 2, 3))
 CFG = "dataDir=/var/lib/zookeeper\nreconfigEnabled=true\ndynamicConfigFile=/etc/zookeeper/zoo.cfg.dynamic.1a\n"
@@ -83,7 +83,7 @@ def test_hosts_of_an_operators_inventory_are_read(
     finally:
         for machine in shared_machines:
             clear(machine)
-    assert [fact.outcome for fact in facts] == [Outcome.OK] * 3
+    assert [fact.outcome for fact in facts] == [FactOutcome.OK] * 3
     disks = [fact.value for fact in facts if fact.value is not None]
     assert [disk.my_id for disk in disks] == [1, 2, 3]
     for disk in disks:
@@ -91,7 +91,7 @@ def test_hosts_of_an_operators_inventory_are_read(
         assert disk.acting is not None
         assert disk.acting.members.ids == {1, 2, 3}
         assert disk.acting.source == "/etc/zookeeper/zoo.cfg.dynamic.1a"
-    assert {read_remote(connections, h).outcome for h in inventory.hosts} == {Outcome.ABSENT}
+    assert {read_remote(connections, h).outcome for h in inventory.hosts} == {FactOutcome.ABSENT}
 
 
 def test_reading_a_host_needs_root_or_sudo(shared_machines: Machines, connections: Connections) -> None:
@@ -100,18 +100,18 @@ def test_reading_a_host_needs_root_or_sudo(shared_machines: Machines, connection
     machine.shell("chmod 700 /var/lib/zookeeper; chmod 600 /etc/zookeeper/zoo.cfg")
     try:
         # a user's first login makes a journal of 8 MB, and the looks compare free space
-        look_remote(connections, host(shared_machines, machine))
-        as_root = look_remote(connections, host(shared_machines, machine, user="root", sudo=False)).disk
-        by_sudo = look_remote(connections, host(shared_machines, machine)).disk
-        bare = look_remote(connections, host(shared_machines, machine, sudo=False)).disk
-        asked = look_remote(connections, host(shared_machines, machine, user="nosudo"))
+        read_remote_host(connections, host(shared_machines, machine))
+        as_root = read_remote_host(connections, host(shared_machines, machine, user="root", sudo=False)).disk
+        by_sudo = read_remote_host(connections, host(shared_machines, machine)).disk
+        bare = read_remote_host(connections, host(shared_machines, machine, sudo=False)).disk
+        asked = read_remote_host(connections, host(shared_machines, machine, user="nosudo"))
     finally:
         clear(machine)
     assert as_root == by_sudo
     assert as_root.value is not None
     assert as_root.value.my_id == 1
-    assert (bare.outcome, bare.detail) == (Outcome.DENIED, "/var/lib/zookeeper/version-2: Permission denied")
-    assert asked.disk.outcome is Outcome.DENIED
+    assert (bare.outcome, bare.detail) == (FactOutcome.DENIED, "/var/lib/zookeeper/version-2: Permission denied")
+    assert asked.disk.outcome is FactOutcome.DENIED
     assert "sudo requires a password, or refuses: sudo: " in asked.disk.detail
     assert "NOPASSWD" in asked.remedy
 
@@ -120,7 +120,7 @@ def test_a_unit_and_its_process_are_read(shared_machines: Machines, connections:
     """A stand-in for ZooKeeper's JVM, told as it is told: the real one is in the tests of playbooks."""
     machine = shared_machines[1]
     of = host(shared_machines, shared_machines[1])
-    look = look_remote(connections, of)
+    look = read_remote_host(connections, of)
     assert look.unit is not None
     assert (look.unit.load, look.active, look.servers) == ("not-found", False, ())
     run = f"/usr/bin/python3 -c 'import time; time.sleep(600)' {MAIN_CLASS} /etc/zookeeper/zoo.cfg"
@@ -128,7 +128,7 @@ def test_a_unit_and_its_process_are_read(shared_machines: Machines, connections:
     lay(machine, {"etc/systemd/system/zookeeper.service": unit, "etc/zookeeper/zoo.cfg": CFG})
     machine.shell("systemctl daemon-reload; systemctl enable -q --now zookeeper")
     try:
-        look = look_remote(connections, of)
+        look = read_remote_host(connections, of)
         assert look.unit is not None
         assert (look.unit.load, look.unit.active, look.unit.file) == ("loaded", "active", "enabled")
         assert [(s.zoo_cfg, s.here) for s in look.servers] == [("/etc/zookeeper/zoo.cfg", True)]
@@ -136,16 +136,16 @@ def test_a_unit_and_its_process_are_read(shared_machines: Machines, connections:
         assert look.disk.value.active is True
         # no process, and yet there will be one
         machine.shell("systemctl kill -s KILL zookeeper")
-        until(lambda: look_remote(connections, of).servers == ())
+        until(lambda: read_remote_host(connections, of).servers == ())
         until(lambda: "auto-restart" in machine.shell("systemctl show -P SubState zookeeper"))
-        assert look_remote(connections, of).active is True
+        assert read_remote_host(connections, of).active is True
         machine.shell("systemctl disable -q --now zookeeper")
-        look = look_remote(connections, of)
+        look = read_remote_host(connections, of)
         assert look.unit is not None
         assert (look.unit.active, look.unit.file, look.active) == ("inactive", "disabled", False)
         # under another unit's name it is found by its process
         machine.shell(f"systemd-run -q --unit other {run}")
-        assert look_remote(connections, of).active is True
+        assert read_remote_host(connections, of).active is True
     finally:
         machine.shell(
             "systemctl disable -q --now zookeeper; systemctl stop other || true; "
@@ -161,8 +161,8 @@ def test_hidden_processes_are_reported_as_unknown(
     machine = shared_machines[1]
     machine.shell(f"mount -o remount,hidepid={hide} /proc")
     try:
-        bare = look_remote(connections, host(shared_machines, machine, sudo=False))
-        by_sudo = look_remote(connections, host(shared_machines, machine))
+        bare = read_remote_host(connections, host(shared_machines, machine, sudo=False))
+        by_sudo = read_remote_host(connections, host(shared_machines, machine))
     finally:
         machine.shell("mount -o remount,hidepid=0 /proc")
     assert (bare.hidden, bare.active) == (True, None)
@@ -172,7 +172,7 @@ def test_hidden_processes_are_reported_as_unknown(
 def test_a_missing_interpreter_is_reported(shared_machines: Machines, connections: Connections) -> None:
     for sudo in (True, False):
         found = refusal(connections, host(shared_machines, shared_machines[0], python="/usr/bin/python9", sudo=sudo))
-        assert found.outcome == Outcome.JUNK
+        assert found.outcome == FactOutcome.JUNK
         assert "the host has no /usr/bin/python9" in str(found)
         assert "ansible_python_interpreter" in found.remedy
 
@@ -184,7 +184,7 @@ def test_a_user_without_a_shell_is_reported(shared_machines: Machines, connectio
         found = refusal(connections, host(shared_machines, machine, user="nosudo", sudo=False))
     finally:
         machine.shell("usermod -s /bin/bash nosudo")
-    assert found.outcome == Outcome.JUNK
+    assert found.outcome == FactOutcome.JUNK
     assert "not available" in str(found)
 
 
@@ -201,7 +201,7 @@ def test_a_changed_host_key_is_refused(shared_machines: Machines, connections: C
         host(shared_machines, one), access=msgspec.structs.replace(access, options=options)
     )
     found = refusal(connections, changed)
-    assert found.outcome == Outcome.DENIED
+    assert found.outcome == FactOutcome.DENIED
     assert "its host key has changed" in str(found)
     assert f"{known}:2" in str(found)
 
@@ -220,12 +220,17 @@ def test_a_host_is_reached_through_jump_hosts(shared_machines: Machines, tmp_pat
     last.partition(shared_machines.gateway)
     try:
         with Connections(timeout_s=paced(1.0)) as connections:
-            assert refusal(connections, of).outcome == Outcome.TIMEOUT
+            assert refusal(connections, of).outcome == FactOutcome.TIMEOUT
         with Connections(config=str(config)) as connections:
-            assert look_remote(connections, msgspec.structs.replace(of, access=by)).disk.outcome is Outcome.ABSENT
+            assert (
+                read_remote_host(connections, msgspec.structs.replace(of, access=by)).disk.outcome is FactOutcome.ABSENT
+            )
             command = f"ssh -F {config} -W %h:%p two"
             proxied = msgspec.structs.replace(by, options=(("ProxyCommand", command), *of.access.options))
-            assert look_remote(connections, msgspec.structs.replace(of, access=proxied)).disk.outcome is Outcome.ABSENT
+            assert (
+                read_remote_host(connections, msgspec.structs.replace(of, access=proxied)).disk.outcome
+                is FactOutcome.ABSENT
+            )
     finally:
         last.heal()
 
@@ -253,8 +258,8 @@ def test_a_partition_of_the_jump_host_and_of_the_host(shared_machines: Machines,
         assert asked(hosts[0]) == []
         last.partition()
         try:
-            assert refusal(connections, hosts[0]).outcome == Outcome.TIMEOUT
-            assert refusal(connections, hosts[0]).outcome == Outcome.TIMEOUT
+            assert refusal(connections, hosts[0]).outcome == FactOutcome.TIMEOUT
+            assert refusal(connections, hosts[0]).outcome == FactOutcome.TIMEOUT
             assert asked(hosts[1]) == []
             assert logins() == before + 1
         finally:
@@ -263,7 +268,7 @@ def test_a_partition_of_the_jump_host_and_of_the_host(shared_machines: Machines,
         jump.partition()
         try:
             for of in hosts:
-                assert refusal(connections, of).outcome == Outcome.TIMEOUT
+                assert refusal(connections, of).outcome == FactOutcome.TIMEOUT
         finally:
             jump.heal()
         assert [asked(of) for of in hosts] == [[], []]
@@ -277,8 +282,8 @@ def test_a_partition_of_an_open_connection_times_out(shared_machines: Machines) 
         machine.partition()
         try:
             began = time.monotonic()
-            assert refusal(connections, of).outcome == Outcome.TIMEOUT
-            assert refusal(connections, of).outcome == Outcome.TIMEOUT
+            assert refusal(connections, of).outcome == FactOutcome.TIMEOUT
+            assert refusal(connections, of).outcome == FactOutcome.TIMEOUT
             assert in_time(time.monotonic() - began, 4)
         finally:
             machine.heal()
@@ -293,12 +298,12 @@ def test_a_power_cut_truncates_the_answer(make_machines: MakeMachines) -> None:
         asked = pool.submit(refusal, connections, of, WAIT)
         until(lambda: "python3 -I -S -" in machine.shell("ps ax -o args || true"))
         machine.power_cut()
-        assert asked.result(15).outcome == Outcome.TRUNCATED
-        assert refusal(connections, of, timeout_s=paced(1.0)).outcome in (Outcome.REFUSED, Outcome.TIMEOUT)
+        assert asked.result(15).outcome == FactOutcome.TRUNCATED
+        assert refusal(connections, of, timeout_s=paced(1.0)).outcome in (FactOutcome.REFUSED, FactOutcome.TIMEOUT)
         machine.power_on()
-        assert look_remote(connections, of).disk.outcome is Outcome.ABSENT
+        assert read_remote_host(connections, of).disk.outcome is FactOutcome.ABSENT
         machine.reboot()
-        assert look_remote(connections, of).disk.outcome is Outcome.ABSENT
+        assert read_remote_host(connections, of).disk.outcome is FactOutcome.ABSENT
 
 
 def test_parallel_reads_share_one_connection(shared_machines: Machines) -> None:
@@ -306,9 +311,9 @@ def test_parallel_reads_share_one_connection(shared_machines: Machines) -> None:
     of = host(shared_machines, shared_machines[1])
     begin = threading.Barrier(8)
 
-    def look(connections: Connections) -> Outcome:
+    def look(connections: Connections) -> FactOutcome:
         begin.wait(10)
-        return look_remote(connections, of).disk.outcome
+        return read_remote_host(connections, of).disk.outcome
 
     with Connections() as connections, ThreadPoolExecutor(8) as pool:
-        assert set(pool.map(look, [connections] * 8)) == {Outcome.ABSENT}
+        assert set(pool.map(look, [connections] * 8)) == {FactOutcome.ABSENT}

@@ -14,7 +14,7 @@ import pytest
 from tests.hosts.machines import Machine, MachineFailed, Machines
 from tests.hosts.test_ssh import host, refusal
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.host.remote import read_remote
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/security.md"
@@ -46,11 +46,11 @@ def test_the_documented_sudoers_lines_work(shared_machines: Machines, connection
         assert "NOPASSWD" in refusal(connections, whom).remedy, "without a line nothing"
 
         allow(machine, LOOKS)
-        assert read_remote(connections, whom).outcome is Outcome.ABSENT, "it was looked, and nothing lies there"
+        assert read_remote(connections, whom).outcome is FactOutcome.ABSENT, "it was looked, and nothing lies there"
         assert by_ansible(shared_machines, machine, tmp_path).returncode, "who looks changes nothing by Ansible"
 
         allow(machine, CHANGES)
-        assert read_remote(connections, whom).outcome is Outcome.ABSENT
+        assert read_remote(connections, whom).outcome is FactOutcome.ABSENT
         done = by_ansible(shared_machines, machine, tmp_path)
         assert done.returncode == 0 and done.stdout.splitlines()[-1] == "root", done.stdout + done.stderr
         for other in ("id", "python3 -c 1", "-u ops sh -c id"):

@@ -17,7 +17,7 @@ from tests.pace import patient
 from tests.real.driver import at_pace, lists_on_disk, mode, wait_for
 from tests.simulation.language.script import Fault, Operator, ScriptError, Setup, number_of
 from tests.simulation.language.stage import Listener
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import CommandOutcome
 from zkprov.engine.journal.events import Event
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import outage
@@ -88,7 +88,7 @@ class LabStage:
             wait_for(lambda: all(map(mode, self.lab.founders)), what="a whole ensemble")
         raise ScriptError(f"{wanted} does not become the leader of a lab")
 
-    def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> Outcome:
+    def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> CommandOutcome:
         self._commands += 1
         printed = self._folder / f"{self._commands}.txt"
         environment = os.environ | {
@@ -108,7 +108,7 @@ class LabStage:
                 cwd=ROOT,
                 pass_fds=[theirs.fileno()],
             )
-        outcome = Outcome(tuple(words), render=printed.read_text)
+        outcome = CommandOutcome(tuple(words), render=printed.read_text)
         running = RealCommand(process, ours)
         with ours:
             try:
@@ -152,7 +152,7 @@ class RealCommand:
     def interrupt(self) -> None:
         self._process.send_signal(signal.SIGINT)
 
-    def follow(self, outcome: Outcome, listener: Listener) -> None:
+    def follow(self, outcome: CommandOutcome, listener: Listener) -> None:
         """Add to `outcome` what the process reports, until it ends."""
         began = time.monotonic()
         times = list(listener.times)
@@ -164,7 +164,7 @@ class RealCommand:
             elif self._child.poll(POLL_S):
                 self._receive(outcome, listener)
 
-    def _receive(self, outcome: Outcome, listener: Listener) -> None:
+    def _receive(self, outcome: CommandOutcome, listener: Listener) -> None:
         try:
             value = self._child.recv()
         except (EOFError, ConnectionError):

@@ -20,7 +20,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import running_servers
 from zkprov.inventory.read import read_auth, read_inventory
 from zkprov.lab import ports
-from zkprov.lab.asked import make_or_open
+from zkprov.lab.asked import open_or_create
 from zkprov.lab.fleet import default_lab
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import freeze, kill, make_outage, thaw, wipe
@@ -187,7 +187,7 @@ def test_up_killed_at_any_moment_is_finished_by_up_or_removed_by_down(make_lab, 
         command.send_signal(signal.SIGKILL)
         command.wait()
         if i % 2:
-            lab = make_or_open(name, servers=2, release=None, tick_ms=None)
+            lab = open_or_create(name, servers=2, release=None, tick_ms=None)
             lab.up()
             assert sorted(modes(lab, 1, 2)) == ["follower", "leader"]
         for lab in Lab.list():
@@ -254,12 +254,12 @@ def test_the_command_says_where_everything_is(make_lab, lab_home: Path) -> None:
 def test_a_lab_that_differs_from_what_is_asked_is_refused(make_lab) -> None:
     lab = make_lab(1, start=False)
     with pytest.raises(BadInput, match=r"--servers: the lab 'lab1' exists with 1, not 5"):
-        make_or_open(lab.name, servers=5, release=None, tick_ms=None)
+        open_or_create(lab.name, servers=5, release=None, tick_ms=None)
     with pytest.raises(BadInput, match="--release"):
-        make_or_open(lab.name, servers=1, release="3.8.6", tick_ms=None)
+        open_or_create(lab.name, servers=1, release="3.8.6", tick_ms=None)
     with pytest.raises(BadInput, match="exists with a dynamic start, not a static start"):
-        make_or_open(lab.name, servers=None, release=None, tick_ms=None, static=True)
-    assert make_or_open(lab.name, servers=1, release=None, tick_ms=None).folder == lab.folder
+        open_or_create(lab.name, servers=None, release=None, tick_ms=None, static=True)
+    assert open_or_create(lab.name, servers=1, release=None, tick_ms=None).folder == lab.folder
     with pytest.raises(BadInput, match="already"):
         Lab.create(lab.name, 1)
 

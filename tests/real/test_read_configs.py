@@ -16,7 +16,7 @@ from zkprov.lab.download import CheckedResolver
 from zkprov.lab.home import cache_home
 from zkprov.lab.provision import java, provision
 from zkprov.model.cluster.members import Members
-from zkprov.model.config.dynamic_config import read_list
+from zkprov.model.config.dynamic_config import read_members
 from zkprov.model.config.java_properties import scan
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
@@ -76,7 +76,7 @@ def zookeeper(software: None, tmp_path_factory: pytest.TempPathFactory) -> Read:
             name, verdict, *more = line.split("\t")
             if verdict == "starts":
                 try:
-                    members = read_list(scan(more[1].replace("\v", "\n"), name), name)
+                    members = read_members(scan(more[1].replace("\v", "\n"), name), name)
                 except BadInput as bad:
                     # zkprov refuses a weight that nobody can vote with; see `model.config.dynamic_config`
                     assert "no participant" in bad.problem, bad

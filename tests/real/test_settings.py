@@ -29,7 +29,7 @@ from zkprov.lab.outage import kill
 from zkprov.lab.sasl import SaslUse
 from zkprov.model.cluster.members import Seat
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("settings"), pytest.mark.timeout(400)]
 
@@ -274,7 +274,11 @@ def test_only_hosts_of_the_inventory_get_the_password(make_lab: MakeLab, tmp_pat
     inventory = read_inventory(str(zkprov.inventory))
     with Ensemble(msgspec.structs.replace(inventory, hosts=inventory.hosts[:2]), timeout_s=10) as ensemble:
         outcomes = {facts.client: facts.config.outcome for facts in ensemble.survey().servers}
-    assert [outcomes[host.client] for host in zkprov.lab.founders] == [Outcome.OK, Outcome.OK, Outcome.DENIED]
+    assert [outcomes[host.client] for host in zkprov.lab.founders] == [
+        FactOutcome.OK,
+        FactOutcome.OK,
+        FactOutcome.DENIED,
+    ]
 
 
 @pytest.mark.matrix(keep=1, of="settings")

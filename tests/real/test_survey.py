@@ -18,7 +18,7 @@ from tests.pace import in_time, paced, patient
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import freeze, kill, thaw
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Fact, Mode, Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts, Survey
 from zkprov.observe import znodes
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.sessions import Sessions
@@ -86,9 +86,9 @@ def test_every_fact_of_three_servers_is_read_and_they_agree(make_lab, client) ->
     for server in survey.servers:
         for name in QUESTIONS:
             fact: Fact[object] = getattr(server, name)
-            assert fact.outcome is Outcome.OK, fact
+            assert fact.outcome is FactOutcome.OK, fact
             assert 0 < fact.at < 3
-        assert server.ledger.outcome is Outcome.ABSENT
+        assert server.ledger.outcome is FactOutcome.ABSENT
         assert server.serving and server.up
     first, *_ = survey.servers
     assert [s.id for s in survey.servers] == [1, 2, 3]
@@ -127,7 +127,7 @@ def test_a_frozen_server_is_late_and_the_others_are_not(make_lab) -> None:
         for server in survey.servers:
             late = server.name == f"zk{frozen}"
             asked = [getattr(server, name) for name in QUESTIONS if name != "disk"]
-            assert {f.outcome for f in asked} == {Outcome.TIMEOUT if late else Outcome.OK}, asked
+            assert {f.outcome for f in asked} == {FactOutcome.TIMEOUT if late else FactOutcome.OK}, asked
             assert server.disk.value is not None
             assert server.serving is not late
         thaw(lab, frozen)
@@ -142,17 +142,19 @@ def test_without_a_quorum_the_last_server_is_up_but_not_serving(make_lab) -> Non
     def told(survey: Survey) -> bool:
         # a server that was killed a moment ago may still have taken a connection
         answers = [{x.srvr.outcome, x.config.outcome, x.zabstate.outcome} for x in survey.servers[1:]]
-        return survey.servers[0].srvr.outcome is Outcome.NOT_SERVING and Outcome.TRUNCATED not in set().union(*answers)
+        return survey.servers[0].srvr.outcome is FactOutcome.NOT_SERVING and FactOutcome.TRUNCATED not in set().union(
+            *answers
+        )
 
     survey = await_survey(lambda: look(lab), told)
     last, *gone = survey.servers
     assert {last.config.outcome, last.identity.outcome, last.mntr.outcome, last.zabstate.outcome} == {
-        Outcome.NOT_SERVING
+        FactOutcome.NOT_SERVING
     }
     assert last.up and not last.serving
     assert last.id == 1  # by its disk
     for server in gone:
-        assert {server.srvr.outcome, server.config.outcome, server.zabstate.outcome} == {Outcome.REFUSED}
+        assert {server.srvr.outcome, server.config.outcome, server.zabstate.outcome} == {FactOutcome.REFUSED}
         assert server.disk.value is not None
 
 
@@ -167,8 +169,8 @@ def test_one_address_finds_all_servers_with_only_srvr_allowed(make_lab) -> None:
     assert {s.id for s in survey.servers} == {1, 2, 3}, "the asked one's id too is known by the list"
     assert [s.known_as for s in survey.servers[1:]] == [(f"named by {first.client}",)] * 2
     for server in survey.servers:
-        assert {server.mntr.outcome, server.conf.outcome, server.cons.outcome} == {Outcome.CLOSED}
-        assert {server.zabstate.outcome, server.disk.outcome} == {Outcome.NOT_ASKED}
+        assert {server.mntr.outcome, server.conf.outcome, server.cons.outcome} == {FactOutcome.CLOSED}
+        assert {server.zabstate.outcome, server.disk.outcome} == {FactOutcome.NOT_ASKED}
 
 
 @contextlib.contextmanager
@@ -224,7 +226,7 @@ def test_with_no_four_letter_word_allowed_a_session_shows_that_a_server_serves(m
             lambda s: s.servers[0].config.value is not None,
         )
     (server,) = survey.servers
-    assert {getattr(server, word).outcome for word in ("srvr", "mntr", "conf", "cons")} == {Outcome.CLOSED}
+    assert {getattr(server, word).outcome for word in ("srvr", "mntr", "conf", "cons")} == {FactOutcome.CLOSED}
     assert server.serving and server.up
 
 

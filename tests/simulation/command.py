@@ -14,7 +14,7 @@ from tests.simulation.edges.machines import SimulatedMachines
 from tests.simulation.edges.servers import SimulatedServers
 from tests.simulation.edges.tasks import SequentialTasks
 from tests.simulation.journal import JournalFile, SimulatedJournal
-from tests.simulation.outcome import Outcome, from_command_on
+from tests.simulation.outcome import CommandOutcome, from_command_on
 from tests.simulation.process import Killed, Process
 from tests.simulation.transcript import Transcript
 from tests.simulation.world.build import inventory_of
@@ -39,7 +39,7 @@ OUTSIDE_OPTIONS = frozenset({"--connect", "--all", "--limit", "--notify"})
 EXPECTED = (ZkprovError, click.ClickException, click.Abort, KeyboardInterrupt)
 
 
-def run(process: Process, journal: JournalFile, line: str | Sequence[str]) -> Outcome:
+def run(process: Process, journal: JournalFile, line: str | Sequence[str]) -> CommandOutcome:
     """Run `zkprov LINE` until the process ends. Raises any exception that zkprov does not expect."""
     return SimulatedCommand(process, journal, line).run()
 
@@ -66,11 +66,11 @@ class SimulatedCommand(Surroundings):
         self._journal = journal
         self._inventory = inventory
         self._transcript = Transcript()
-        self._outcome = Outcome(words, render=self._transcript.text)
+        self._outcome = CommandOutcome(words, render=self._transcript.text)
         self._handles_signal = False
         self._is_unwinding = False
 
-    def run(self) -> Outcome:
+    def run(self) -> CommandOutcome:
         self.process.watchers.append(lambda _: self._raise_if_interrupted())
         try:
             with self._transcript.recording(), hidden(), suppress(Killed):

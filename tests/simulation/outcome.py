@@ -31,7 +31,7 @@ def from_command_on(words: Sequence[str]) -> tuple[str, ...]:
 
 
 @dataclass
-class Outcome:
+class CommandOutcome:
     """`words`: the arguments after `zkprov`. `exit_code`: None if the process was killed.
 
     `shown`: the values that the command printed, in order. `render`: returns what it printed.

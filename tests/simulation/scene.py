@@ -13,7 +13,7 @@ from tests.simulation.journal import SimulatedJournal
 from tests.simulation.language.script import Action, Command, Fault, Operator, parse
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.language.stage import Running
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import CommandOutcome
 from tests.simulation.process import Process
 from tests.simulation.world.build import ENSEMBLE
 from tests.simulation.world.machine import Machine
@@ -50,7 +50,7 @@ class Scene:
     def __getitem__(self, name: str) -> Machine:
         return self.world.machines[name]
 
-    def play(self, *lines: str, at: Mapping[str, Happening] | None = None) -> Outcome:
+    def play(self, *lines: str, at: Mapping[str, Happening] | None = None) -> CommandOutcome:
         """Returns the outcome of the last command.
 
         `at`: point → what happens there in the last line's command, for things that the language has no word for
@@ -62,7 +62,7 @@ class Scene:
             (trigger,) = parse(["healthy 1", "status", f"at {point}: kill"]).actions[0].triggers
             actions[-1] = replace(command, triggers=(*command.triggers, replace(trigger, actions=(happening,))))
         self._do(actions)
-        return self.last if self._player.outcomes else Outcome(())
+        return self.last if self._player.outcomes else CommandOutcome(())
 
     def _do(self, actions: list[Action]) -> None:
         for action in actions:
@@ -70,7 +70,7 @@ class Scene:
         assert "never reached" not in "".join(self._player.lines), (self._player.lines, self.last)
 
     @property
-    def last(self) -> Outcome:
+    def last(self) -> CommandOutcome:
         return self._player.outcomes[-1]
 
     @property

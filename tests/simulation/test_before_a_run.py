@@ -17,10 +17,10 @@ from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.engine.admission.staleness import already_applied, check_same_sources, check_unchanged
 from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.ensemble.ledger.store import RunDocument
-from zkprov.ensemble.surveys.other_runs import LOOKS, plan_between_runs, wait_for_others
+from zkprov.ensemble.surveys.other_runs import MOST_RETRIES, plan_between_runs, wait_for_others
 from zkprov.model.errors import BadInput, StaleError
-from zkprov.model.survey.facts import Outcome
-from zkprov.operations.heal.request import look_at_sides
+from zkprov.model.survey.facts import FactOutcome
+from zkprov.operations.heal.request import survey_sides
 from zkprov.operations.registry import traits_of
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Restarted
@@ -46,14 +46,14 @@ def test_heal_surveys_a_side_again_that_has_just_lost_its_leader():
     before = outage().without(4, 6, 7).having(5, disk=disk_of(5, members(range(1, 8), version=0)))
     parts = Parts(Scene("healthy 5"), inventory=inventory(9), machines=AskedMachines)
     parts.servers.script = [before.without(5).survey, before.looking(5).survey]
-    look_at_sides(parts.ensemble)
+    survey_sides(parts.ensemble)
     assert (len(parts.servers.taken), parts.machines.asked) == (3, ["zk5"])
 
 
 def test_heal_does_not_survey_for_ever_while_a_server_comes_and_goes():
     parts = Parts(inventory=inventory(9))
     parts.servers.script = [healthy(3).survey, healthy(3).looking(1).survey] * 20
-    assert look_at_sides(parts.ensemble) is None
+    assert survey_sides(parts.ensemble) is None
     assert len(parts.servers.taken) < 20
 
 
@@ -101,7 +101,7 @@ def test_a_command_waits_for_other_runs_no_longer_than_its_limit():
         # another run begins during each plan
         (["refused"] * 9 + ["planned"], [True] * 10, 10),
         # there is no other run, and the ensemble stays unhealthy
-        (["refused"] * 20, [False] * 20, 1 + LOOKS),
+        (["refused"] * 20, [False] * 20, 1 + MOST_RETRIES),
     ],
 )
 def test_a_plan_that_another_run_makes_stale_is_made_again(made, others, plans):
@@ -229,7 +229,7 @@ def confirmed(parts: Parts, made: FakeSurvey) -> dict[int, int]:
     return {number: entry.confirmed for number, entry in truth.ledger(parts.world).members.items()}
 
 
-@pytest.mark.parametrize("disk", [Outcome.DENIED, OLDER], ids=["not read", "older"])
+@pytest.mark.parametrize("disk", [FactOutcome.DENIED, OLDER], ids=["not read", "older"])
 def test_the_first_entries_confirm_only_what_the_disks_show(disk):
     version = healthy(3).live.version
     assert confirmed(Parts(), healthy(3).having(2, disk=disk)) == {1: version, 2: 0, 3: version}

@@ -51,7 +51,7 @@ class Operator:
         live = self.ledger.live()
         return self.ledger.ensure(live, live.voters, {}, 900.0, confirmed=live.voters)
 
-    def add_observer(self) -> reconfig.Outcome:
+    def add_observer(self) -> reconfig.ReconfigReply:
         (joiner,) = config_of([add_spare(self.world, 4)]).servers
         return reconfig.join(self.client, joiner.with_role(Role.OBSERVER), self.ledger.live(), clock=self.process.clock)
 

@@ -39,17 +39,17 @@ def test_samples_are_an_interval_apart():
 def test_a_kept_survey_is_the_first_sample_and_is_used_once():
     parts = Parts()
     gates = gates_of(parts)
-    gates.keep(gates.look())
+    gates.keep(gates.take_survey())
     gates.wait_until_passed(samples=3)
     assert len(parts.servers.taken) == 3
-    gates.keep(gates.look())
+    gates.keep(gates.take_survey())
     assert gates.health().topology.survey is not gates.health().topology.survey
 
 
 def test_a_survey_that_was_kept_too_long_is_not_judged():
     parts = Parts()
     gates = gates_of(parts)
-    kept = gates.look()
+    kept = gates.take_survey()
     gates.keep(kept)
     parts.world.advance(KEPT_S + 0.01)
     assert gates.wait_until_passed().topology.survey is not kept

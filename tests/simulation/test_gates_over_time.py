@@ -81,7 +81,7 @@ def test_the_time_limit_grows_with_the_data() -> None:
     parts = Parts()
     parts.servers.script = [healthy(3).holding(2_000_000).down(1).survey]
     gates = gates_of(parts, step_timeout_s=1.0)
-    gates.look()
+    gates.take_survey()
     with pytest.raises(GateFailed) as caught:
         gates.wait_until_passed()
     limit_s = 1.0 + time_for_data_s(parts.ensemble.surveys.data_size())

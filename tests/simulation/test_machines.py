@@ -28,7 +28,7 @@ from zkprov.model.errors import InterruptedRun, NotHealthyError, NotSwitchable, 
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartChange
 from zkprov.model.repair.backup import BackupInfo
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 RUN = "aaaaaa"
 
@@ -78,7 +78,7 @@ def test_an_unreachable_host_costs_time_and_is_not_changed(world: World) -> None
         host.service.stop(STOP_S)
     assert world.now > began + 1
     assert world.machines["zk1"].server is not None
-    assert read_disk(world, host.host).outcome is Outcome.TIMEOUT
+    assert read_disk(world, host.host).outcome is FactOutcome.TIMEOUT
 
 
 def test_an_attempt_that_lost_the_fence_neither_stops_nor_starts(world: World) -> None:
@@ -126,7 +126,7 @@ def test_the_disk_follows_edits_stops_and_wipes(world: World) -> None:
 
 def test_a_spare_is_empty_and_starts_only_after_its_installation(world: World) -> None:
     entry = add_spare(world, 4).host
-    assert read_disk(world, entry).outcome is Outcome.ABSENT
+    assert read_disk(world, entry).outcome is FactOutcome.ABSENT
     host = fenced(world, "zk4")
     machines = SimulatedMachines(Process(world))
     with pytest.raises(NotHealthyError, match="no unit"):
@@ -136,7 +136,7 @@ def test_a_spare_is_empty_and_starts_only_after_its_installation(world: World) -
     assert (there.current, there.unit.path) == (entry.release, unit_path(entry))
     host.new_server.configure_and_start({"zoo.cfg": "dynamicConfigFile=/missing\n"}, FenceHolder(RUN))
     assert not host.service.is_active()
-    assert "/missing" in machines.first_failure(entry, 10).said
+    assert "/missing" in machines.first_failure(entry, 10).messages
 
 
 def test_a_switched_release_runs_after_the_next_start(world: World) -> None:

@@ -22,8 +22,8 @@ from zkprov.model.errors import InterruptedRun
 from zkprov.model.host.disk_facts import ProcessFacts
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.dependents import Watch
-from zkprov.model.survey.client_look import ClientLook
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.client_look import ClientSurvey
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.plan import Options
 from zkprov.plan.step import Step, StepKind
 
@@ -33,7 +33,7 @@ LARGE = DataSize(znodes=1_000_000, bytes=400 * MB)
 
 # -- a server that starts
 
-Course = Callable[[float], tuple[Outcome, int | None]]
+Course = Callable[[float], tuple[FactOutcome, int | None]]
 """Seconds since the start → the outcome of `srvr`, and the bytes that the process has read."""
 
 
@@ -56,7 +56,7 @@ class Start(Parts):
 
     def _probe(self, name):
         outcome, _ = self._course(self.elapsed_s)
-        return healthy(3).servers[0] if outcome is Outcome.OK else facts(name, None, srvr=outcome)
+        return healthy(3).servers[0] if outcome is FactOutcome.OK else facts(name, None, srvr=outcome)
 
     def _read_disk(self, name):
         _, bytes_read = self._course(self.elapsed_s)
@@ -79,7 +79,7 @@ def test_only_large_data_adds_to_the_limit():
 
 def test_a_server_may_load_and_receive_for_longer_than_the_limit():
     def course(time_s):
-        outcome = Outcome.TIMEOUT if time_s < 188 else Outcome.NOT_SERVING if time_s < 376 else Outcome.OK
+        outcome = FactOutcome.TIMEOUT if time_s < 188 else FactOutcome.NOT_SERVING if time_s < 376 else FactOutcome.OK
         return outcome, int(time_s * 2.5 * MB)
 
     start = Start(LARGE, course)
@@ -95,7 +95,7 @@ def test_a_server_may_load_and_receive_for_longer_than_the_limit():
 @pytest.mark.parametrize("bytes_read", [5 * MB, None])
 def test_without_progress_the_limit_ends_the_wait(bytes_read):
     with pytest.raises(GateFailed, match=r"zk1 does not serve after 6\d s: it is still joining the leader") as failed:
-        Start(SMALL, lambda _: (Outcome.NOT_SERVING, bytes_read)).wait()
+        Start(SMALL, lambda _: (FactOutcome.NOT_SERVING, bytes_read)).wait()
     assert failed.value.more_time_helps
     assert failed.value.limit.longer_option == "--step-timeout 5m"
 
@@ -103,7 +103,7 @@ def test_without_progress_the_limit_ends_the_wait(bytes_read):
 @pytest.mark.parametrize("bytes_per_s", [100 * MB, 50_000])
 @pytest.mark.parametrize(
     "outcome",
-    [Outcome.NOT_SERVING, Outcome.TIMEOUT, Outcome.REFUSED],
+    [FactOutcome.NOT_SERVING, FactOutcome.TIMEOUT, FactOutcome.REFUSED],
     ids=["its sync fails again and again", "it follows behind a firewall", "it follows at another port"],
 )
 def test_a_server_that_never_stops_reading_is_not_awaited_for_ever(outcome, bytes_per_s):
@@ -115,7 +115,7 @@ def test_a_server_that_never_stops_reading_is_not_awaited_for_ever(outcome, byte
 
 def test_a_sync_that_can_never_succeed_is_not_awaited():
     """Each attempt reads a part of the snapshot, which looks like progress."""
-    start = Start(SMALL, lambda time_s: (Outcome.NOT_SERVING, int(time_s * 2 * MB)))
+    start = Start(SMALL, lambda time_s: (FactOutcome.NOT_SERVING, int(time_s * 2 * MB)))
     said = "Unreasonable length = 3000000"
     start.machines.failure = ServerFailure(said, FailureKind.TOO_LARGE, times=3, is_recent=True)
     with pytest.raises(GateFailed, match="zk1 runs, but cannot serve") as failed:
@@ -175,7 +175,7 @@ EMPTY = look({}, (KAFKA, state()))
 class ServersWithClients(ScriptedServers):
     """The world's clients have no sessions, so they are given."""
 
-    clients: Callable[[], ClientLook]
+    clients: Callable[[], ClientSurvey]
 
     def look_at_clients(self, *_):
         return self.clients()
@@ -184,7 +184,7 @@ class ServersWithClients(ScriptedServers):
 class Stop(Parts):
     """A run that has just stopped zk3. `later`: seconds since then → the look at the clients."""
 
-    def __init__(self, first: ClientLook, later: Callable[[float], ClientLook]) -> None:
+    def __init__(self, first: ClientSurvey, later: Callable[[float], ClientSurvey]) -> None:
         super().__init__(servers=ServersWithClients)
         self.watch = ClientWatch(self.run(PLAN))
         self.servers.clients = lambda: first

@@ -18,7 +18,7 @@ from zkprov.engine.steps.undo import config_line_of
 from zkprov.model.cluster.members import Seat
 from zkprov.model.cluster.server import ClientAddress, Role
 from zkprov.model.errors import InterruptedRun, StaleError
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.registry import HANDLERS
 from zkprov.plan.kinds import PlanKind
 
@@ -177,7 +177,7 @@ class HostWithHook(SimulatedHost):
 
 class UnreadDisks(ChosenMachines):
     def disk_reader(self):
-        return lambda host: Fact(f"disk@{host.name}", Outcome.DENIED)
+        return lambda host: Fact(f"disk@{host.name}", FactOutcome.DENIED)
 
 
 def test_the_quorum_is_checked_again_after_the_hook_before_a_stop():

@@ -195,7 +195,7 @@ def test_a_signal_to_a_refused_process_does_not_end_the_running_run():
 def test_the_journal_has_the_order_of_restarts_after_a_change_of_the_leader(end):
     new_leader = "after step 4: crash zk3; wait 3s; start zk3; wait 3s"
     scene = Scene(*DOWNGRADING, new_leader, f"at after switch zk3: {end}")
-    record, step = Parts(scene).journal.step_in_hand(ENSEMBLE)
+    record, step = Parts(scene).journal.current_step(ENSEMBLE)
     assert [step.server for step in record.plan.steps if step.kind == "restart"] == [1, 3, 2]
     assert step.server == 3
     assert same_change(record.plan, scene.last.plan)

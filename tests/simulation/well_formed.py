@@ -6,7 +6,7 @@ import re
 
 import msgspec
 
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import CommandOutcome
 from zkprov.engine.journal.result import Result
 
 _LEADER = {"leader": int | None, "epoch": int | None, "config": str | None}
@@ -28,7 +28,7 @@ KEYS: dict[str, dict[str, object]] = {
 _MISSING_VALUE = re.compile(r"\bNone\b")
 
 
-def check_well_formed(outcome: Outcome) -> None:
+def check_well_formed(outcome: CommandOutcome) -> None:
     for event in outcome.events:
         assert re.fullmatch(r"[a-z][a-z._-]*", event.kind), event
         assert isinstance(event.step, int), event

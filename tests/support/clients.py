@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
-from zkprov.model.survey.client_look import ClientLook, Connected
+from zkprov.model.survey.client_look import ClientSurvey, Connected
 from zkprov.observe.dependents import addresses_in
 
 
@@ -24,8 +24,8 @@ def state(members=None, single=None, *, folders=(), vacant=(), **more) -> Depend
     )
 
 
-def look(servers: dict[int, str], *systems, expired: int | None = 0, hosts=None, **more) -> ClientLook:
+def look(servers: dict[int, str], *systems, expired: int | None = 0, hosts=None, **more) -> ClientSurvey:
     """`servers`: session → its server. Each session comes from its own host, unless `hosts` names one. zk1 leads."""
     sessions = {s: Connected(server, (hosts or {}).get(s, f"10.0.0.{s}"), 18.0) for s, server in servers.items()}
     counters = {} if expired is None else {"zk1": expired}
-    return ClientLook(sessions, systems=systems, expired=counters, leader="zk1", **more)
+    return ClientSurvey(sessions, systems=systems, expired=counters, leader="zk1", **more)

@@ -18,7 +18,7 @@ from zkprov.checks.verdict import GateResult, Purpose
 from zkprov.model.host.certificates import tls_settings
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.observe.host.files import LocalFiles
-from zkprov.observe.host.key_stores import stores_of, wished_stores
+from zkprov.observe.host.key_stores import inventory_stores, stores_of
 
 CA = Authority()
 OTHER = Authority("another CA")
@@ -75,7 +75,7 @@ class Hosts:
         """4 wants in, with `more` settings."""
         settings = {**self.settings(4, **odd), **more}
         one = host(4, settings=settings)
-        return joiner_certificates(made.topology, one, server(4), wished_stores(one))
+        return joiner_certificates(made.topology, one, server(4), inventory_stores(one))
 
 
 @pytest.fixture

@@ -16,16 +16,16 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, ServerAddress
 from zkprov.model.config.jvm_flags import Flags
-from zkprov.model.host.disk_facts import Disk, DiskSpace, ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk, DiskSpace
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.survey.facts import (
     Conf,
     Digests,
     Fact,
+    FactOutcome,
     Identity,
     LeaderView,
     Mode,
-    Outcome,
     ServerFacts,
     Srvr,
     Survey,
@@ -66,12 +66,12 @@ def members(ids: Iterable[int], observers: Iterable[int] = (), version: int = VE
 
 
 def found(name: str, value: Any, at: float = 0.0) -> Fact[Any]:
-    """A fact that came out well; a `Fact` or an `Outcome` stands for itself."""
+    """A fact that came out well; a `Fact` or an `FactOutcome` stands for itself."""
     if isinstance(value, Fact):
         return value
-    if isinstance(value, Outcome):
+    if isinstance(value, FactOutcome):
         return Fact(name, value, at=at)
-    return Fact(name, Outcome.OK, value, at=at)
+    return Fact(name, FactOutcome.OK, value, at=at)
 
 
 def facts(name: str, client: HostPort | None, **values: Any) -> ServerFacts:
@@ -86,8 +86,8 @@ def disk_of(server_id: int, acting: Members, following: Members | None = None, *
     return Disk(
         server_id,
         more.pop("settings", SETTINGS),
-        ListOnDisk(acting, place),
-        ListOnDisk(following, "/etc/zookeeper/zoo.cfg.dynamic.next") if following else None,
+        ConfigOnDisk(acting, place),
+        ConfigOnDisk(following, "/etc/zookeeper/zoo.cfg.dynamic.next") if following else None,
         has_data=more.pop("has_data", True),
         active=more.pop("active", True),
         disk_id=more.pop("disk_id", f"disk-{server_id}"),
@@ -104,7 +104,7 @@ def serving(
     leader: int,
     *,
     zxid: int = ZXID,
-    identity: Identity | Outcome = OURS,
+    identity: Identity | FactOutcome = OURS,
     name: str = "",
     host: str = "",
     known_as: tuple[str, ...] = ("inventory",),
@@ -132,7 +132,7 @@ def serving(
         hash=Digests({ZXID - 33: 0xD16E57}),
         config=live,
         identity=identity,
-        ledger=Outcome.ABSENT,
+        ledger=FactOutcome.ABSENT,
         disk=disk_of(server_id, live),
     )
 
@@ -155,14 +155,14 @@ class FakeSurvey(msgspec.Struct, frozen=True):
 
     def down(self, *ids: int, disk: bool = False) -> FakeSurvey:
         """Nothing listens there. `disk`: its files can still be read."""
-        return self._silent(ids, Outcome.REFUSED, disk)
+        return self._silent(ids, FactOutcome.REFUSED, disk)
 
     def paused(self, *ids: int) -> FakeSurvey:
-        return self._silent(ids, Outcome.TIMEOUT, True)
+        return self._silent(ids, FactOutcome.TIMEOUT, True)
 
     def refusing(self, *ids: int) -> FakeSurvey:
         """These do not trust us: they are up, and tell us nothing. Their files are read all the same."""
-        return self._silent(ids, Outcome.DENIED, disk=True)
+        return self._silent(ids, FactOutcome.DENIED, disk=True)
 
     def without(self, *ids: int) -> FakeSurvey:
         """Not asked at all."""
@@ -179,8 +179,8 @@ class FakeSurvey(msgspec.Struct, frozen=True):
                     name,
                     HostPort(f"10.0.0.{name.removeprefix('zk')}", 2181),
                     known_as=("inventory",),
-                    **dict.fromkeys(NAMES, Outcome.REFUSED),
-                    disk=Outcome.ABSENT,
+                    **dict.fromkeys(NAMES, FactOutcome.REFUSED),
+                    disk=FactOutcome.ABSENT,
                 )
                 for name in names
             )
@@ -190,17 +190,17 @@ class FakeSurvey(msgspec.Struct, frozen=True):
         """Runs, and has no quorum."""
         made = self
         for i in ids:
-            words = dict.fromkeys((*WORDS, *SESSION), Outcome.NOT_SERVING)
+            words = dict.fromkeys((*WORDS, *SESSION), FactOutcome.NOT_SERVING)
             made = made.having(i, **words, leader=None, hash=None, zabstate=ZabState(i, True, 7, ZXID, "ELECTION"))
         return made
 
     def read_only(self, *ids: int) -> FakeSurvey:
         """Has no quorum, and serves readers: `mntr` and `cons` answer, and no session of zkprov opens."""
         made = self.looking(*ids)
-        srvr = Fact("srvr", Outcome.NOT_SERVING, detail="read-only mode: it has no quorum")
+        srvr = Fact("srvr", FactOutcome.NOT_SERVING, detail="read-only mode: it has no quorum")
         mntr = {"zk_version": "3.9.5", "zk_server_state": "read-only"}
         for i in ids:
-            made = made.having(i, srvr=srvr, mntr=mntr, cons=(), zabstate=Outcome.NOT_SERVING)
+            made = made.having(i, srvr=srvr, mntr=mntr, cons=(), zabstate=FactOutcome.NOT_SERVING)
         return made
 
     def served_by(self, observer: int, master: int) -> FakeSurvey:
@@ -243,7 +243,7 @@ class FakeSurvey(msgspec.Struct, frozen=True):
         return self._with(
             tuple(
                 msgspec.structs.replace(
-                    s, **{n: Fact(n, Outcome.CLOSED if n in WORDS else Outcome.NOT_ASKED) for n in shut}
+                    s, **{n: Fact(n, FactOutcome.CLOSED if n in WORDS else FactOutcome.NOT_ASKED) for n in shut}
                 )
                 for s in self.servers
             )
@@ -283,10 +283,10 @@ class FakeSurvey(msgspec.Struct, frozen=True):
     def _with(self, servers: tuple[ServerFacts, ...]) -> FakeSurvey:
         return msgspec.structs.replace(self, servers=servers)
 
-    def _silent(self, ids: tuple[int, ...], outcome: Outcome, disk: bool) -> FakeSurvey:
+    def _silent(self, ids: tuple[int, ...], outcome: FactOutcome, disk: bool) -> FakeSurvey:
         made = self
         for i in ids:
-            made = made.having(i, **dict.fromkeys(NAMES, outcome), **({} if disk else {"disk": Outcome.NOT_ASKED}))
+            made = made.having(i, **dict.fromkeys(NAMES, outcome), **({} if disk else {"disk": FactOutcome.NOT_ASKED}))
         return made
 
 
@@ -300,7 +300,7 @@ def ensemble(live: Members, leader: int, **more: Any) -> FakeSurvey:
     return FakeSurvey(tuple(serving(s.id, live, leader, **more) for s in live.servers), live)
 
 
-def outage(identity: Identity | Outcome = Outcome.ABSENT) -> FakeSurvey:
+def outage(identity: Identity | FactOutcome = FactOutcome.ABSENT) -> FakeSurvey:
     """The outage: 1–3 with a static list of three, led by 3; 4–7, that nobody's config names, with one of seven, led by 7. Epoch 1."""
     three = members((1, 2, 3), version=0)
     seven = members(range(1, 8), version=0)

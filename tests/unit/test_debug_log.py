@@ -27,7 +27,7 @@ from zkprov.cli.lab import demo as lab_demo
 from zkprov.connect.logged_requests import log_requests, request_text
 from zkprov.connect.ssh.connections import Connections
 from zkprov.debug_log import Exchange, Shown
-from zkprov.engine.child_process import Child
+from zkprov.engine.child_process import ChildZkprov
 from zkprov.engine.journal.event_kinds import GateBlocking, WaitingForLock
 from zkprov.engine.journal.events import Events
 from zkprov.ensemble.write import znode_writes
@@ -273,11 +273,11 @@ def test_the_log_of_a_runbooks_child_is_not_in_its_messages(log: Log, tmp_path: 
     words = this_zkprov(["status", "-i", str(tmp_path / "missing")])
     ended = run(words, stop=threading.Event(), show=False, zkprov_command="status")
     wait_for(lambda: "[status] zkprov  version" in log())
-    assert ended.said.startswith("error: ")
+    assert ended.messages.startswith("error: ")
 
 
 def test_the_log_of_a_fleets_child_has_its_ensemble(log: Log, tmp_path: Path) -> None:
-    child = Child(["status", "-i", str(tmp_path / "missing")], tmp_path / "child", "east")
+    child = ChildZkprov(["status", "-i", str(tmp_path / "missing")], tmp_path / "child", "east")
     wait_for(lambda: child.code is not None and "[east] zkprov  version" in log())
     assert "east  run zkprov for this ensemble -> exit code 2" in log()
 

@@ -27,7 +27,7 @@ from zkprov.connect.tunnels import NO_TUNNELS, Tunnels
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 
 T = TypeVar("T")
 
@@ -54,7 +54,7 @@ JUST_BEFORE_S = 0.005
 class Unanswered(Exception):
     """A question with any outcome except OK."""
 
-    def __init__(self, outcome: Outcome, detail: str) -> None:
+    def __init__(self, outcome: FactOutcome, detail: str) -> None:
         super().__init__(detail)
         self.outcome = outcome
         self.detail = detail
@@ -211,11 +211,11 @@ class Dialer:
                     logged.answer(", ".join(sorted(host for host, _ in addresses)))
                 return addresses
         except TimeoutError:
-            raise Unanswered(Outcome.TIMEOUT, f"the name {at.host} was not resolved in time") from None
+            raise Unanswered(FactOutcome.TIMEOUT, f"the name {at.host} was not resolved in time") from None
         except (OSError, UnicodeError) as error:
             reason = error.strerror if isinstance(error, OSError) else "not a name"
             # it may still serve clients that know the name, such as containers
-            raise Unanswered(Outcome.NOT_ASKED, f"the name {at.host} does not resolve ({reason})") from None
+            raise Unanswered(FactOutcome.NOT_ASKED, f"the name {at.host} does not resolve ({reason})") from None
 
     @asynccontextmanager
     async def connect(self, at: HostPort, context: ssl.SSLContext | None = None) -> AsyncIterator[Streams]:
@@ -251,7 +251,7 @@ class Dialer:
             sock = await in_thread(partial(self._tunnels.open_connection, at, left_s), self.limits.threads)
         except UnreachableError as problem:
             remedy = f" ({problem.remedy})" if problem.remedy else ""
-            raise Unanswered(Outcome(problem.outcome), f"over SSH: {problem.problem}{remedy}") from None
+            raise Unanswered(FactOutcome(problem.outcome), f"over SSH: {problem.problem}{remedy}") from None
         try:
             return await asyncio.open_connection(sock=sock, ssl=context, server_hostname=at.host if context else None)
         except ssl.SSLError as refused:
@@ -259,7 +259,7 @@ class Dialer:
         except ConnectionError:
             if context is None:
                 raise
-            raise Unanswered(Outcome.JUNK, NO_TLS) from None
+            raise Unanswered(FactOutcome.JUNK, NO_TLS) from None
         except BaseException:
             sock.close()
             raise
@@ -285,17 +285,17 @@ class Dialer:
                 was_cut = isinstance(raised, ConnectionError) and not isinstance(raised, ConnectionRefusedError)
                 if was_cut and context:
                     # it accepts connections, but closes them at the start of TLS
-                    raise Unanswered(Outcome.JUNK, NO_TLS) from None
+                    raise Unanswered(FactOutcome.JUNK, NO_TLS) from None
                 if was_cut:
-                    raise Unanswered(Outcome.TRUNCATED, CUT) from None
+                    raise Unanswered(FactOutcome.TRUNCATED, CUT) from None
                 error = raised
 
         code = error.errno if error is not None else None
         if code in (errno.EMFILE, errno.ENFILE):
             # a problem of this machine, so nothing is known about the server
-            raise Unanswered(Outcome.NOT_ASKED, "too many open files on this machine")
+            raise Unanswered(FactOutcome.NOT_ASKED, "too many open files on this machine")
         reason = os.strerror(code).lower() if code else "cannot be reached"
-        raise Unanswered(Outcome.REFUSED, reason)
+        raise Unanswered(FactOutcome.REFUSED, reason)
 
     async def fact(self, source: str, question: Callable[[], Awaitable[T]]) -> Fact[T]:
         """The result of `question()` as a fact, whatever happens in it, and never after the deadline.
@@ -317,30 +317,30 @@ class Dialer:
         except Unanswered as reason:
             return Fact(source, reason.outcome, at=self.since(), detail=reason.detail, asked=asked)
         except TimeoutError:
-            return Fact(source, Outcome.TIMEOUT, at=self.since(), detail=f"no answer in {self.since():.1f} s")
+            return Fact(source, FactOutcome.TIMEOUT, at=self.since(), detail=f"no answer in {self.since():.1f} s")
         except Exception as error:
             failure = _explain(error)
             return Fact(source, failure.outcome, at=self.since(), detail=failure.detail)
-        return Fact(source, Outcome.OK, value, at=self.since(), asked=asked)
+        return Fact(source, FactOutcome.OK, value, at=self.since(), asked=asked)
 
 
 def _explain(error: Exception) -> Unanswered:
     """The outcome that an exception during a question stands for."""
     if isinstance(error, ConnectionError | asyncio.IncompleteReadError):
-        return Unanswered(Outcome.TRUNCATED, "the connection was cut")
+        return Unanswered(FactOutcome.TRUNCATED, "the connection was cut")
     if isinstance(error, ssl.SSLError):
         return unanswered(error)
     if isinstance(error, PermissionError):
-        return Unanswered(Outcome.DENIED, "permission denied")
+        return Unanswered(FactOutcome.DENIED, "permission denied")
     if isinstance(error, OSError):
-        return Unanswered(Outcome.REFUSED, error.strerror or "cannot be reached")
-    return Unanswered(Outcome.JUNK, f"unexpected: {type(error).__name__}: {str(error)[:200]}")
+        return Unanswered(FactOutcome.REFUSED, error.strerror or "cannot be reached")
+    return Unanswered(FactOutcome.JUNK, f"unexpected: {type(error).__name__}: {str(error)[:200]}")
 
 
 def unanswered(error: ssl.SSLError) -> Unanswered:
     """The outcome that a failed TLS handshake stands for."""
     why = untrusted(error)
-    return Unanswered(Outcome.DENIED, why) if why else Unanswered(Outcome.JUNK, NO_TLS)
+    return Unanswered(FactOutcome.DENIED, why) if why else Unanswered(FactOutcome.JUNK, NO_TLS)
 
 
 async def read_all(reader: asyncio.StreamReader, cap: int = answer_size.MAX_ANSWER) -> bytes:
@@ -350,6 +350,6 @@ async def read_all(reader: asyncio.StreamReader, cap: int = answer_size.MAX_ANSW
     while part := await reader.read(65536):
         size += len(part)
         if size > cap:
-            raise Unanswered(Outcome.TOO_LARGE, f"more than {cap} bytes")
+            raise Unanswered(FactOutcome.TOO_LARGE, f"more than {cap} bytes")
         parts.append(part)
     return b"".join(parts)

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from kazoo.client import KazooClient
 
-    from zkprov.connect.kazoo_handler import Handler
+    from zkprov.connect.kazoo_handler import KazooHandler
     from zkprov.connect.kazoo_sasl import SaslConnection
     from zkprov.connect.tunnels import Tunnels
 
@@ -49,9 +49,9 @@ def connect(  # noqa: PLR0913 - independent options, each with a default
     `tls`: for all of `servers`. Raises `NotHealthyError` if no member opens a session within `patience_s` or if one
     refuses the credentials, and `InterruptedRun` once `stop` is set.
     """
-    from zkprov.connect.kazoo_handler import Handler
+    from zkprov.connect.kazoo_handler import KazooHandler
 
-    handler = Handler(servers, keyring=keyring, tls=tls, tunnels=tunnels)
+    handler = KazooHandler(servers, keyring=keyring, tls=tls, tunnels=tunnels)
     unlisted = [at for at in servers if keyring.withholds_from(at)]
     servers = handler.usable(servers)
     if not servers:
@@ -98,7 +98,7 @@ def _silent_logger() -> logging.Logger:
     return logger
 
 
-def _new_client(handler: Handler, timeout_s: float) -> KazooClient:
+def _new_client(handler: KazooHandler, timeout_s: float) -> KazooClient:
     from kazoo.client import KazooClient
 
     client = KazooClient(

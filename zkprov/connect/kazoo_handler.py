@@ -65,7 +65,7 @@ class LimitedSocket:
         return getattr(self._opened, name)
 
 
-class Handler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
+class KazooHandler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo has no types
     """Opens each connection with `tls`, if given, and checks the certificate for the requested name.
 
     The name of a tunnelled host may resolve only at the far end, and kazoo would skip it here. Therefore each tunnelled

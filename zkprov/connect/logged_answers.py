@@ -7,7 +7,7 @@ from typing import Any
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.kafka import BrokerFacts
-from zkprov.model.survey.facts import IN_WORDS, Conf, Digests, Fact, Identity, LeaderView, Outcome, Srvr, ZabState
+from zkprov.model.survey.facts import IN_WORDS, Conf, Digests, Fact, FactOutcome, Identity, LeaderView, Srvr, ZabState
 from zkprov.model.survey.ledger_entries import LedgerEntries
 
 _QUESTIONS = {
@@ -44,9 +44,9 @@ def place_and_question(source: str) -> tuple[str, str]:
 
 def summary_of(fact: Fact[Any]) -> tuple[str, str]:
     """The state and the figures, as `debug_log.Exchange.answer` takes them."""
-    if fact.outcome is Outcome.TIMEOUT:
+    if fact.outcome is FactOutcome.TIMEOUT:
         return IN_WORDS[fact.outcome], ""
-    if fact.outcome is not Outcome.OK:
+    if fact.outcome is not FactOutcome.OK:
         return fact.detail or IN_WORDS[fact.outcome], ""
     if isinstance(fact.value, Fact):
         return summary_of(fact.value)

@@ -10,7 +10,7 @@ from zkprov.debug_log import Exchange, Shown
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
-    from zkprov.connect.kazoo_handler import Handler
+    from zkprov.connect.kazoo_handler import KazooHandler
 
 _READS = {
     "Exists": "exists",
@@ -60,7 +60,7 @@ def request_text(request: Any) -> str:
     return text if version < 0 else f"{text} if version {version}"
 
 
-def log_requests(client: KazooClient, handler: Handler) -> None:
+def log_requests(client: KazooClient, handler: KazooHandler) -> None:
     """Logs each request of the client, and each change of its state. kazoo sends all requests through `_call`."""
     send = client._call
 

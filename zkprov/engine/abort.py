@@ -16,7 +16,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import CONTROL
 from zkprov.model.suggestion import NARROW_GAP, manual_step, suggestion_lines
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
 from zkprov.plan.refusals import start_members
@@ -92,7 +92,7 @@ def with_missing_members(run: ActiveRun, result: Result) -> Result:
 
     suggestions = list(start_members(health))
     # `start_members` has commands only for the servers whose client port is closed
-    closed = [facts for facts in topology.members if facts.srvr.outcome is Outcome.REFUSED]
+    closed = [facts for facts in topology.members if facts.srvr.outcome is FactOutcome.REFUSED]
     if not suggestions or len(closed) < len(missing_ids):
         suggestions = [manual_step(how_to_bring_back(topology, excused=topology.live.ids - missing_ids))]
     lines = suggestion_lines(suggestions, NARROW_GAP)

@@ -41,7 +41,7 @@ class ChangeOutput(msgspec.Struct, frozen=True):
     result: Result | None = None
 
 
-class Child:
+class ChildZkprov:
     """A process `zkprov ARGUMENTS`. It has a session of its own, so that a key pressed at the terminal does not stop it directly."""
 
     def __init__(self, arguments: Sequence[str], folder: Path, ensemble: str = "") -> None:
@@ -100,7 +100,7 @@ class Child:
         with contextlib.suppress(ProcessLookupError):
             self._process.kill()
 
-    def said(self) -> ChangeOutput:
+    def read_document(self) -> ChangeOutput:
         """The document that it printed; an empty one if there is none."""
         with contextlib.suppress(msgspec.MsgspecError):
             return msgspec.json.decode(self.output, type=ChangeOutput)
@@ -112,7 +112,7 @@ class Child:
             return read_bytes(self._out, CHILD_OUTPUT)
         return b""
 
-    def complaint(self) -> tuple[str, tuple[str, ...]]:
+    def read_error(self) -> tuple[str, tuple[str, ...]]:
         """Its error message, and the commands that it suggested."""
         text = ""
         with contextlib.suppress(OSError):
@@ -130,7 +130,7 @@ class Child:
         return self._events.new_events()
 
 
-def end_all(children: Sequence[Child]) -> None:
+def end_all(children: Sequence[ChildZkprov]) -> None:
     """Stops all processes, and kills those that do not end within `GIVE_UP_S`."""
     for child in children:
         child.stop()

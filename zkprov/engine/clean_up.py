@@ -8,10 +8,10 @@ from typing import NamedTuple, Protocol
 
 from zkprov.checks.cluster.topology import ServerStanding, topology_of
 from zkprov.engine.admission.left_fences import continuation_without_plan, is_rebuild, last_attempt_of_ended
-from zkprov.engine.admission.write_access import acting_on, locked, not_paused
+from zkprov.engine.admission.write_access import acting_on, check_not_paused, locked
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.result import Result
-from zkprov.engine.resume.ledger_run import already_unfinished
+from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.run.active_run import RunContext
 from zkprov.engine.run.suggestions import suggestions_then
 from zkprov.ensemble.ledger.store import Ledger
@@ -53,7 +53,7 @@ def clean_up(runner: _Runner, only: str) -> Result | None:
         return None
     survey = runner.ensemble.surveys.recent(clients=False)
     with acting_on(runner, survey) as access, locked(runner, access.ledger, fences[0].run):
-        not_paused(access.ledger)
+        check_not_paused(access.ledger)
         last_plan = _trusted_last_plan(runner, access.ledger)
         done = []
         for fence in fences:
@@ -79,7 +79,7 @@ def _trusted_last_plan(runner: _Runner, ledger: Ledger) -> Plan | None:
     if last_run is None:
         return None
     if last_run.state in OPEN_STATES:
-        raise already_unfinished(last_run)
+        raise unfinished_run_error(last_run)
     is_protected = ledger.is_protected(runner.ensemble.credentials.identities)
     return last_run.plan if is_protected else None
 

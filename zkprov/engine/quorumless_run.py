@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from zkprov.engine.admission.open_run import unfinished
+from zkprov.engine.admission.open_run import open_run_error
 from zkprov.engine.admission.staleness import check_same_sources
 from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.result import Result
@@ -87,7 +87,7 @@ class QuorumlessRun(PlanRun):
 
     def unfinished_error(self, record: Run) -> BusyError:
         """The error for a command that must wait until the run in `record` has ended."""
-        return unfinished(OpenRun(record.id, record.head), "the journal")
+        return open_run_error(OpenRun(record.id, record.head), "the journal")
 
     # What a capability uses
 

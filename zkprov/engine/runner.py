@@ -18,7 +18,7 @@ from zkprov.engine.admission.open_run import (
     find_open_run,
     find_own_run,
     not_aborted_error,
-    unfinished,
+    open_run_error,
 )
 from zkprov.engine.admission.staleness import (
     already_applied,
@@ -27,14 +27,14 @@ from zkprov.engine.admission.staleness import (
     check_same_sources,
     check_unchanged,
 )
-from zkprov.engine.admission.write_access import WriteAccess, acting_on, locked, not_paused
+from zkprov.engine.admission.write_access import WriteAccess, acting_on, check_not_paused, locked
 from zkprov.engine.executor import Executor, why_too_late
 from zkprov.engine.handler import Handler, OwnRun, handler_of, traits_in
 from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, Run
-from zkprov.engine.resume.ledger_run import Acceptance, already_unfinished
+from zkprov.engine.resume.ledger_run import Acceptance, unfinished_run_error
 from zkprov.engine.resume.repair import repair_leftovers
 from zkprov.engine.resume.run_origin import as_recorded
 from zkprov.engine.run.canary import with_writes, writing
@@ -45,7 +45,7 @@ from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.ensemble.ledger.store import Ledger, RunDocument
-from zkprov.ensemble.surveys.moved_members import look_where_it_is, look_where_they_are
+from zkprov.ensemble.surveys.moved_members import locate_moved_members, survey_at_present_ports
 from zkprov.ensemble.write import reconfig
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.reconfig_rights import rights_remedy
@@ -160,11 +160,11 @@ class Runner:
         survey = self.ensemble.surveys.last or self.ensemble.survey()
         if not plan.moved:
             return survey
-        survey = look_where_they_are(self.ensemble, survey)
+        survey = survey_at_present_ports(self.ensemble, survey)
         live = topology_of(survey).live
         if live is None:
             return survey
-        look_where_it_is(self.ensemble, plan, live)
+        locate_moved_members(self.ensemble, plan, live)
         return self.ensemble.survey()
 
     def _check_may_reconfigure(self, plan: Plan, access: WriteAccess) -> None:
@@ -187,12 +187,12 @@ class Runner:
 
         last_run = access.ledger.read_run()
         if last_run is not None and last_run.state in OPEN_STATES:
-            not_paused(access.ledger)  # the operator learns of a pause first
-            raise already_unfinished(last_run)
+            check_not_paused(access.ledger)  # the operator learns of a pause first
+            raise unfinished_run_error(last_run)
         if nothing_to_do := already_applied(self.ensemble, plan, survey, last_run):
             return nothing_to_do
         check_unchanged(self.ensemble, plan, self.traits_of(plan), survey, waited=may_have_waited)
-        not_paused(access.ledger)
+        check_not_paused(access.ledger)
         self._check_time(plan, head=1)
 
         attempt = self._next_attempt(plan, last_run)
@@ -256,7 +256,7 @@ class Runner:
             return BusyError(problem, place=name, remedy=remedy_of_unknown_run(holder, name))
         if open_run is None or open_run.run != holder:
             open_run = OpenRun(holder, step=0)
-        return unfinished(open_run, name)
+        return open_run_error(open_run, name)
 
     # Resume
 
@@ -286,7 +286,7 @@ class Runner:
                 return self._resume_with_lock(access, only)
 
     def _resume_with_lock(self, access: WriteAccess, only: str) -> Result | None:
-        not_paused(access.ledger)
+        check_not_paused(access.ledger)
         document = self._unfinished_run(access.ledger)  # it may have changed during the wait for the lock
         if document is None:
             return None
@@ -360,7 +360,7 @@ class Runner:
 
     def _end_without_hosts(self, document: RunDocument, ledger: Ledger, only: str, why: str) -> Result:
         if only not in ("", document.run):
-            raise already_unfinished(document)
+            raise unfinished_run_error(document)
         ledger.claim(msgspec.structs.replace(document, state=State.ABORTED))
         return Result(
             run=document.run,
@@ -390,7 +390,7 @@ class Runner:
         """
         with acting_on(self, self.ensemble.survey()) as access, locked(self, access.ledger, plan.id):
             ledger = access.ledger
-            not_paused(ledger)
+            check_not_paused(ledger)
             last_run = ledger.read_run()
             if last_run is not None and last_run.run == plan.id:
                 # the ledger may know a later attempt, or a later step
@@ -469,7 +469,7 @@ class Runner:
         """Records another attempt at a run here, before anything is done. Returns its plan, with the new time limits."""
         plan = self.limits.applied_to(document.plan)
         self.begin(plan, document.head, attempt)
-        look_where_it_is(self.ensemble, plan, ledger.live())
+        locate_moved_members(self.ensemble, plan, ledger.live())
         return plan
 
     def _open_run(self, plan: Plan, access: WriteAccess, head: int, attempt: int) -> Executor:

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from zkprov.model.inventory.dependents import Dependent
     from zkprov.model.inventory.kafka import BrokerAccess, KafkaCluster
     from zkprov.model.survey import znode_stats
-    from zkprov.model.survey.client_look import ClientLook
+    from zkprov.model.survey.client_look import ClientSurvey
     from zkprov.model.survey.facts import Fact, Survey
     from zkprov.observe.dependents import Found
     from zkprov.observe.target import Target
@@ -139,7 +139,7 @@ class Watching(Protocol):
 
     def look_at_clients(
         self, ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]
-    ) -> ClientLook:
+    ) -> ClientSurvey:
         """The sessions on the servers of `topology`, and the znodes of `dependents`."""
 
     def ask_kafka(

@@ -16,7 +16,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.repair.backup import Backup, BackupContent, DataExtent, Manifest, readable
+from zkprov.model.repair.backup import Backup, BackupContent, DataExtent, Manifest, check_format
 from zkprov.model.survey.facts import Identity
 from zkprov.remote.backup import actions as program
 from zkprov.remote.backup.files import COMPRESSED
@@ -58,7 +58,7 @@ class BackupCopy:
             backup = msgspec.convert(self._ask("whole"), Backup)
         except msgspec.ValidationError as error:
             raise BadInput(f"its manifest cannot be read: {error}", place=self.folder) from None
-        readable(backup.format, self.folder)
+        check_format(backup.format, self.folder)
         return msgspec.structs.replace(backup, name=self.name)
 
     def damaged_files(self) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ import msgspec
 
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.repair.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, readable
+from zkprov.model.repair.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, check_format
 
 PIECE = 2_000_000
 """Bytes of a file that are read at once. In base64, this is far below the limit for an answer."""
@@ -67,7 +67,7 @@ def list_backups(host: Host) -> tuple[Backup, ...]:
     """All backups, newest first, with incomplete and damaged ones."""
     backups = msgspec.convert(host.backup("list"), tuple[Backup, ...])
     for backup in backups:
-        readable(backup.format, f"{host.name}: {backup.name}")
+        check_format(backup.format, f"{host.name}: {backup.name}")
     return tuple(msgspec.structs.replace(backup, host=host.name) for backup in backups)
 
 
@@ -99,7 +99,7 @@ def fetch(host: Host, name: str, into: Path, copied: Callable[[int], None] = lam
     """
     text = file_of(host, name, MANIFEST)
     manifest = msgspec.json.decode(text, type=Manifest)
-    readable(manifest.format, f"{host.name}: {name}")
+    check_format(manifest.format, f"{host.name}: {name}")
     size = 0
     for entry in manifest.files:
         place = into / _checked_path(entry.path, host.name)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from zkprov.model.cluster.members import Members
-from zkprov.model.config.dynamic_config import is_list_key
+from zkprov.model.config.dynamic_config import is_member_key
 from zkprov.model.config.zoo_cfg import POINTER, scan_zoo_cfg
 
 CHARSET = "latin-1"
@@ -21,7 +21,7 @@ def _is_static_key(key: str | None) -> bool:
     """Whether a line with this key belongs to the static configuration."""
     if not key:
         return False
-    return is_list_key(key) or key == "version"
+    return is_member_key(key) or key == "version"
 
 
 def with_settings(content: bytes, settings: Mapping[str, str], place: str) -> bytes:
@@ -36,7 +36,7 @@ def with_settings(content: bytes, settings: Mapping[str, str], place: str) -> by
         cfg = scan_zoo_cfg("".join(line.source for line in kept), place)
     text = cfg.text
     for key, value in settings.items():
-        if is_list_key(key) and cfg.dynamic_config_file is not None:
+        if is_member_key(key) and cfg.dynamic_config_file is not None:
             continue
         if cfg.settings.get(key) != value:
             text = cfg.with_setting(key, value).text

@@ -25,7 +25,7 @@ class FleetEnsemble(msgspec.Struct, frozen=True):
 
     name: str
     inventory: Inventory | None = None
-    wrong: BadInput | None = None
+    error: BadInput | None = None
     canary: bool = False
 
 
@@ -89,14 +89,14 @@ def _ensemble_by_host(listed: Listing, path: str) -> dict[str, str]:
 
 def _read_ensemble(listed: Listing, group: str, path: str, render_error: BadInput | None) -> FleetEnsemble:
     if render_error is not None:
-        return FleetEnsemble(group, wrong=render_error)
+        return FleetEnsemble(group, error=render_error)
     try:
         canary = any(
             flag_of(listed.variables.get(host, {}), CANARY, f"{path}: {host}") for host in listed.groups[group]
         )
         return FleetEnsemble(group, inventory_of(listed, path, group), canary=canary)
     except BadInput as error:
-        return FleetEnsemble(group, wrong=error)
+        return FleetEnsemble(group, error=error)
 
 
 def _render_templates(listed: Listing, groups: Sequence[str], path: str) -> tuple[Listing, dict[str, BadInput]]:

@@ -19,7 +19,7 @@ from zkprov.inventory.ssh_access import access_of, digested
 from zkprov.inventory.templated_values import with_values
 from zkprov.inventory.text_values import unquoted
 from zkprov.inventory.validators import checked_name
-from zkprov.model.config.jaas import unfit
+from zkprov.model.config.jaas import why_unusable
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory.dependents import Watch
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
@@ -171,7 +171,7 @@ def read_password(path: str, variable: str) -> str:
     text = "\n".join(line for line in lines if line.strip())
     if odd := odd_character(text):
         raise BadInput(f"{variable}: not a password: it has {odd}", place=path, remedy="type it again")
-    if why := unfit(text):
+    if why := why_unusable(text):
         raise BadInput(f"{variable}: not a password: {why}", place=path, remedy="write one line of text in it")
     return text
 

@@ -12,7 +12,7 @@ from zkprov.inventory.ansible import QUORUM_SASL, SASL, SASL_USERS
 from zkprov.inventory.passwords import SaslPasswords, sasl_passwords
 from zkprov.inventory.read import read_password
 from zkprov.inventory.validators import READERS, REMEDIES
-from zkprov.model.config.jaas import jaas, unfit
+from zkprov.model.config.jaas import jaas, why_unusable
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import QUORUM_SASL_PASSWORD, SASL_PASSWORD, Inventory, InventoryHost
 from zkprov.model.security.sasl import Sasl
@@ -87,7 +87,7 @@ def _users(inventory: Inventory) -> dict[str, str]:
 
 
 def _check_password(password: str, name: str, place: str) -> str:
-    if why := unfit(password):
+    if why := why_unusable(password):
         raise BadInput(f"{name} cannot be used: {why}", place=place, remedy="choose another password")
     return password
 

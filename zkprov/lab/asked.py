@@ -16,7 +16,7 @@ from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.suggestion import Suggestion, manual_step
 
 
-def make_or_open(  # noqa: PLR0913 - one keyword for each option of `lab up`
+def open_or_create(  # noqa: PLR0913 - one keyword for each option of `lab up`
     name: str,
     *,
     servers: int | None,

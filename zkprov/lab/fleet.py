@@ -123,8 +123,8 @@ def _read_lab(name: str, path: str) -> FleetEnsemble:
     try:
         ensembles = {ensemble.name: ensemble for ensemble in read_fleet(path).ensembles}
     except BadInput as error:
-        return FleetEnsemble(name, wrong=error)
+        return FleetEnsemble(name, error=error)
     if name not in ensembles:
         missing = BadInput(f"there is no group {name!r}", place=path, remedy=f"zkprov lab down --name {name}")
-        return FleetEnsemble(name, wrong=missing)
+        return FleetEnsemble(name, error=missing)
     return ensembles[name]

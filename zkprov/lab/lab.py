@@ -25,7 +25,7 @@ from zkprov.lab.busy.sizes import with_heap
 from zkprov.lab.home import INVENTORY_FILE, RECORD_FILE, folder_of, labs_home
 from zkprov.lab.provision import DEFAULT_RELEASE, Software, provision
 from zkprov.lab.ready import await_one_leader
-from zkprov.lab.record import LabStatus, ServerStatus, State, write_private
+from zkprov.lab.record import LabRecord, LabStatus, ServerStatus, write_private
 from zkprov.lab.spec import DEFAULT_NAME, DEFAULT_SERVERS, LabSpec
 from zkprov.lab.writers import LOAD_FOLDER, LOAD_MODULE, records, stop_writers
 from zkprov.limited_read import read_bytes, read_text
@@ -130,7 +130,9 @@ class Lab:
         client_files = certificates.client_files(tls) if spec.posture.clients else None
         inventory = founding.inventory_document(spec.name, hosts, str(self.auth_file), client_files)
         write_private(self.inventory_path, inventory)
-        self._write(State(name=spec.name, release=spec.release, founders=spec.servers, hosts=hosts, static=spec.static))
+        self._write(
+            LabRecord(name=spec.name, release=spec.release, founders=spec.servers, hosts=hosts, static=spec.static)
+        )
 
     def _jvm_flags(self, spec: LabSpec, software: Software) -> tuple[str, ...]:
         flags = founding.JVM_FLAGS if spec.jvm_flags is None else tuple(spec.jvm_flags)
@@ -260,7 +262,7 @@ class Lab:
         finally:
             close(client)
 
-    def _create_founders(self, state: State) -> None:
+    def _create_founders(self, state: LabRecord) -> None:
         """Recreate the files of the first servers. No client has used those of an interrupted first start."""
         self._end_all()
         founders = state.hosts[: state.founders]
@@ -311,21 +313,21 @@ class Lab:
         if survivors := end(self.processes(), 0):
             raise NotHealthyError(f"process {survivors[0].pid} does not end, even with SIGKILL", place=self.name)
 
-    def read(self) -> State | None:
+    def read(self) -> LabRecord | None:
         """None if there is no lab, or if its creation was interrupted before it was recorded. Raises `TooLarge`."""
         limit = dataclasses.replace(STATE_FILE, remedy=self.down_command)
         try:
-            return msgspec.json.decode(read_bytes(self.folder / RECORD_FILE, limit), type=State)
+            return msgspec.json.decode(read_bytes(self.folder / RECORD_FILE, limit), type=LabRecord)
         except (OSError, msgspec.MsgspecError):
             return None
 
-    def _state(self) -> State:
+    def _state(self) -> LabRecord:
         state = self.read()
         if state is None:
             raise BadInput(f"the lab {self.name!r} is incomplete", place=str(self.folder), remedy=self.down_command)
         return state
 
-    def _write(self, state: State) -> None:
+    def _write(self, state: LabRecord) -> None:
         write_private(self.folder / RECORD_FILE, msgspec.json.format(msgspec.json.encode(state)).decode())
 
     def _make_folder(self) -> None:

@@ -10,7 +10,7 @@ import msgspec
 from zkprov.model.inventory.hosts import InventoryHost
 
 
-class State(msgspec.Struct, frozen=True):
+class LabRecord(msgspec.Struct, frozen=True):
     """`founded`: whether all first servers have served together once. Before that, no data is worth keeping."""
 
     name: str

@@ -12,14 +12,14 @@ import msgspec
 
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.cluster.server_ids import session_byte
-from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
+from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.observe.aliases import own_configuration
 
 ANSWERS = ("zabstate", "leader", "voting_view", "hash")
 
 
 def own_answers(servers: Sequence[ServerFacts]) -> list[ServerFacts]:
-    """The servers, without AdminServer answers that belong to another server (`Outcome.ANOTHERS`).
+    """The servers, without AdminServer answers that belong to another server (`FactOutcome.ANOTHERS`).
 
     If the client port tells no id, the answers are dropped in one case only: another server has the
     same AdminServer address, and the id that they name. A server at a host's address must be seen,
@@ -45,7 +45,7 @@ def own_answers(servers: Sequence[ServerFacts]) -> list[ServerFacts]:
 def _serves_for(server: ServerFacts, facts: ServerFacts) -> bool:
     """Whether the AdminServer answers of `facts` belong to `server`."""
     zab = facts.zabstate.value
-    if zab is None or zab.client_port is None or facts.client is None or facts.srvr.outcome is not Outcome.REFUSED:
+    if zab is None or zab.client_port is None or facts.client is None or facts.srvr.outcome is not FactOutcome.REFUSED:
         return False
     at = HostPort(facts.client.host, zab.client_port)
     return (
@@ -128,9 +128,9 @@ def _drop_admin_answers(facts: ServerFacts, detail: str) -> ServerFacts:
     first = facts.zabstate if facts.zabstate.value else facts.leader
 
     def unread(fact: Fact[object]) -> Fact[object]:
-        if fact.outcome is not Outcome.OK:
+        if fact.outcome is not FactOutcome.OK:
             return fact
         reason = detail if fact is first else ""
-        return Fact(fact.source, Outcome.ANOTHERS, at=fact.at, detail=reason, asked=fact.asked)
+        return Fact(fact.source, FactOutcome.ANOTHERS, at=fact.at, detail=reason, asked=fact.asked)
 
     return msgspec.structs.replace(facts, **{name: unread(getattr(facts, name)) for name in ANSWERS})

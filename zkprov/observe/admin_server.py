@@ -20,7 +20,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.dependents import unsigned
 from zkprov.model.security.admin_access import AdminAccess
-from zkprov.model.survey.facts import ClientSession, Digests, Fact, LeaderView, Mode, Outcome, Srvr, ZabState
+from zkprov.model.survey.facts import ClientSession, Digests, Fact, FactOutcome, LeaderView, Mode, Srvr, ZabState
 from zkprov.observe import http_response
 from zkprov.observe.four_letter_words import NOT_SERVING, excerpt, release_in
 from zkprov.observe.http_response import Headers, Response, read_response
@@ -102,7 +102,7 @@ def parse_zabstate(body: bytes) -> ZabState:
     """Raises `Unanswered`. A standalone server has no such state, and counts as NOT_SERVING."""
     answer = decode(body, ZabStateAnswer)
     if answer.myid is None and not answer.zabstate:
-        raise Unanswered(Outcome.NOT_SERVING, "the server is standalone, or has no quorum")
+        raise Unanswered(FactOutcome.NOT_SERVING, "the server is standalone, or has no quorum")
     phase = answer.zabstate.upper()
     if answer.myid is None or answer.zab_epoch is None or answer.last_zxid is None or phase not in PHASES:
         raise _not_an_answer("zabstate", body)
@@ -123,7 +123,7 @@ def _port_in(address: object) -> int | None:
 
 def _not_an_answer(command: str, body: bytes) -> Unanswered:
     text = body.decode("utf-8", "replace")
-    return Unanswered(Outcome.JUNK, f"not an answer to {command}: {excerpt(text)}")
+    return Unanswered(FactOutcome.JUNK, f"not an answer to {command}: {excerpt(text)}")
 
 
 def parse_leader(body: bytes) -> LeaderView:
@@ -182,7 +182,7 @@ def parse_connections(body: bytes) -> tuple[ClientSession, ...]:
         try:
             at = HostPort(host.strip("[]").partition("%")[0], int(port))
         except ValueError:
-            raise Unanswered(Outcome.JUNK, f"not the address of a client: {excerpt(host)}") from None
+            raise Unanswered(FactOutcome.JUNK, f"not the address of a client: {excerpt(host)}") from None
         sessions.append(ClientSession(at, f"{unsigned(connection.session_id):#x}", connection.session_timeout))
     return tuple(sessions)
 
@@ -195,21 +195,21 @@ def decode(body: bytes, kind: type[A]) -> A:
     try:
         answer = msgspec.json.decode(body, type=kind)
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
-        raise Unanswered(Outcome.JUNK, f"not the JSON of an AdminServer: {str(error)[:200]}") from None
+        raise Unanswered(FactOutcome.JUNK, f"not the JSON of an AdminServer: {str(error)[:200]}") from None
     if answer.error is not None:
         raise _reported_error(answer.error)
     if answer.command != COMMANDS[kind]:
-        raise Unanswered(Outcome.JUNK, f"it answered another command: {excerpt(answer.command)}")
+        raise Unanswered(FactOutcome.JUNK, f"it answered another command: {excerpt(answer.command)}")
     return answer
 
 
 def _reported_error(error: str) -> Unanswered:
     """What the `error` field of an answer stands for."""
     if NOT_SERVING in error:
-        return Unanswered(Outcome.NOT_SERVING, "not currently serving requests: it has no quorum")
+        return Unanswered(FactOutcome.NOT_SERVING, "not currently serving requests: it has no quorum")
     if error == "server is not initialized":  # `leader` on a standalone server
-        return Unanswered(Outcome.ABSENT, "the server is standalone")
-    return Unanswered(Outcome.CLOSED, error[:200])
+        return Unanswered(FactOutcome.ABSENT, "the server is standalone")
+    return Unanswered(FactOutcome.CLOSED, error[:200])
 
 
 PARSERS: dict[str, Callable[[bytes], object]] = {
@@ -225,19 +225,19 @@ def check_status(status: int, headers: Headers, body: bytes) -> None:
     if status == 200:
         return
     if status in (401, 403):
-        raise Unanswered(Outcome.DENIED, f"HTTP {status}")
+        raise Unanswered(FactOutcome.DENIED, f"HTTP {status}")
     if status == 404:
-        raise Unanswered(Outcome.CLOSED, "HTTP 404: no such command, or another admin.commandURL")
+        raise Unanswered(FactOutcome.CLOSED, "HTTP 404: no such command, or another admin.commandURL")
     if 300 <= status < 400:
         target = ascii(headers.get("location", ""))[:100]
-        raise Unanswered(Outcome.JUNK, f"HTTP {status}: it redirects to {target}, which zkprov ignores")
+        raise Unanswered(FactOutcome.JUNK, f"HTTP {status}: it redirects to {target}, which zkprov ignores")
     if status >= 500 and b"AdminServer" in body:
         # Jetty's error page names the AdminServer; seen on 3.9.4 without a quorum
-        raise Unanswered(Outcome.NOT_SERVING, f"HTTP {status}")
-    raise Unanswered(Outcome.JUNK, f"HTTP {status}")
+        raise Unanswered(FactOutcome.NOT_SERVING, f"HTTP {status}")
+    raise Unanswered(FactOutcome.JUNK, f"HTTP {status}")
 
 
-class Connection:
+class AdminConnection:
     """A connection to one AdminServer, for one question after the other. It is reopened if the server closes it.
 
     CPU time on a server that has just started (3.9.5): 80–100 ms for the first question, 2–9 ms for
@@ -262,7 +262,7 @@ class Connection:
         is_in_time = False
         try:
             fact = await dialer.fact(f"{command}@{self._at}", question)
-            is_in_time = fact.outcome is not Outcome.TIMEOUT
+            is_in_time = fact.outcome is not FactOutcome.TIMEOUT
         finally:
             if not is_in_time:
                 await self.end()  # a late answer would be taken for the next one
@@ -283,9 +283,9 @@ class Connection:
         try:
             context = self._tls()
         except BadInput as error:
-            raise Unanswered(Outcome.DENIED, error.problem) from None
+            raise Unanswered(FactOutcome.DENIED, error.problem) from None
         if context is None:
-            raise Unanswered(Outcome.DENIED, "it accepts only HTTPS (admin.forceHttps): set zkprov_ca_file")
+            raise Unanswered(FactOutcome.DENIED, "it accepts only HTTPS (admin.forceHttps): set zkprov_ca_file")
         return context
 
     async def _get_or_reconnect(self, dialer: Dialer, command: str) -> Response:

@@ -8,7 +8,7 @@ import msgspec
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server_ids import opened_by
-from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
+from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.observe.target import client_of
 
 NEAR = 1 << 20
@@ -54,7 +54,7 @@ def merge_aliases(servers: Sequence[ServerFacts], sessions: Mapping[str, int | N
         if _never_asked(facts) and any(_is_named(facts, other) for other in servers):
             continue
 
-        is_silent = not facts.up and facts.srvr.outcome in (Outcome.REFUSED, Outcome.TIMEOUT)
+        is_silent = not facts.up and facts.srvr.outcome in (FactOutcome.REFUSED, FactOutcome.TIMEOUT)
         home = _position_of([is_silent and _has_moved(host, facts) for host in kept])
         if home is None:
             kept.append(facts)
@@ -85,7 +85,7 @@ def _merge_facts(facts: ServerFacts, other: ServerFacts) -> ServerFacts:
     for name in ServerFacts.__struct_fields__:
         ours = getattr(facts, name)
         theirs = getattr(other, name)
-        if isinstance(theirs, Fact) and theirs.outcome is Outcome.OK and ours.outcome is not Outcome.OK:
+        if isinstance(theirs, Fact) and theirs.outcome is FactOutcome.OK and ours.outcome is not FactOutcome.OK:
             merged[name] = theirs
     known_as = tuple(dict.fromkeys((*facts.known_as, *other.known_as)))
     return msgspec.structs.replace(facts, known_as=known_as, **merged)
@@ -110,7 +110,7 @@ def _never_asked(facts: ServerFacts) -> bool:
     """Whether only another member's configuration names the server, without a client port or with a
     host name that does not resolve here.
     """
-    return facts.client is None or facts.srvr.outcome is Outcome.NOT_ASKED
+    return facts.client is None or facts.srvr.outcome is FactOutcome.NOT_ASKED
 
 
 def _is_named(named: ServerFacts, other: ServerFacts) -> bool:

@@ -10,7 +10,7 @@ import msgspec
 from zkprov.connect.dial import CUT, Dialer
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import BY_ADMIN_SERVER, Fact, Outcome, ServerFacts
+from zkprov.model.survey.facts import BY_ADMIN_SERVER, Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.server_settings import may_lead_unseen
 from zkprov.observe import znodes
 from zkprov.observe.target import Target, client_of
@@ -91,20 +91,20 @@ def why_no_client_gets_in(facts: dict[str, Any]) -> str:
     leader = value_of(facts, "leader")
     if not srvr or not zabstate or zabstate.phase != "BROADCAST":
         return ""
-    if srvr.outcome is Outcome.NOT_SERVING and leader and leader.is_leading:
+    if srvr.outcome is FactOutcome.NOT_SERVING and leader and leader.is_leading:
         return "the leader accepts no clients (leaderServes=no)"
-    return f"{CUT} (maxClientCnxns reached?)" if srvr.outcome is Outcome.TRUNCATED else ""
+    return f"{CUT} (maxClientCnxns reached?)" if srvr.outcome is FactOutcome.TRUNCATED else ""
 
 
 def server_of(target: Target, facts: dict[str, Any], expected: int | None) -> ServerFacts:
     srvr = facts.get("srvr")
-    if srvr and srvr.outcome is Outcome.NOT_SERVING:
+    if srvr and srvr.outcome is FactOutcome.NOT_SERVING:
         # a server without a quorum closes the connection without a reason; `srvr` has given it.
         # In read-only mode it answers `conf`, but without the members.
         for key in ("config", "identity", "ledger", "conf"):
             fact = facts.get(key)
-            if fact and fact.outcome is Outcome.TRUNCATED:
-                facts[key] = Fact(fact.source, Outcome.NOT_SERVING, at=fact.at, detail=srvr.detail)
+            if fact and fact.outcome is FactOutcome.TRUNCATED:
+                facts[key] = Fact(fact.source, FactOutcome.NOT_SERVING, at=fact.at, detail=srvr.detail)
     elif srvr and srvr.value and srvr.source.startswith(BY_ADMIN_SERVER):
         facts |= _by_admin_server(facts, target.client)
 
@@ -155,5 +155,5 @@ def _by_admin_server(facts: dict[str, Any], at: HostPort | None) -> dict[str, An
     changed["srvr"] = msgspec.structs.replace(srvr, value=msgspec.structs.replace(srvr.value, zxid=zabstate.zxid))
     files = disk.value if disk else None
     if disk and files and files.acting and (files.acting.members.version or files.written_since is False):
-        changed["config"] = Fact(files.acting.source, Outcome.OK, files.acting.members, disk.at)
+        changed["config"] = Fact(files.acting.source, FactOutcome.OK, files.acting.members, disk.at)
     return changed

@@ -13,7 +13,7 @@ from zkprov.connect.dial import Dialer
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server, loopback
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.own_line import means_itself
 from zkprov.model.text.shell import plain_name
 from zkprov.observe import four_letter_words
@@ -169,7 +169,7 @@ class Discovery:
             target = msgspec.structs.replace(target, unasked=unresolved)
         elif endpoint not in await self._endpoints_asked():
             srvr = await four_letter_words.ask(self._dialer, at, "srvr", four_letter_words.parse_srvr)
-            if srvr.outcome in (Outcome.OK, Outcome.NOT_SERVING, Outcome.CLOSED):
+            if srvr.outcome in (FactOutcome.OK, FactOutcome.NOT_SERVING, FactOutcome.CLOSED):
                 target = msgspec.structs.replace(target, name=plain_name(str(at)), client=at, unasked="")
         self._asker.ask_all(target)
 

@@ -16,7 +16,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.errors import ZkprovError
-from zkprov.model.survey.facts import ClientSession, Conf, Fact, Mode, Outcome, Srvr
+from zkprov.model.survey.facts import ClientSession, Conf, Fact, FactOutcome, Mode, Srvr
 from zkprov.observe.cache import cached
 
 T = TypeVar("T")
@@ -174,19 +174,19 @@ def excerpt(text: str) -> str:
 def classify(word: str, text: str, parse: Callable[[str], T]) -> T:
     """The parsed answer to `word`. Raises `Unanswered` with the outcome that fits."""
     if not text:
-        raise Unanswered(Outcome.TRUNCATED, "closed the connection without an answer")
+        raise Unanswered(FactOutcome.TRUNCATED, "closed the connection without an answer")
     if text.strip() == NOT_SERVING:
-        raise Unanswered(Outcome.NOT_SERVING, "not currently serving requests: it has no quorum")
+        raise Unanswered(FactOutcome.NOT_SERVING, "not currently serving requests: it has no quorum")
     if NOT_LISTED.match(text):
-        raise Unanswered(Outcome.CLOSED, f"{word} is not in 4lw.commands.whitelist")
+        raise Unanswered(FactOutcome.CLOSED, f"{word} is not in 4lw.commands.whitelist")
     try:
         return parse(text)
     except Incomplete as half:
-        raise Unanswered(Outcome.TRUNCATED, f"incomplete answer: {half}") from None
+        raise Unanswered(FactOutcome.TRUNCATED, f"incomplete answer: {half}") from None
     except ReadOnly as why:
-        raise Unanswered(Outcome.NOT_SERVING, str(why)) from None
+        raise Unanswered(FactOutcome.NOT_SERVING, str(why)) from None
     except ValueError as error:
-        raise Unanswered(Outcome.JUNK, str(error)[:300]) from None
+        raise Unanswered(FactOutcome.JUNK, str(error)[:300]) from None
 
 
 async def ask(dialer: Dialer, at: HostPort, word: str, parse: Callable[[str], T]) -> Fact[T]:

@@ -14,7 +14,7 @@ import h11
 
 from zkprov.connect.answer_size import MAX_ANSWER
 from zkprov.connect.dial import Unanswered
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.four_letter_words import excerpt
 
 MAX_HEAD = 64 * 1024
@@ -52,7 +52,7 @@ async def read_response(reader: StreamReader) -> Response:
     except h11.RemoteProtocolError as error:
         raise _invalid_head(head, error) from None
     if not isinstance(event, h11.Response | h11.InformationalResponse):
-        raise Unanswered(Outcome.TRUNCATED, "incomplete answer")
+        raise Unanswered(FactOutcome.TRUNCATED, "incomplete answer")
 
     headers = _headers_of(event)
     if isinstance(event, h11.InformationalResponse):
@@ -66,10 +66,10 @@ async def _read_status_line(reader: StreamReader) -> bytes:
     if _STATUS_LINE.fullmatch(line):
         return line
     if not line:
-        raise Unanswered(Outcome.TRUNCATED, "closed the connection without an answer")
+        raise Unanswered(FactOutcome.TRUNCATED, "closed the connection without an answer")
     begins_like_http = line.startswith(b"HTTP/1."[: len(line)])
     if begins_like_http and not line.endswith(b"\n"):
-        raise Unanswered(Outcome.TRUNCATED, "incomplete answer")
+        raise Unanswered(FactOutcome.TRUNCATED, "incomplete answer")
     raise _not_http(line)
 
 
@@ -82,9 +82,9 @@ async def _read_header_lines(reader: StreamReader) -> bytes:
         if line in (b"\r\n", b"\n"):
             return bytes(lines)
         if not line.endswith(b"\n"):
-            raise Unanswered(Outcome.TRUNCATED, "incomplete answer: ends within its headers")
+            raise Unanswered(FactOutcome.TRUNCATED, "incomplete answer: ends within its headers")
         if len(lines) > MAX_HEAD:
-            raise Unanswered(Outcome.TOO_LARGE, f"more than {MAX_HEAD} bytes of headers")
+            raise Unanswered(FactOutcome.TOO_LARGE, f"more than {MAX_HEAD} bytes of headers")
         if b":" not in line:
             raise _not_http(line)
 
@@ -94,14 +94,14 @@ async def _read_line(reader: StreamReader) -> bytes:
     try:
         return await reader.readline()
     except ValueError:  # longer than the reader's buffer
-        raise Unanswered(Outcome.JUNK, "a line of more than 64 KiB") from None
+        raise Unanswered(FactOutcome.JUNK, "a line of more than 64 KiB") from None
 
 
 def _headers_of(event: h11.Response | h11.InformationalResponse) -> Headers:
     headers: Headers = {}
     for name, value in event.headers:
         if len(headers) >= MAX_HEADERS:
-            raise Unanswered(Outcome.JUNK, "not HTTP: too many headers")
+            raise Unanswered(FactOutcome.JUNK, "not HTTP: too many headers")
         headers.setdefault(name.decode("latin-1"), value.decode("latin-1"))
     return headers
 
@@ -109,7 +109,7 @@ def _headers_of(event: h11.Response | h11.InformationalResponse) -> Headers:
 async def _read_body(reader: StreamReader, parser: h11.Connection, content_length: str | None) -> bytes:
     announced = None if content_length is None else int(content_length)
     if announced is not None and announced > MAX_ANSWER:
-        raise Unanswered(Outcome.TOO_LARGE, f"{announced} bytes announced")
+        raise Unanswered(FactOutcome.TOO_LARGE, f"{announced} bytes announced")
 
     body = bytearray()
     received = 0
@@ -118,7 +118,7 @@ async def _read_body(reader: StreamReader, parser: h11.Connection, content_lengt
             event = parser.next_event()
         except h11.RemoteProtocolError:
             extent = "" if announced is None else f": {len(body)} of {announced} bytes"
-            raise Unanswered(Outcome.TRUNCATED, f"incomplete answer{extent}") from None
+            raise Unanswered(FactOutcome.TRUNCATED, f"incomplete answer{extent}") from None
 
         if isinstance(event, h11.Data):
             body += event.data
@@ -126,14 +126,14 @@ async def _read_body(reader: StreamReader, parser: h11.Connection, content_lengt
             piece = await reader.read(_PIECE)
             received += len(piece)
             if received > MAX_ANSWER:
-                raise Unanswered(Outcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes")
+                raise Unanswered(FactOutcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes")
             parser.receive_data(piece)  # an empty piece tells h11 that the stream has ended
         else:
             return bytes(body)
 
 
 def _not_http(line: bytes) -> Unanswered:
-    return Unanswered(Outcome.JUNK, f"not HTTP: {excerpt(line.decode('latin-1'))}")
+    return Unanswered(FactOutcome.JUNK, f"not HTTP: {excerpt(line.decode('latin-1'))}")
 
 
 def _invalid_head(head: bytes, error: h11.RemoteProtocolError) -> Unanswered:
@@ -141,5 +141,5 @@ def _invalid_head(head: bytes, error: h11.RemoteProtocolError) -> Unanswered:
     header = _CONTENT_LENGTH.search(head.decode("latin-1"))
     length = header[1].strip() if header else "0"
     if not re.fullmatch(r"[0-9]{1,18}", length):
-        return Unanswered(Outcome.JUNK, f"Content-Length is not a number: {excerpt(length)}")
-    return Unanswered(Outcome.JUNK, f"not HTTP: {excerpt(str(error))}")
+        return Unanswered(FactOutcome.JUNK, f"Content-Length is not a number: {excerpt(length)}")
+    return Unanswered(FactOutcome.JUNK, f"not HTTP: {excerpt(str(error))}")

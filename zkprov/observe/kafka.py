@@ -15,7 +15,7 @@ from zkprov.connect.tls import Tls
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.kafka import BrokerFacts, ControllerFacts, Login, Mode, parse_voter
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 if TYPE_CHECKING:
     from kafka.protocol.parser import KafkaProtocol
@@ -49,13 +49,13 @@ async def ask_broker(
 
     async with _converse(dialer, at, login) as broker:
         if not broker.answers(MetadataRequest):
-            raise Unanswered(Outcome.JUNK, "it is a KRaft controller: name it in `controllers`, not in `brokers`")
+            raise Unanswered(FactOutcome.JUNK, "it is a KRaft controller: name it in `controllers`, not in `brokers`")
         cluster = await broker.ask(MetadataRequest, topics=None, allow_auto_topic_creation=False)
         own_id = await _own_id(broker, dialer, at, cluster) if known_id is None else known_id
         settings = await _read_settings(broker, own_id, "it is not registered in its own cluster")
     mode = _mode(settings)
     if mode is not Mode.KRAFT and not settings.get(CONNECT):
-        raise Unanswered(Outcome.ABSENT, f"it has no {CONNECT}")
+        raise Unanswered(FactOutcome.ABSENT, f"it has no {CONNECT}")
 
     under_replicated = []
     offline = []
@@ -89,9 +89,9 @@ async def ask_controller(
 
     async with _converse(dialer, at, login, "controller_") as controller:
         if controller.answers(MetadataRequest):
-            raise Unanswered(Outcome.JUNK, "this is the port of a broker, not of a KRaft controller")
+            raise Unanswered(FactOutcome.JUNK, "this is the port of a broker, not of a KRaft controller")
         if not controller.answers(DescribeConfigsRequest):
-            raise Unanswered(Outcome.CLOSED, "a controller tells its settings only since Kafka 3.7")
+            raise Unanswered(FactOutcome.CLOSED, "a controller tells its settings only since Kafka 3.7")
         settings = await _read_settings(controller, number, f"its node.id is not {number}")
     # A controller connects to ZooKeeper only until the migration is finalized.
     connect = settings.get(CONNECT, "") if _migrates(settings) else ""
@@ -109,17 +109,17 @@ async def _converse(
             await node.read_versions()
         except (Unanswered, ConnectionError) as error:
             if writer.get_extra_info("ssl_object") is None and await _speaks_tls(at, dialer):
-                raise Unanswered(Outcome.JUNK, ONLY_TLS.format(prefix)) from None
+                raise Unanswered(FactOutcome.JUNK, ONLY_TLS.format(prefix)) from None
             if isinstance(error, Unanswered):
                 raise
-            raise Unanswered(Outcome.JUNK, NOT_KAFKA) from None
+            raise Unanswered(FactOutcome.JUNK, NOT_KAFKA) from None
         if login is not None:
             await node.log_in(*login)
         try:
             yield node
         except (ConnectionError, Unanswered) as error:
-            if login is None and (isinstance(error, ConnectionError) or error.outcome is Outcome.TRUNCATED):
-                raise Unanswered(Outcome.DENIED, WANTS_LOGIN.format(prefix)) from None
+            if login is None and (isinstance(error, ConnectionError) or error.outcome is FactOutcome.TRUNCATED):
+                raise Unanswered(FactOutcome.DENIED, WANTS_LOGIN.format(prefix)) from None
             raise
 
 
@@ -133,7 +133,7 @@ async def _speaks_tls(at: HostPort, dialer: Dialer) -> bool:
         async with Dialer(left_s, Tls(context, frozenset({at})), limits=dialer.limits).connect(at):
             return True
     except Unanswered as error:
-        return error.outcome is Outcome.DENIED
+        return error.outcome is FactOutcome.DENIED
     except (OSError, TimeoutError):
         return False
 
@@ -164,12 +164,12 @@ async def _own_id(broker: _Conversation, dialer: Dialer, at: HostPort, cluster: 
         return int(next(iter(idle)))
 
     if not advertised:
-        raise Unanswered(Outcome.ABSENT, "it is not registered in its own cluster")
+        raise Unanswered(FactOutcome.ABSENT, "it is not registered in its own cluster")
     names = ", ".join(map(str, list(advertised.values())[:3]))
     if len(advertised) > 3:
         names += ", …"
     why = f"it is not registered, or under another address: name it as it advertises itself ({names}), or as ID@{at}"
-    raise Unanswered(Outcome.ABSENT, why)
+    raise Unanswered(FactOutcome.ABSENT, why)
 
 
 async def _leaders_here(broker: _Conversation, led: Mapping[int, tuple[str, int]]) -> list[int]:
@@ -210,11 +210,11 @@ async def _read_settings(node: _Conversation, own_id: int, wrong_id_reason: str)
     )
     results = (await node.ask(DescribeConfigsRequest, resources=[wanted])).results
     if len(results) != 1:
-        raise Unanswered(Outcome.JUNK, NOT_KAFKA)
+        raise Unanswered(FactOutcome.JUNK, NOT_KAFKA)
     if results[0].error_code in NOT_AUTHORIZED:
-        raise Unanswered(Outcome.DENIED, f"the user may not read {CONNECT} (DescribeConfigs on the cluster)")
+        raise Unanswered(FactOutcome.DENIED, f"the user may not read {CONNECT} (DescribeConfigs on the cluster)")
     if results[0].error_code:
-        raise Unanswered(Outcome.ABSENT, wrong_id_reason)
+        raise Unanswered(FactOutcome.ABSENT, wrong_id_reason)
     return {setting.name: setting.value or "" for setting in results[0].configs}
 
 
@@ -251,7 +251,7 @@ class _Conversation:
 
         answer = await self._exchange(ApiVersionsRequest[0]())
         if answer.error_code or not answer.api_keys:
-            raise Unanswered(Outcome.JUNK, NOT_KAFKA)
+            raise Unanswered(FactOutcome.JUNK, NOT_KAFKA)
         self._versions = {key.api_key: (key.min_version, key.max_version) for key in answer.api_keys}
 
     def answers(self, request: Any) -> bool:
@@ -263,7 +263,7 @@ class _Conversation:
         least, most = self._versions.get(request.API_KEY, (0, -1))
         version = min(most, request.max_version)
         if version < least:
-            raise Unanswered(Outcome.CLOSED, f"the broker does not answer {request.name}")
+            raise Unanswered(FactOutcome.CLOSED, f"the broker does not answer {request.name}")
         return await self._exchange(request[version](**fields))
 
     async def log_in(self, login: Login, password: str) -> None:
@@ -274,12 +274,12 @@ class _Conversation:
         if begun.error_code:
             known = ", ".join(begun.mechanisms or ())
             offers = f"it offers {known}" if known else "its port does not use SASL"
-            raise Unanswered(Outcome.DENIED, f"no login with {login.mechanism}: {offers}")
+            raise Unanswered(FactOutcome.DENIED, f"no login with {login.mechanism}: {offers}")
 
         async def send(message: bytes) -> bytes:
             answer = await self.ask(SaslAuthenticateRequest, auth_bytes=message)
             if answer.error_code:
-                raise Unanswered(Outcome.DENIED, f"it refused the SASL user {login.user}")
+                raise Unanswered(FactOutcome.DENIED, f"it refused the SASL user {login.user}")
             return bytes(answer.auth_bytes)
 
         if login.mechanism == "PLAIN":
@@ -293,7 +293,7 @@ class _Conversation:
             client.process_server_first_message(await send(client.first_message()))
             client.process_server_final_message(await send(client.final_message()))
         except (ValueError, KeyError):
-            raise Unanswered(Outcome.DENIED, "it did not prove that it knows the SASL password") from None
+            raise Unanswered(FactOutcome.DENIED, "it did not prove that it knows the SASL password") from None
 
     async def _exchange(self, request: Any) -> Any:
         with Exchange(self._at, f"Kafka {type(request).__name__}", Shown.IF_CHANGED) as logged:
@@ -313,11 +313,11 @@ class _Conversation:
             except InvalidReceiveError:
                 # before the first answer, the length may be the text of another protocol
                 if not self._versions:
-                    raise Unanswered(Outcome.JUNK, NOT_KAFKA) from None
-                raise Unanswered(Outcome.TOO_LARGE, f"an answer of more than {MAX_ANSWER} bytes") from None
+                    raise Unanswered(FactOutcome.JUNK, NOT_KAFKA) from None
+                raise Unanswered(FactOutcome.TOO_LARGE, f"an answer of more than {MAX_ANSWER} bytes") from None
             except (KafkaError, ValueError, TypeError, LookupError, struct.error):
-                raise Unanswered(Outcome.JUNK, NOT_KAFKA) from None
+                raise Unanswered(FactOutcome.JUNK, NOT_KAFKA) from None
             if answers:
                 _, answer = answers[0]
                 return answer
-        raise Unanswered(Outcome.TRUNCATED, "it closed the connection")
+        raise Unanswered(FactOutcome.TRUNCATED, "it closed the connection")

@@ -36,7 +36,7 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
     from kazoo.exceptions import KazooException
     from kazoo.handlers.threading import KazooTimeoutError
 
-    from zkprov.connect.kazoo_handler import Handler
+    from zkprov.connect.kazoo_handler import KazooHandler
 
     tree = Tree()
     unread = list[str]()
@@ -55,7 +55,7 @@ def read_tree(client: KazooClient, *, acls: bool, most: int = MOST) -> tuple[Tre
                     remedy="name a copy of one of its members' data: --kept DIR (zkprov backup create, then fetch)",
                 )
     except (KazooException, KazooTimeoutError) as error:
-        if isinstance(client.handler, Handler):
+        if isinstance(client.handler, KazooHandler):
             CLIENT_ANSWER.check(client.handler.refused_bytes, "--kept")
         what = f"the ensemble could not be read: {type(error).__name__} {error}".rstrip()
         raise NotHealthyError(what, place="--kept", remedy="zkprov status") from None

@@ -14,7 +14,7 @@ from typing import TypeVar
 from zkprov.connect.answer_size import MAX_ANSWER
 from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.four_letter_words import VALUE, classify
 
 T = TypeVar("T")
@@ -68,7 +68,7 @@ class _Answer:
                         continue
                     received += part
                     if len(received) > MAX_ANSWER:
-                        raise Unanswered(Outcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes")
+                        raise Unanswered(FactOutcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes")
                     is_long_mntr = word == "mntr" and len(received) > LONG
                     if is_long_mntr and (enough := needed_of_mntr(received)):
                         self.reply.set_result(enough)

@@ -16,7 +16,7 @@ from typing import NamedTuple, Protocol, TypeVar
 
 from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import MISMATCHES, Fact, Outcome
+from zkprov.model.survey.facts import MISMATCHES, Fact, FactOutcome
 from zkprov.observe.four_letter_words import ask, parse_mntr, parse_srvr
 from zkprov.observe.long_answers import LongAnswers
 from zkprov.observe.session import Session
@@ -86,11 +86,11 @@ class MismatchGrowth:
         zxid = await self._zxid(dialer, at)
         count = await self._count(dialer, at)
         if count < counted:
-            raise Unanswered(Outcome.NOT_SERVING, "the server has restarted")
+            raise Unanswered(FactOutcome.NOT_SERVING, "the server has restarted")
         if zxid == before.zxid:
             # the server has refused the transaction, so wait for one until a later survey
             self._idle[at] = before
-            raise Unanswered(Outcome.ABSENT, "no transaction was compared")
+            raise Unanswered(FactOutcome.ABSENT, "no transaction was compared")
         return count - counted
 
     async def _zxid(self, dialer: Dialer, at: HostPort) -> int:
@@ -100,7 +100,7 @@ class MismatchGrowth:
         mntr = _value_of(await self._sessions.long_answers.ask(dialer, at, "mntr", parse_mntr))
         count = mismatches_in(mntr)
         if count is None:
-            raise Unanswered(Outcome.ABSENT, "mntr has no count of mismatches")
+            raise Unanswered(FactOutcome.ABSENT, "mntr has no count of mismatches")
         return count
 
 

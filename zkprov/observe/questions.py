@@ -16,7 +16,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.security.admin_access import AdminAccess
-from zkprov.model.survey.facts import Fact, Mode, Outcome, ServerFacts
+from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts
 from zkprov.model.survey.own_line import with_own_addresses
 from zkprov.observe import admin_server, four_letter_words, znodes
 from zkprov.observe.admin_owner import own_answers
@@ -27,7 +27,7 @@ from zkprov.observe.discovery import Discovery
 from zkprov.observe.mismatch_growth import mismatches_in
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.target import Target, merge
-from zkprov.observe.unlisted_servers import worth_telling
+from zkprov.observe.unlisted_servers import belongs_in_survey
 
 REFUSED_WITHIN_S = 0.01
 """A port without a listener refuses within this time. The other questions to the server wait for
@@ -37,7 +37,7 @@ LIST_WITHIN_S = 0.25
 SRVR_WITHIN_S = 0.75
 COMMIT_WITHIN_S = 0.25
 WORDS = ("mntr", "conf", "cons")
-ASKED_WRONGLY = frozenset({Outcome.CLOSED, Outcome.JUNK, Outcome.TRUNCATED, Outcome.DENIED})
+ASKED_WRONGLY = frozenset({FactOutcome.CLOSED, FactOutcome.JUNK, FactOutcome.TRUNCATED, FactOutcome.DENIED})
 """Outcomes of a question to an AdminServer that has another URL, or another protocol."""
 
 
@@ -125,7 +125,7 @@ class Questions:
         if not srvr_task.done():
             await asyncio.wait({srvr_task}, timeout=REFUSED_WITHIN_S)
         srvr: Fact[Any] | None = self._facts[number].get("srvr")
-        return srvr if srvr_task.done() and srvr and srvr.outcome is Outcome.REFUSED else None
+        return srvr if srvr_task.done() and srvr and srvr.outcome is FactOutcome.REFUSED else None
 
     async def _read_znodes(self, number: int) -> None:
         at = self._targets[number].client
@@ -144,7 +144,7 @@ class Questions:
             self.start(self._begin_epoch(number, at))
         if config.value and self._discovery:
             await self._discovery.ask_listed_members(config.value, number)
-        if self._dependents and (config.value or config.outcome is Outcome.ABSENT):
+        if self._dependents and (config.value or config.outcome is FactOutcome.ABSENT):
             facts["dependents"] = await self._dialer.fact(f"dependents@{at}", partial(self._read_dependents, at))
 
     async def _begin_epoch(self, number: int, at: HostPort) -> None:
@@ -172,9 +172,9 @@ class Questions:
         session_id = self._sessions.id_at(at)
         server_id = server_id_of(session_id, config.value) if session_id is not None and config.value else None
         if server_id is None:
-            outcome = Outcome.ABSENT if config.outcome is Outcome.OK else config.outcome
+            outcome = FactOutcome.ABSENT if config.outcome is FactOutcome.OK else config.outcome
             return Fact(f"session@{at}", outcome, at=config.at, detail=config.detail)
-        return Fact(f"session@{at}", Outcome.OK, server_id, at=config.at)
+        return Fact(f"session@{at}", FactOutcome.OK, server_id, at=config.at)
 
     async def _ask_admin_server(self, number: int) -> None:
         admin = self._targets[number].admin
@@ -189,7 +189,7 @@ class Questions:
                     await self._await_srvr_of_all()
                 fact = await self._ask_admin_command(number, connection, name, parse)
                 facts[name] = fact
-                if fact.outcome is Outcome.REFUSED:
+                if fact.outcome is FactOutcome.REFUSED:
                     for skipped in admin_server.PARSERS:
                         facts.setdefault(skipped, _also_refused(f"{skipped}@{admin}", fact))
                     return
@@ -201,7 +201,7 @@ class Questions:
                     facts["srvr"] = msgspec.structs.replace(srvr, detail=why)
 
     async def _ask_admin_command(
-        self, number: int, connection: admin_server.Connection, command: str, parse: Callable[[bytes], object]
+        self, number: int, connection: admin_server.AdminConnection, command: str, parse: Callable[[bytes], object]
     ) -> Fact[object]:
         """If the AdminServer seems to have another URL or protocol, try that of the inventory, then that of its files."""
         ask = partial(connection.ask, self._dialer, command, parse)
@@ -290,7 +290,7 @@ class Questions:
         values = four_letter_words.parse_mntr(text)
         if srvr.value is None or srvr.value.mode != values["zk_server_state"]:
             return None
-        return Fact(f"mntr@{at}", Outcome.OK, values, srvr.at)
+        return Fact(f"mntr@{at}", FactOutcome.OK, values, srvr.at)
 
     async def _read_disk(self, number: int) -> None:
         target = self._targets[number]
@@ -332,7 +332,7 @@ class Questions:
             srvr_task.cancel()
             return
         srvr: Fact[Any] | None = self._facts[number].get("srvr")
-        if srvr is not None and srvr.outcome in (Outcome.OK, Outcome.NOT_SERVING, Outcome.CLOSED):
+        if srvr is not None and srvr.outcome in (FactOutcome.OK, FactOutcome.NOT_SERVING, FactOutcome.CLOSED):
             for ask in (self._read_znodes, self._ask_words):
                 self.start(ask(number))
 
@@ -341,10 +341,10 @@ class Questions:
         session_ids = {server.name: self._sessions.id_at(server.client) for server in servers if server.client}
         servers = own_answers(with_own_addresses(servers))
         self._sessions.silent.note(servers)
-        servers = [server for server in servers if worth_telling(server)]
+        servers = [server for server in servers if belongs_in_survey(server)]
         return merge_aliases(servers, session_ids)
 
 
 def _also_refused(source: str, refused: Fact[Any]) -> Fact[Any]:
     """The fact for a question that is skipped, because its port has just refused another one."""
-    return Fact(source, Outcome.REFUSED, at=refused.at, detail=refused.detail)
+    return Fact(source, FactOutcome.REFUSED, at=refused.at, detail=refused.detail)

@@ -25,7 +25,7 @@ from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import unsigned
 from zkprov.model.security.acls import Acl, Identity, Right
-from zkprov.model.survey.facts import NO_RIGHT, Outcome
+from zkprov.model.survey.facts import NO_RIGHT, FactOutcome
 
 PING_XID = -2
 AUTH_XID = -4
@@ -37,14 +37,14 @@ CLOSE_S = 0.3
 
 # ZooKeeper's KeeperException.Code
 ERRORS = {
-    -4: (Outcome.TRUNCATED, "the connection was lost"),
-    -6: (Outcome.CLOSED, "the server does not know this operation"),
-    -101: (Outcome.ABSENT, "no such znode"),
-    -102: (Outcome.DENIED, NO_RIGHT),
-    -110: (Outcome.CLOSED, "the znode exists"),
-    -112: (Outcome.TRUNCATED, "the session expired"),
-    -115: (Outcome.DENIED, "authentication failed"),
-    -124: (Outcome.DENIED, "it demands authentication (enforce.auth.enabled, sessionRequireClientSASLAuth)"),
+    -4: (FactOutcome.TRUNCATED, "the connection was lost"),
+    -6: (FactOutcome.CLOSED, "the server does not know this operation"),
+    -101: (FactOutcome.ABSENT, "no such znode"),
+    -102: (FactOutcome.DENIED, NO_RIGHT),
+    -110: (FactOutcome.CLOSED, "the znode exists"),
+    -112: (FactOutcome.TRUNCATED, "the session expired"),
+    -115: (FactOutcome.DENIED, "authentication failed"),
+    -124: (FactOutcome.DENIED, "it demands authentication (enforce.auth.enabled, sessionRequireClientSASLAuth)"),
 }
 NO_NODE = -101
 AUTHENTICATION_REQUIRED = -124
@@ -54,7 +54,7 @@ class ZooKeeperError(Unanswered):
     """An error code in a reply."""
 
     def __init__(self, code: int, path: str = "") -> None:
-        outcome, text = ERRORS.get(code, (Outcome.JUNK, f"error {code}"))
+        outcome, text = ERRORS.get(code, (FactOutcome.JUNK, f"error {code}"))
         is_about_path = path and code != AUTHENTICATION_REQUIRED
         super().__init__(outcome, f"{path}: {text}" if is_about_path else text)
         self.code = code
@@ -124,21 +124,21 @@ class Session:
                 self._tasks.append(asyncio.get_running_loop().create_task(self._ping(session_timeout_s / 3)))
                 await self._receive(reader, session_timeout_s)
         except TimeoutError:
-            self._fail(Unanswered(Outcome.TIMEOUT, "the server stopped answering"))
+            self._fail(Unanswered(FactOutcome.TIMEOUT, "the server stopped answering"))
         except ssl.SSLError as error:
             self._fail(unanswered(error))
         except (OSError, asyncio.IncompleteReadError):
             if self._opened.is_set():
-                self._fail(Unanswered(Outcome.TRUNCATED, "the connection was cut"))
+                self._fail(Unanswered(FactOutcome.TRUNCATED, "the connection was cut"))
             else:
                 why = "closed the connection without opening a session (no quorum, TLS only, or too many connections)"
-                self._fail(Unanswered(Outcome.TRUNCATED, why))
+                self._fail(Unanswered(FactOutcome.TRUNCATED, why))
         except Unanswered as reason:
             self._fail(reason)
         except (struct.error, ValueError, IndexError) as error:
             self._fail(_undecodable(error))
         finally:
-            self._fail(Unanswered(Outcome.TRUNCATED, "the session is closed"))
+            self._fail(Unanswered(FactOutcome.TRUNCATED, "the session is closed"))
 
     async def _receive(self, reader: asyncio.StreamReader, patience_s: float) -> None:
         """Take the replies until the connection ends."""
@@ -159,9 +159,9 @@ class Session:
         writer.write(wire.int_struct.pack(len(hello)) + hello)
         reply, _ = wire.Connect.deserialize(await read_frame(reader, None, MAX_WELCOME), 0)
         if reply.time_out <= 0 and session_id:
-            raise Unanswered(Outcome.ABSENT, "the session expired")
+            raise Unanswered(FactOutcome.ABSENT, "the session expired")
         if reply.time_out <= 0 or not reply.session_id:
-            raise Unanswered(Outcome.JUNK, "the server opened no session")
+            raise Unanswered(FactOutcome.JUNK, "the server opened no session")
         self._key = reply.session_id, bytes(reply.passwd)
         self.id = f"{unsigned(reply.session_id):#x}"
         return float(reply.time_out) / 1000
@@ -182,10 +182,10 @@ class Session:
                 message = exchange.answer(bytes(challenge))
         except ZooKeeperError as error:
             if error.code in NOT_KNOWN:
-                raise Unanswered(Outcome.DENIED, f"it refused zkprov's SASL credentials (user {user})") from None
+                raise Unanswered(FactOutcome.DENIED, f"it refused zkprov's SASL credentials (user {user})") from None
             raise
         except Refused as error:
-            raise Unanswered(Outcome.DENIED, f"SASL: {error}") from None
+            raise Unanswered(FactOutcome.DENIED, f"SASL: {error}") from None
         except (struct.error, ValueError, IndexError) as error:
             raise _undecodable(error) from None
 
@@ -198,7 +198,7 @@ class Session:
 
     def _send(self, frame: bytes) -> None:
         if self._writer is None or self._failure is not None:
-            raise self._failure or Unanswered(Outcome.TRUNCATED, "the session is not open")
+            raise self._failure or Unanswered(FactOutcome.TRUNCATED, "the session is not open")
         if not self._unsent:
             # requests made in one turn of the loop are sent together; a survey has about twenty for each server
             asyncio.get_running_loop().call_soon(self._flush)
@@ -317,11 +317,11 @@ class Session:
         """Close the session on this side only; the server lets it expire."""
         for task in self._tasks:
             task.cancel()
-        self._fail(Unanswered(Outcome.TRUNCATED, "the session is closed"))
+        self._fail(Unanswered(FactOutcome.TRUNCATED, "the session is closed"))
 
 
 def _undecodable(error: Exception) -> Unanswered:
-    return Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: {type(error).__name__}")
+    return Unanswered(FactOutcome.JUNK, f"not ZooKeeper's protocol: {type(error).__name__}")
 
 
 async def read_frame(reader: asyncio.StreamReader, patience_s: float | None, cap: int = MAX_ANSWER) -> bytes:
@@ -330,10 +330,10 @@ async def read_frame(reader: asyncio.StreamReader, patience_s: float | None, cap
         head = await reader.readexactly(4)
         size = wire.int_struct.unpack(head)[0]
         if head.isascii() and head.decode().isprintable():
-            raise Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: it begins {head.decode()!r}")
+            raise Unanswered(FactOutcome.JUNK, f"not ZooKeeper's protocol: it begins {head.decode()!r}")
         is_impossible_welcome = cap == MAX_WELCOME and size > cap
         if size < 0 or is_impossible_welcome:
-            raise Unanswered(Outcome.JUNK, f"not ZooKeeper's protocol: it begins {head.hex()}")
+            raise Unanswered(FactOutcome.JUNK, f"not ZooKeeper's protocol: it begins {head.hex()}")
         if size > cap:
-            raise Unanswered(Outcome.TOO_LARGE, f"a frame of {size} bytes")
+            raise Unanswered(FactOutcome.TOO_LARGE, f"a frame of {size} bytes")
         return await reader.readexactly(size)

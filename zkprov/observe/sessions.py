@@ -15,8 +15,8 @@ from zkprov.connect.threads import in_thread
 from zkprov.connect.tls import Tls
 from zkprov.connect.tunnels import Tunnels
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Fact, Outcome
-from zkprov.observe.admin_server import Connection, TlsSource
+from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.observe.admin_server import AdminConnection, TlsSource
 from zkprov.observe.long_answers import END_S, LongAnswers
 from zkprov.observe.mismatch_growth import MismatchGrowth
 from zkprov.observe.session import CLOSE_S, Session
@@ -116,7 +116,7 @@ class Sessions:
         self._unclosed: list[Session] = []
         self.own_expired = 0
         """How many of these sessions `close_cut` has found expired."""
-        self._admin: dict[HostPort, Connection] = {}
+        self._admin: dict[HostPort, AdminConnection] = {}
         self.silent = FailedGuesses()
         self.long_answers = LongAnswers()
         self.mismatch_growth = MismatchGrowth(self)
@@ -203,7 +203,7 @@ class Sessions:
             try:
                 await moved.open(dialer)
             except Unanswered as reason:
-                if reason.outcome is not Outcome.ABSENT:
+                if reason.outcome is not FactOutcome.ABSENT:
                     raise
                 self.own_expired += 1
             await moved.close()
@@ -222,12 +222,12 @@ class Sessions:
         return await self.open_separate(kind, at, self._keyring_for(at), timeout_s)
 
     @contextlib.asynccontextmanager
-    async def admin(self, at: HostPort) -> AsyncIterator[Connection]:
+    async def admin(self, at: HostPort) -> AsyncIterator[AdminConnection]:
         """The connection to the AdminServer at `at`, for one survey at a time.
 
         Up to `MAX_KEPT` connections are kept for the next survey.
         """
-        connection = self._admin.pop(at, None) or Connection(at, self._admin_tls)
+        connection = self._admin.pop(at, None) or AdminConnection(at, self._admin_tls)
         try:
             yield connection
         except BaseException:
@@ -283,6 +283,6 @@ def opens_session(sessions: Sessions, at: HostPort, timeout_s: float) -> bool | 
         return await dialer.fact(f"session@{at}", open_one)
 
     fact = sessions.run(probe(), timeout_s + 5)
-    if fact.outcome is Outcome.TIMEOUT:
+    if fact.outcome is FactOutcome.TIMEOUT:
         return False
     return fact.value

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import Peer
-from zkprov.model.survey.facts import CONNECTED, Outcome, ServerFacts
+from zkprov.model.survey.facts import CONNECTED, FactOutcome, ServerFacts
 from zkprov.observe.target import Target
 
 USUAL_PORT = 2181
@@ -67,7 +67,7 @@ def only_client(facts: ServerFacts) -> bool:
     return bool(facts.known_as) and all(k.startswith(CLIENT) for k in facts.known_as)
 
 
-def worth_telling(facts: ServerFacts) -> bool:
+def belongs_in_survey(facts: ServerFacts) -> bool:
     """Whether the survey includes the server.
 
     A guessed address is included only if a server answers there, and a client's host only if that
@@ -100,8 +100,8 @@ class FailedGuesses:
     def note(self, servers: Iterable[ServerFacts]) -> None:
         servers = tuple(servers)
         self._until = {at: until for at, until in self._until.items() if until > time.monotonic()}
-        self.heard = frozenset(f.client for f in servers if f.client and only_client(f) and worth_telling(f))
+        self.heard = frozenset(f.client for f in servers if f.client and only_client(f) and belongs_in_survey(f))
         for facts in servers:
             if facts.client is not None and only_connected(facts) and not facts.up:
-                slow = facts.srvr.outcome is not Outcome.REFUSED
+                slow = facts.srvr.outcome is not FactOutcome.REFUSED
                 self._until[facts.client] = time.monotonic() + (10 * AGAIN_S if slow else AGAIN_S)

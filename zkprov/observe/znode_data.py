@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zkprov.connect.dial import Unanswered
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.sessions import Sessions
 
 
@@ -18,7 +18,7 @@ def read_znode(sessions: Sessions, at: HostPort, path: str, timeout_s: float) ->
             session = await sessions.session(at, dialer)
             znode = await session.data(path)
             if znode is None:
-                raise Unanswered(Outcome.ABSENT, "no such znode")
+                raise Unanswered(FactOutcome.ABSENT, "no such znode")
             data, _ = znode
             return data
 

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, NamedTuple, TypeVar
 
 from zkprov.connect.dial import Unanswered
-from zkprov.model.survey.facts import NO_RIGHT, Outcome
+from zkprov.model.survey.facts import NO_RIGHT, FactOutcome
 from zkprov.observe.session import Session
 
 T = TypeVar("T")
@@ -93,7 +93,7 @@ class Search:
         except Unanswered as reason:
             if not self._session.alive:
                 raise
-            is_denied = reason.outcome is Outcome.DENIED
+            is_denied = reason.outcome is FactOutcome.DENIED
             self.unread[path] = NO_RIGHT if is_denied else reason.detail.removeprefix(f"{path}: ")
             return None
 

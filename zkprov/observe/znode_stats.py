@@ -11,7 +11,7 @@ from kazoo.protocol import serialization as wire
 from zkprov.connect.dial import Unanswered
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.znode_stats import Reading, Unread, Znode
 from zkprov.observe.session import NO_NODE, Session, ZooKeeperError
 from zkprov.observe.sessions import Sessions
@@ -46,7 +46,7 @@ class BatchSession(Session):
         self._replies = []
         self._expected = len(questions)
         if self._writer is None or not self.alive:
-            raise Unanswered(Outcome.TRUNCATED, "the session is closed")
+            raise Unanswered(FactOutcome.TRUNCATED, "the session is closed")
         complete = asyncio.get_running_loop().create_future()
         self._waiting[BATCH_XID] = complete
         self._writer.write(b"".join(questions))

@@ -19,7 +19,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.inventory.kafka import RegisteredBroker
 from zkprov.model.security.acls import is_open
-from zkprov.model.survey.facts import LASTING, Fact, Identity, Outcome
+from zkprov.model.survey.facts import LASTING, Fact, FactOutcome, Identity
 from zkprov.model.survey.ledger_entries import Absent, LedgerEntries, LedgerMember, MovedBrokers, Retired
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import is_plain_name, plain_name
@@ -211,11 +211,11 @@ async def read_config(session: Session) -> Members:
     znode = await session.data(CONFIG)
     text = znode[0].decode("utf-8", "replace").strip() if znode else ""
     if not text:
-        raise Unanswered(Outcome.ABSENT, f"{CONFIG} is empty: a standalone server, or one before 3.5")
+        raise Unanswered(FactOutcome.ABSENT, f"{CONFIG} is empty: a standalone server, or one before 3.5")
     try:
         return membership_of(text + "\n", f"{CONFIG} of {session.at}")
     except ValueError as error:
-        raise Unanswered(Outcome.JUNK, str(error)[:300]) from None
+        raise Unanswered(FactOutcome.JUNK, str(error)[:300]) from None
 
 
 async def read_identity(session: Session) -> Identity:
@@ -236,7 +236,7 @@ async def read_identity(session: Session) -> Identity:
         try:
             return await session.stat(path)
         except Unanswered as reason:
-            if reason.outcome is not Outcome.DENIED:
+            if reason.outcome is not FactOutcome.DENIED:
                 raise
             denied.append(reason)
             return None
@@ -253,7 +253,7 @@ async def read_identity(session: Session) -> Identity:
             return Identity(f"/{name}", znode.czxid, znode.ctime)
     if denied:
         raise denied[0]
-    raise Unanswered(Outcome.ABSENT, "there is no permanent znode")
+    raise Unanswered(FactOutcome.ABSENT, "there is no permanent znode")
 
 
 async def read_ledger_fact(session: Session, dialer: Dialer) -> Fact[LedgerEntries]:
@@ -265,8 +265,8 @@ async def read_ledger_fact(session: Session, dialer: Dialer) -> Fact[LedgerEntri
     detail = "; ".join(str(p)[:300] for p in problems[:5])
     if any(isinstance(p, NewerFormat) for p in problems):
         # a ledger with entries of a newer zkprov must not be judged by this version
-        return Fact(fact.source, Outcome.JUNK, at=fact.at, detail=detail)
-    return Fact(fact.source, Outcome.OK, fact.value, fact.at, detail)
+        return Fact(fact.source, FactOutcome.JUNK, at=fact.at, detail=detail)
+    return Fact(fact.source, FactOutcome.OK, fact.value, fact.at, detail)
 
 
 async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEntries:
@@ -306,7 +306,7 @@ class _LedgerReader:
             self._note_write_time("canary"),  # written during a run
         )
         if root is None:
-            raise Unanswered(Outcome.ABSENT, "no ledger: zkprov never changed this ensemble")
+            raise Unanswered(FactOutcome.ABSENT, "no ledger: zkprov never changed this ensemble")
 
         ensemble, members, retired, paused, lock_holder, run = entries
         invalid = sorted(problem.path for problem in self._problems if isinstance(problem, InvalidEntry))
@@ -335,7 +335,7 @@ class _LedgerReader:
         except ValueError as error:
             self._problems.append(error)
         except Unanswered as reason:
-            if reason.outcome is not Outcome.DENIED:
+            if reason.outcome is not FactOutcome.DENIED:
                 raise
             self._problems.append(ValueError(reason.detail))
         return default
@@ -453,7 +453,7 @@ async def read_open_znodes(session: Session) -> tuple[str, ...] | None:
     try:
         acls = await asyncio.gather(*(session.acl(path) for path in paths))
     except Unanswered as reason:
-        if reason.outcome not in (Outcome.DENIED, Outcome.CLOSED):
+        if reason.outcome not in (FactOutcome.DENIED, FactOutcome.CLOSED):
             raise
         return None
     return tuple(path for path, acl in zip(paths, acls, strict=True) if acl is not None and is_open(acl))

@@ -7,7 +7,7 @@ from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.dependents import look_at_clients, systems_to_watch
-from zkprov.model.survey.client_look import ClientLook
+from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.operations.registry import HANDLERS
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
@@ -25,7 +25,7 @@ def check_clients(ensemble: Ensemble, plan: Plan) -> Plan:
 
     to_watch = systems_to_watch(ensemble)
     clients_matter = bool(to_watch.systems) or stops_servers(plan)
-    clients = look_at_clients(ensemble, to_watch.systems) if clients_matter else ClientLook()
+    clients = look_at_clients(ensemble, to_watch.systems) if clients_matter else ClientSurvey()
     return with_watching(plan, clients, (*unchecked_gates(gates).values(), *to_watch.gaps))
 
 

@@ -25,7 +25,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
+from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import GONE, LedgerEntries, Retired
 from zkprov.model.survey.used_folders import is_used
 from zkprov.plan.plan import Joiner, Refusal
@@ -342,7 +342,7 @@ def why_not_empty(host: InventoryHost, facts: ServerFacts | None, health: Health
         )
     if facts.up:
         return _refuse_running(host, facts, health.topology)
-    if facts.srvr.outcome is not Outcome.REFUSED:
+    if facts.srvr.outcome is not FactOutcome.REFUSED:
         return _refuse_busy_port(host, facts)
     if facts.disk.value is None:
         return _refuse_unread_disk(host, facts.disk)
@@ -405,9 +405,9 @@ def _refuse_busy_port(host: InventoryHost, facts: ServerFacts) -> Refusal:
 
 def _refuse_unread_disk(host: InventoryHost, disk: Fact[Disk]) -> Refusal | None:
     """Refuse a host of whose disk nothing was read, unless ZooKeeper's folders do not exist there."""
-    if disk.outcome is Outcome.ABSENT:
+    if disk.outcome is FactOutcome.ABSENT:
         return None
-    if disk.outcome is Outcome.ANOTHERS:
+    if disk.outcome is FactOutcome.ANOTHERS:
         return Refusal(
             rule=Rule.EMPTY_JOINER,
             headline=f"another ZooKeeper server uses {host.name}.",

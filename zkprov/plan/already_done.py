@@ -31,7 +31,7 @@ from zkprov.plan.refusals import (
 )
 
 
-class FinalList(msgspec.Struct, frozen=True):
+class FinalState(msgspec.Struct, frozen=True):
     """The ensemble has the plan's last configuration.
 
     `danger`: the gate that says that the ensemble is unsafe
@@ -43,14 +43,14 @@ class FinalList(msgspec.Struct, frozen=True):
     danger: GateResult | None = None
     weak: tuple[str, ...] = ()
     lacks: tuple[str, ...] = ()
-    said: tuple[str, ...] = ()
+    results: tuple[str, ...] = ()
 
     @property
     def done(self) -> bool:
         return not (self.danger or self.weak or self.lacks)
 
 
-def find_final_list(plan: Plan, health: Health, ran: str = "") -> FinalList | None:
+def find_final_state(plan: Plan, health: Health, ran: str = "") -> FinalState | None:
     """None if the ensemble does not have the plan's last configuration.
 
     `ran`: the id of the last finished run in the ledger, if any. Only this id shows that a plan is
@@ -65,11 +65,11 @@ def find_final_list(plan: Plan, health: Health, ran: str = "") -> FinalList | No
         return None
 
     ledger = ledger_of(health.topology.survey)
-    return FinalList(
+    return FinalState(
         danger=failed_safety_gate(health),
         weak=tuple(_weaknesses(plan, health, live)),
         lacks=tuple(_missing_records(plan, health.topology.survey, ledger, ran)),
-        said=tuple(_describe_result(plan, health, ledger)),
+        messages=tuple(_describe_result(plan, health, ledger)),
     )
 
 

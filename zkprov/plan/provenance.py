@@ -20,7 +20,7 @@ from zkprov.plan.plan import Options, Plan
 from zkprov.plan.release_notes import parse_releases
 from zkprov.plan.step import Step, StepKind
 
-UNKNOWN = "unknown-release"
+UNKNOWN_RELEASE = "unknown-release"
 """The word with which an operator accepts releases of a line that zkprov does not know."""
 
 
@@ -96,7 +96,7 @@ def _leader_id(health: Health) -> int:
 
 def unknown_releases(names: Iterable[str], options: Options) -> tuple[str, ...]:
     """The releases whose line `releases.toml` does not cover, unless the operator has accepted them."""
-    if UNKNOWN in options.accepted:
+    if UNKNOWN_RELEASE in options.accepted:
         return ()
     return tuple(str(release) for release in parse_releases(names) if not release.has_known_line)
 

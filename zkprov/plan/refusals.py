@@ -20,7 +20,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, parse_suggestion
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.names import listed
@@ -68,12 +68,12 @@ def name_open_run(refused: Refusal, run: OpenRun, repairs: Suggestions = ()) -> 
     `repairs`: what must be done before that run can be resumed
     """
     evidence = (f"another reason: {refused.headline}", *refused.evidence)
-    return msgspec.structs.replace(refused, headline=f"{run}.", evidence=evidence, next=(*repairs, *run.ways))
+    return msgspec.structs.replace(refused, headline=f"{run}.", evidence=evidence, next=(*repairs, *run.suggestions))
 
 
 def refuse_closed_folder(topology: Topology, command: str) -> Refusal | None:
     """Refuse a change of the configuration if a member could not write the new one to disk."""
-    evidence = cannot_write_list(topology)
+    evidence = members_that_cannot_write_config(topology)
     if not evidence:
         return None
     return Refusal(
@@ -84,7 +84,7 @@ def refuse_closed_folder(topology: Topology, command: str) -> Refusal | None:
     )
 
 
-def cannot_write_list(topology: Topology) -> tuple[str, ...]:
+def members_that_cannot_write_config(topology: Topology) -> tuple[str, ...]:
     """The members that could not write a new configuration to disk, in words. ZooKeeper only logs that."""
     return tuple(
         f"{member.name}: the server's user cannot create files there"
@@ -192,7 +192,7 @@ def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
     """Whether the member is in the inventory, and nothing listens at the client port that the configuration gives it."""
     return (
         "inventory" in facts.known_as
-        and facts.srvr.outcome is Outcome.REFUSED
+        and facts.srvr.outcome is FactOutcome.REFUSED
         and facts.client == client_of(server)
         and not expected_elsewhere(facts)
     )

@@ -10,7 +10,7 @@ from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.dependents.complete import gaps_in, member_names, nothing_registered
 from zkprov.checks.verdict import GateResult, Verdict, listed
 from zkprov.model.inventory.dependents import Watch
-from zkprov.model.survey.client_look import ClientLook
+from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.text.durations import short_duration
 from zkprov.model.waits import Wait
 from zkprov.plan.brokers import takes_members
@@ -33,7 +33,7 @@ def stops_servers(plan: Plan) -> bool:
     return any(step.kind in STOPPING for step in plan.steps)
 
 
-def with_watching(plan: Plan, clients: ClientLook, unchecked: Iterable[str]) -> Plan:
+def with_watching(plan: Plan, clients: ClientSurvey, unchecked: Iterable[str]) -> Plan:
     """The plan with `watched`, `waits` and `unchecked`. `unchecked`: further lines for that."""
     return msgspec.structs.replace(
         plan,
@@ -43,7 +43,7 @@ def with_watching(plan: Plan, clients: ClientLook, unchecked: Iterable[str]) -> 
     )
 
 
-def _watched(clients: ClientLook) -> Iterator[str]:
+def _watched(clients: ClientSurvey) -> Iterator[str]:
     """One line for all systems with the same consequence of a loss."""
     for watch, consequence in CONSEQUENCES.items():
         systems = [
@@ -55,7 +55,7 @@ def _watched(clients: ClientLook) -> Iterator[str]:
             yield f"{', '.join(systems)}: {consequence}"
 
 
-def _waits(plan: Plan, clients: ClientLook) -> Iterator[Wait]:
+def _waits(plan: Plan, clients: ClientSurvey) -> Iterator[Wait]:
     limit_s = plan.options.step_timeout_s
     if plan.options.drain_s and any(step.kind is StepKind.RETIRE for step in plan.steps):
         yield Wait(plan.options.drain_s, "before a removed server stops", "for its clients to leave")
@@ -75,20 +75,20 @@ def _waits(plan: Plan, clients: ClientLook) -> Iterator[Wait]:
             yield Wait(longer_s, "before a member is removed", f"until the brokers of {dependent} are healthy")
 
 
-def _hidden_systems(clients: ClientLook) -> str:
+def _hidden_systems(clients: ClientSurvey) -> str:
     """The systems that have members whose sessions no server lists."""
     visible = clients.sessions.keys()
     return listed(str(dependent) for dependent, state in clients.systems if state.holders.keys() - visible)
 
 
-def unchecked_clients(plan: Plan, clients: ClientLook) -> Iterator[str]:
+def unchecked_clients(plan: Plan, clients: ClientSurvey) -> Iterator[str]:
     """What a run of `plan` cannot find out about clients."""
     yield from _unchecked_systems(clients)
     if stops_servers(plan):
         yield from _unchecked_sessions(plan, clients)
 
 
-def _unchecked_systems(clients: ClientLook) -> Iterator[str]:
+def _unchecked_systems(clients: ClientSurvey) -> Iterator[str]:
     for dependent, state in clients.systems:
         yield from gaps_in(dependent, state)
         if not state.holders and not state.unread:
@@ -101,7 +101,7 @@ def _unchecked_systems(clients: ClientLook) -> Iterator[str]:
             yield f"{dependent}: {names}: registered, but connected to no server"
 
 
-def _unchecked_sessions(plan: Plan, clients: ClientLook) -> Iterator[str]:
+def _unchecked_sessions(plan: Plan, clients: ClientSurvey) -> Iterator[str]:
     """What a run cannot find out about the clients of a server that it stops."""
     for why in dict.fromkeys(clients.unlisted.values()):
         servers = listed(name for name, other in clients.unlisted.items() if other == why)

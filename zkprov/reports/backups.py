@@ -11,7 +11,7 @@ from zkprov.checks.changes.backups import Check, passed
 from zkprov.engine.journal.events import rfc3339
 from zkprov.model.repair.backup import Backup
 from zkprov.operations.backup.manage import FoundBackups, VerifiedBackup
-from zkprov.operations.backup.result import MadeBackup, mb
+from zkprov.operations.backup.result import MadeBackup, size_text
 from zkprov.reports.text import console, labelled, lines, table
 from zkprov.reports.words import next_line
 
@@ -112,7 +112,7 @@ def show(document: BackupDocument, target: str = "") -> None:
         lines(f"{b.host}  {b.name}  {', '.join(b.what)}: {b.path}" for b in document.backups)
     else:
         rows = [
-            [b.name, b.host, b.server, b.release, ", ".join(b.what), mb(b.size), b.zxid, b.state]
+            [b.name, b.host, b.server, b.release, ", ".join(b.what), size_text(b.size), b.zxid, b.state]
             for b in document.backups
         ]
         table(out, ["backup", "host", "id", "release", "contents", "size", "last zxid", "state"], rows, right=(2, 5))

@@ -42,13 +42,13 @@ CORRECTIONS = (Undoing.kind(), Fixing.kind())
 """Kinds of events that a suite lists besides its steps."""
 
 
-class Outcome(StrEnum):
+class CaseOutcome(StrEnum):
     PASSED = "passed"
     FAILED = "failed"
     SKIPPED = "skipped"
 
 
-class Failure(msgspec.Struct, frozen=True):
+class CaseFailure(msgspec.Struct, frozen=True):
     """Why something failed.
 
     `kind`: the rule, the gate, or what the exit code means. `next`: commands to
@@ -73,11 +73,11 @@ class Case(msgspec.Struct, frozen=True):
     """
 
     name: str
-    outcome: Outcome
+    outcome: CaseOutcome
     said: str = ""
     took_s: float = 0.0
     pause_s: float = 0.0
-    failure: Failure | None = None
+    failure: CaseFailure | None = None
     number: int = 0
 
 
@@ -90,7 +90,7 @@ class Suite(msgspec.Struct, frozen=True):
     run: str = ""
 
 
-def _cases(reader: RunReader, failure: Failure | None) -> tuple[Case, ...]:
+def _cases(reader: RunReader, failure: CaseFailure | None) -> tuple[Case, ...]:
     """The steps of a run as cases.
 
     `failure`: why the run failed, if it did. It belongs to the last step that has begun, but has not succeeded.
@@ -106,11 +106,11 @@ def _cases(reader: RunReader, failure: Failure | None) -> tuple[Case, ...]:
         tried = last_tries.get(number)
         if tried is not None and tried.ending is Ending.DONE:
             pause_s = tried.pause_s or 0.0
-            case = Case(name, Outcome.PASSED, said=tried.said, took_s=tried.took_s, pause_s=pause_s, number=number)
+            case = Case(name, CaseOutcome.PASSED, said=tried.said, took_s=tried.took_s, pause_s=pause_s, number=number)
         elif tried is not None and failure is not None and number == max(unfinished):
             case = Case(
                 name,
-                Outcome.FAILED,
+                CaseOutcome.FAILED,
                 said=tried.said if tried.ending is Ending.FAILED else "",
                 took_s=seconds_between(tried.began, reader.attempts[-1].last_time),
                 failure=msgspec.structs.replace(failure, kind=f"gate {tried.gate}") if tried.gate else failure,
@@ -118,12 +118,12 @@ def _cases(reader: RunReader, failure: Failure | None) -> tuple[Case, ...]:
             )
         else:
             why = "done before" if number < first_step else "not reached"
-            case = Case(name, Outcome.SKIPPED, said=why, number=number)
+            case = Case(name, CaseOutcome.SKIPPED, said=why, number=number)
         cases.append(case)
     return tuple(cases)
 
 
-class Account:
+class CiAccount:
     """Collects the events and other results of a command. `command`: as typed, such as `zkprov apply`."""
 
     def __init__(self, command: str) -> None:
@@ -131,7 +131,7 @@ class Account:
         self.ensemble = ""
         self.plan: Plan | None = None
         self.result: Result | None = None
-        self.failure: Failure | None = None
+        self.failure: CaseFailure | None = None
         self.gates: tuple[GateRow, ...] = ()
         self.code = 0
         self.took_s = 0.0
@@ -156,14 +156,14 @@ class Account:
     def refused(self, refused: Refusal) -> None:
         following = tuple(next_lines(refused.next))
         kind = refused.rule or MEANINGS.get(refused.exit_code, "refused")
-        self.failure = Failure(kind, str(refused), evidence=refused.evidence, next=following)
+        self.failure = CaseFailure(kind, str(refused), evidence=refused.evidence, next=following)
 
     def judged(self, document: StatusDocument) -> None:
         head = document.ensemble
         self.ensemble = head.name
         self.gates = tuple(document.gates)
         self._verdict = f"{head.verdict}: {head.headline}"
-        self.failure = Failure(str(head.verdict), self._verdict, next=tuple(document.next))
+        self.failure = CaseFailure(str(head.verdict), self._verdict, next=tuple(document.next))
 
     def fleet(self, inventory: str, ends: Sequence[tuple[str, int, str, tuple[str, ...]]]) -> None:
         """Record the results of many ensembles.
@@ -173,11 +173,11 @@ class Account:
         self.ensemble = inventory
         for name, code, ending, following in ends:
             if code > 0:
-                failure = Failure(MEANINGS.get(code, "failed"), f"{name}: {ending}", next=following)
+                failure = CaseFailure(MEANINGS.get(code, "failed"), f"{name}: {ending}", next=following)
                 self.failure = self.failure or failure
-                self._ensembles.append(Case(name, Outcome.FAILED, said=ending, failure=failure))
+                self._ensembles.append(Case(name, CaseOutcome.FAILED, said=ending, failure=failure))
             else:
-                outcome = Outcome.SKIPPED if code < 0 else Outcome.PASSED
+                outcome = CaseOutcome.SKIPPED if code < 0 else CaseOutcome.PASSED
                 self._ensembles.append(Case(name, outcome, said=ending))
 
     def ended(self, result: Result) -> None:
@@ -190,26 +190,26 @@ class Account:
         if result.stands:
             evidence.append(f"now     {result.stands}")
         kind = MEANINGS.get(result.exit_code, "failed")
-        self.failure = Failure(kind, result.headline, evidence=tuple(evidence), next=result.next)
+        self.failure = CaseFailure(kind, result.headline, evidence=tuple(evidence), next=result.next)
 
     def stopped(self, code: int, error: BaseException) -> None:
         """Record the exception that ended the command, with the text that is on the screen."""
         kind = MEANINGS.get(code, "failed")
         if isinstance(error, BadInputs):
             each = tuple(f"{one}; {one.remedy}" if one.remedy else str(one) for one in error.each)
-            self.failure = Failure(kind, error.problem, evidence=each, next=(error.remedy,))
+            self.failure = CaseFailure(kind, error.problem, evidence=each, next=(error.remedy,))
         elif isinstance(error, ZkprovError):
-            self.failure = Failure(kind, str(error), next=(error.remedy,) if error.remedy else ())
+            self.failure = CaseFailure(kind, str(error), next=(error.remedy,) if error.remedy else ())
         else:
             message = str(getattr(error, "message", "") or error)
-            self.failure = Failure(kind, message or type(error).__name__)
+            self.failure = CaseFailure(kind, message or type(error).__name__)
 
     @property
-    def failed(self) -> Failure | None:
+    def failed(self) -> CaseFailure | None:
         """Why the command failed; None if it did not."""
         if self.code not in FAILING:
             return None
-        return self.failure or Failure(MEANINGS[self.code], f"{self.command} ended with exit code {self.code}")
+        return self.failure or CaseFailure(MEANINGS[self.code], f"{self.command} ended with exit code {self.code}")
 
     @property
     def headline(self) -> str:
@@ -237,12 +237,12 @@ class Account:
         runs = self._run_suites(name)
         own = [*self._ensembles, *(_gate_case(gate) for gate in self.gates)]
 
-        has_failed_step = any(case.outcome is Outcome.FAILED for suite in runs for case in suite.cases)
+        has_failed_step = any(case.outcome is CaseOutcome.FAILED for suite in runs for case in suite.cases)
         is_failure_shown = has_failed_step or any(case.failure for case in own)
         if self.failed is not None and not is_failure_shown:
-            own.append(Case(self.command, Outcome.FAILED, took_s=self.took_s, failure=self.failed))
+            own.append(Case(self.command, CaseOutcome.FAILED, took_s=self.took_s, failure=self.failed))
         elif self._lines or not (runs or own or self._only_planned()):
-            own.append(Case(self.command, Outcome.PASSED, said=self.headline, took_s=0.0 if runs else self.took_s))
+            own.append(Case(self.command, CaseOutcome.PASSED, said=self.headline, took_s=0.0 if runs else self.took_s))
         if not runs:
             own += self._only_planned()
 
@@ -265,7 +265,7 @@ class Account:
         if self.plan is None or (self.result is not None and not self.result.exit_code):
             return []
         why = "not begun" if self.failed else "planned only"
-        return [Case(f"{s.number} {s.title}", Outcome.SKIPPED, why, number=s.number) for s in self.plan.steps]
+        return [Case(f"{s.number} {s.title}", CaseOutcome.SKIPPED, why, number=s.number) for s in self.plan.steps]
 
 
 def _stops(gate: GateRow) -> bool:
@@ -274,13 +274,13 @@ def _stops(gate: GateRow) -> bool:
 
 def _gate_case(gate: GateRow) -> Case:
     if gate.verdict is Verdict.PASS:
-        return Case(f"gate {gate.gate}", Outcome.PASSED, gate.summary)
+        return Case(f"gate {gate.gate}", CaseOutcome.PASSED, gate.summary)
     if not _stops(gate):
-        return Case(f"gate {gate.gate}", Outcome.SKIPPED, f"unknown: {gate.summary}")
-    return Case(f"gate {gate.gate}", Outcome.FAILED, str(gate.verdict), failure=_of_gate(gate))
+        return Case(f"gate {gate.gate}", CaseOutcome.SKIPPED, f"unknown: {gate.summary}")
+    return Case(f"gate {gate.gate}", CaseOutcome.FAILED, str(gate.verdict), failure=_of_gate(gate))
 
 
-def _of_gate(gate: GateRow) -> Failure:
+def _of_gate(gate: GateRow) -> CaseFailure:
     kind = "unsafe" if gate.unsafe and gate.verdict is Verdict.FAIL else str(gate.verdict)
     remedies = (gate.remedy,) if gate.remedy else ()
-    return Failure(kind, f"gate `{gate.gate}`: {gate.summary}", evidence=tuple(gate.evidence), next=remedies)
+    return CaseFailure(kind, f"gate `{gate.gate}`: {gate.summary}", evidence=tuple(gate.evidence), next=remedies)

@@ -104,7 +104,7 @@ def _next(drift: Drift) -> Iterator[str]:
     helped = [h for h in drift.restarts if h.helped]
     if helped:
         last = ", the leader last" if helped[-1].place is Place.LEADER else ""
-        writes = "writes the files and restarts" if any(h.laid for h in helped) else "restarts"
+        writes = "writes the files and restarts" if any(h.written_files for h in helped) else "restarts"
         hosts = ", ".join(host.host for host in helped)
         yield next_line("zkprov restart --config", f"{writes}, one at a time{last}: {hosts}")
     releases = [h.host for h in drift.restarts if any(f.file == RELEASE for f in h.remaining)]

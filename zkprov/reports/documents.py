@@ -18,7 +18,7 @@ from zkprov.checks.overall import Overall, Severity
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.engine.journal.events import rfc3339
 from zkprov.engine.journal.result import Result
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.survey.znode_stats import Compared
 from zkprov.plan.plan import Plan, Refusal
@@ -262,7 +262,7 @@ def _histories(health: Health) -> dict[str, list[str]]:
         value = facts.identity.value
         if value is not None:
             history = f"{value.tag}: {value.path} of {rfc3339(value.ctime_ms / 1000)}"
-        elif facts.identity.outcome is Outcome.ABSENT and facts.serving:
+        elif facts.identity.outcome is FactOutcome.ABSENT and facts.serving:
             history = "none: no permanent znode"
         else:
             continue
@@ -290,10 +290,10 @@ def _idle(facts: ServerFacts, health: Health) -> bool:
     A host that refuses access may have anything, so it gets one.
     """
     is_down = health.topology.standing[facts.name] is ServerStanding.DOWN and not facts.up
-    has_no_files = facts.disk.outcome in (Outcome.ABSENT, Outcome.NOT_ASKED)
+    has_no_files = facts.disk.outcome in (FactOutcome.ABSENT, FactOutcome.NOT_ASKED)
     has_no_data = facts.disk.value is not None and not facts.disk.value.has_data
     is_named = "retired" in facts.known_as or "connect" in facts.known_as
-    return is_down and (has_no_files or has_no_data) and not is_named and facts.srvr.outcome is not Outcome.DENIED
+    return is_down and (has_no_files or has_no_data) and not is_named and facts.srvr.outcome is not FactOutcome.DENIED
 
 
 def _leader_text(health: Health) -> str:

@@ -89,7 +89,7 @@ def seen_row(status: StatusDocument, *, strict: bool) -> SeenRow:
     )
 
 
-def wrong_row(name: str, error: ZkprovError) -> SeenRow:
+def error_row(name: str, error: ZkprovError) -> SeenRow:
     """The row of an ensemble that could not be surveyed."""
     following = [error.remedy] if error.remedy else []
     return SeenRow(name, ERROR, error.exit_code, str(error), next=following)

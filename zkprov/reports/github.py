@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from zkprov.checks.verdict import Verdict
 from zkprov.model.text.printable import printable
-from zkprov.reports.ci_account import MEANINGS, Account, Case
+from zkprov.reports.ci_account import MEANINGS, Case, CiAccount
 from zkprov.reports.markdown import MOST_LINES, fenced, inline, table
 from zkprov.reports.plan import has_tolerance, leader_text
 from zkprov.reports.words import tolerated
@@ -16,7 +16,7 @@ MOST_NOTES = 5
 MOST_GATES = 9
 
 
-def annotated(account: Account) -> list[str]:
+def annotated(account: CiAccount) -> list[str]:
     """The annotations, as lines for the step's log. Each must be on a line of its own."""
     title = f"{account.command} {account.ensemble}".strip()
     annotations = [_command("warning", f"{title}: clients", [text]) for text in _warnings(account)]
@@ -41,11 +41,11 @@ def annotated(account: Account) -> list[str]:
     return annotations
 
 
-def _warnings(account: Account) -> tuple[str, ...]:
+def _warnings(account: CiAccount) -> tuple[str, ...]:
     return account.result.warnings if account.result else ()
 
 
-def _unchecked(account: Account) -> tuple[str, ...]:
+def _unchecked(account: CiAccount) -> tuple[str, ...]:
     """As the run found it; before a run, as the plan says."""
     source = account.result or account.plan
     return source.unchecked if source else ()
@@ -62,12 +62,12 @@ def _data(text: str) -> str:
     return text.replace("%", "%25").replace("\r", "%0D").replace("\n", "%0A")
 
 
-def _pause(account: Account) -> list[str]:
+def _pause(account: CiAccount) -> list[str]:
     longest = account.result.longest_pause_s if account.result else 0.0
     return [f"longest write pause: {longest * 1000:.0f} ms"] if longest else []
 
 
-def summary(account: Account) -> str:
+def summary(account: CiAccount) -> str:
     """The summary of the step: the outcome, the plan and what became of its steps, and a refusal
     with evidence and the next command.
     """
@@ -96,7 +96,7 @@ def summary(account: Account) -> str:
     return "\n\n".join(part for part in parts if part) + "\n\n"
 
 
-def _steps(account: Account, cases: Sequence[Case]) -> str:
+def _steps(account: CiAccount, cases: Sequence[Case]) -> str:
     """The table of steps. It has the plan's columns if the plan is known."""
     plan = account.plan
     steps = {step.number: step for step in plan.steps} if plan else {}

@@ -6,13 +6,13 @@ import re
 from collections.abc import Sequence
 from xml.etree import ElementTree as ET
 
-from zkprov.reports.ci_account import Account, Case, Outcome, Suite
+from zkprov.reports.ci_account import Case, CaseOutcome, CiAccount, Suite
 
 FORBIDDEN = re.compile("[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
 """Characters that XML 1.0 cannot contain, even escaped. Texts from servers and disks may have them."""
 
 
-def junit(account: Account, *, at: str) -> bytes:
+def junit(account: CiAccount, *, at: str) -> bytes:
     """The whole document in UTF-8. `at`: when the command began, RFC 3339."""
     root = ET.Element("testsuites", name=_text(account.command))
     suites = account.suites
@@ -23,7 +23,7 @@ def junit(account: Account, *, at: str) -> bytes:
     return bytes(ET.tostring(root, encoding="utf-8", xml_declaration=True)) + b"\n"
 
 
-def _suite(account: Account, suite: Suite, at: str, *, took_s: float) -> ET.Element:
+def _suite(account: CiAccount, suite: Suite, at: str, *, took_s: float) -> ET.Element:
     of_steps = sum(c.took_s for c in suite.cases)
     element = ET.Element("testsuite", name=_text(suite.name), timestamp=at.removesuffix("Z"))
     _count(element, suite.cases, of_steps or took_s)
@@ -45,10 +45,10 @@ def _suite(account: Account, suite: Suite, at: str, *, took_s: float) -> ET.Elem
     return element
 
 
-def _case(account: Account, case: Case) -> ET.Element:
+def _case(account: CiAccount, case: Case) -> ET.Element:
     group = f"zkprov.{account.ensemble}" if account.ensemble else "zkprov"
     element = ET.Element("testcase", classname=_text(group), name=_text(case.name), time=f"{case.took_s:.3f}")
-    if case.outcome is Outcome.SKIPPED:
+    if case.outcome is CaseOutcome.SKIPPED:
         ET.SubElement(element, "skipped", message=_text(case.said))
     elif case.failure is not None:
         headline = _text(case.failure.headline)
@@ -62,9 +62,9 @@ def _case(account: Account, case: Case) -> ET.Element:
 
 def _count(element: ET.Element, cases: Sequence[Case], took_s: float) -> None:
     element.set("tests", str(len(cases)))
-    element.set("failures", str(sum(c.outcome is Outcome.FAILED for c in cases)))
+    element.set("failures", str(sum(c.outcome is CaseOutcome.FAILED for c in cases)))
     element.set("errors", "0")
-    element.set("skipped", str(sum(c.outcome is Outcome.SKIPPED for c in cases)))
+    element.set("skipped", str(sum(c.outcome is CaseOutcome.SKIPPED for c in cases)))
     element.set("time", f"{took_s:.3f}")
 
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.engine.journal.events import rfc3339
-from zkprov.model.repair.dead_letter import DeadLetter, Fate, Origin, Outcome, Why
+from zkprov.model.repair.dead_letter import DeadLetter, Fate, Origin, ReplayOutcome, Why
 from zkprov.model.text.shell import shell_command
 from zkprov.reports.text import console, labelled, lines, paragraph, print_lines, table_of_names
 from zkprov.reports.words import counted, next_line
@@ -95,7 +95,7 @@ class DifferencesDocument(msgspec.Struct, frozen=True):
     format: int = 1
 
 
-def row(letter: DeadLetter, outcome: Outcome, *, data: bool = False) -> LetterRow:
+def row(letter: DeadLetter, outcome: ReplayOutcome, *, data: bool = False) -> LetterRow:
     try:
         acl = [str(right) for right in acl_of(letter.acl)] if letter.acl else []
     except ValueError:
@@ -203,7 +203,7 @@ def show_differences(document: DifferencesDocument) -> None:
     _print_omissions(document.more, document.flaws)
 
 
-def show_made(document: SalvageDocument, target: str = "") -> None:
+def show_salvaged(document: SalvageDocument, target: str = "") -> None:
     """`target`: the options that select the ensemble, for suggested commands."""
     origin = document.origin
     parted = f"equal up to {origin.parted:#x}" if origin.parted else "no common history"

@@ -9,10 +9,10 @@ from zkprov.checks.cluster.server_reports import client_of, leads
 from zkprov.checks.cluster.topology import ServerStanding
 from zkprov.checks.health import Health
 from zkprov.model.cluster.server import Server
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.durations import short_duration
 
-KNOWN = (Outcome.OK, Outcome.ABSENT)
+KNOWN = (FactOutcome.OK, FactOutcome.ABSENT)
 
 
 class ServerRow(msgspec.Struct, frozen=True):
@@ -89,7 +89,7 @@ def _zxid(facts: ServerFacts) -> int | None:
 def _history(facts: ServerFacts) -> str | None:
     if facts.identity.value:
         return facts.identity.value.tag
-    return "none" if facts.identity.outcome is Outcome.ABSENT else None
+    return "none" if facts.identity.outcome is FactOutcome.ABSENT else None
 
 
 def unasked_row(server: Server) -> ServerRow:

@@ -11,7 +11,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.verdict import Verdict
 from zkprov.model.repair.recovery import RECOVERED
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import GONE
 from zkprov.model.text.printable import printable
 from zkprov.reports.dependent_rows import dependent_text
@@ -310,12 +310,12 @@ def unknown_facts(document: StatusDocument, gates: Iterable[GateRow]) -> list[st
     general = [unknown for unknown in of_gates if not unknown.server or unknown.server in up]
     of_admin_servers = []
     for question, name, reason in _unanswered_questions(document.servers, up):
-        if question in ADMIN_SERVER and not reason.endswith(str(Outcome.NOT_ASKED)):
+        if question in ADMIN_SERVER and not reason.endswith(str(FactOutcome.NOT_ASKED)):
             # its questions end at slightly different times
             of_admin_servers.append(_Unknown(question, name, TENTHS.sub(r"\1 s", reason)))
         else:
             general.append(_Unknown(question, name, reason.removeprefix(f"{question} ").removeprefix("is ")))
-    asked = [unknown for unknown in general if not unknown.reason.rstrip(")").endswith(str(Outcome.NOT_ASKED))]
+    asked = [unknown for unknown in general if not unknown.reason.rstrip(")").endswith(str(FactOutcome.NOT_ASKED))]
 
     lines = []
     for reason, alike in _by_reason(asked).items():

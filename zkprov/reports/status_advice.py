@@ -13,7 +13,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.recognize import BESIDE_US
 from zkprov.checks.verdict import Verdict
-from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.refusals import start_members
@@ -97,13 +97,13 @@ def _about_warnings(health: Health) -> list[str]:
 
 
 def _disks_of_others(survey: Survey) -> list[str]:
-    disks = [str(facts.disk) for facts in survey.servers if facts.disk.outcome is Outcome.ANOTHERS and not facts.up]
+    disks = [str(facts.disk) for facts in survey.servers if facts.disk.outcome is FactOutcome.ANOTHERS and not facts.up]
     return disks[:MOST_OF_A_KIND]
 
 
 def _are_all_hosts_empty(survey: Survey) -> bool:
     return bool(survey.servers) and all(
-        not facts.up and facts.disk.outcome is Outcome.ABSENT for facts in survey.servers
+        not facts.up and facts.disk.outcome is FactOutcome.ABSENT for facts in survey.servers
     )
 
 

@@ -21,7 +21,7 @@ from zkprov.plan.run_state import OPEN_STATES
 from zkprov.plan.run_state import State as RunState
 from zkprov.plan.time_window import leaves_server_unfinished, too_late
 from zkprov.runbooks.commands import LONGEST_MESSAGE, change_output, last_line
-from zkprov.runbooks.document import Step
+from zkprov.runbooks.document import RunbookStep
 from zkprov.runbooks.record import Outcome, Records, RunbookRecord, StepResult, WaitForWindow
 from zkprov.runbooks.verbs import Verb, without_kind
 from zkprov.runbooks.windows import OpenWindow
@@ -62,7 +62,7 @@ class Changes:
         self._runner = runner
         self._folder = folder
 
-    def plan(self, step: Step, number: int) -> StepResult:
+    def plan(self, step: RunbookStep, number: int) -> StepResult:
         """Make the plan, store it, and add it to the record."""
         runner = self._runner
         verb = runner.verbs[step.planned_verb]
@@ -83,7 +83,7 @@ class Changes:
         runner.note_plan(number, plan.id)
         return StepResult.done(f"plan {plan.id}: {len(plan.steps)} steps, {plan.base} to {plan.final}")
 
-    def plan_and_apply(self, step: Step, number: int, window: OpenWindow | None) -> StepResult | WaitForWindow:
+    def plan_and_apply(self, step: RunbookStep, number: int, window: OpenWindow | None) -> StepResult | WaitForWindow:
         """Apply the step's plan. If no run of it is known, make a new plan first."""
         if self._run_of(self._recorded_plan_id(number)) is None:
             planning = self.plan(step, number)
@@ -92,7 +92,7 @@ class Changes:
         return self.apply(step, self._recorded_plan_id(number), window)
 
     def apply(
-        self, step: Step, plan_id: str, window: OpenWindow | None, *, since: float = 0.0
+        self, step: RunbookStep, plan_id: str, window: OpenWindow | None, *, since: float = 0.0
     ) -> StepResult | WaitForWindow:
         """Start or resume the plan's run, and try again if the command was killed.
 
@@ -120,7 +120,7 @@ class Changes:
         return run is not None and run.state in OPEN_STATES and self._left_server_unfinished(run)
 
     def _try_to_apply(
-        self, step: Step, plan_id: str, window: OpenWindow | None, since: float
+        self, step: RunbookStep, plan_id: str, window: OpenWindow | None, since: float
     ) -> StepResult | WaitForWindow | None:
         """One attempt. None means that another one is necessary."""
         run = self._run_of(plan_id)
@@ -168,7 +168,7 @@ class Changes:
             for label, text in client_lines(result.clients):
                 self._runner.say(f"   {label}  {text}")
 
-    def _command(self, step: Step, plan_id: str, window: OpenWindow | None, *, resume: bool) -> list[str]:
+    def _command(self, step: RunbookStep, plan_id: str, window: OpenWindow | None, *, resume: bool) -> list[str]:
         runner = self._runner
         options = ["--output", "json", *source_options(step)]
         if window is not None:
@@ -220,7 +220,7 @@ def _may_be_out_of_time(exit_code: int, run: Run | None) -> bool:
     return run.state in OPEN_STATES and exit_code in (ExitCode.BUSY, ExitCode.INTERRUPTED)
 
 
-def source_options(step: Step) -> list[str]:
+def source_options(step: RunbookStep) -> list[str]:
     """The step's `--templates` and `--playbooks`, because the plan is valid only with them."""
     return [f"--{name}={step.values[name]}" for name in SOURCES if name in step.values]
 
@@ -238,5 +238,5 @@ def _headline(ended: ProgramResult) -> str:
         return headline[:LONGEST_MESSAGE]
     if output.refusal is not None:
         return output.refusal.headline[:LONGEST_MESSAGE]
-    errors = [line for line in ended.said.splitlines() if line.startswith("error")]
-    return last_line(errors[0] if errors else ended.said)
+    errors = [line for line in ended.messages.splitlines() if line.startswith("error")]
+    return last_line(errors[0] if errors else ended.messages)

@@ -16,12 +16,12 @@ LONGEST_MESSAGE = 300
 """How many characters of what a command printed go into the record of a step."""
 
 
-def zkprov(words: Sequence[str], journal: Path) -> list[str]:
+def zkprov_command_line(words: Sequence[str], journal: Path) -> list[str]:
     """The command line that calls this installation of zkprov."""
     return this_zkprov(["--journal", str(journal), *words])
 
 
-def typed(words: Sequence[str], journal: Path) -> str:
+def command_to_type(words: Sequence[str], journal: Path) -> str:
     """The command as an operator types it, in a shell whose environment may
     differ from that of this process.
     """

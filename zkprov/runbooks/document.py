@@ -15,12 +15,12 @@ from zkprov.model.text.saved_text import odd_character
 from zkprov.runbooks import schema
 from zkprov.runbooks.receivers import ADDRESSES, COMMAND_REMEDY, receiver_in, without_addresses
 from zkprov.runbooks.record import RunbookRecord
-from zkprov.runbooks.verbs import Kind, Value, Verb, as_list
+from zkprov.runbooks.verbs import Value, Verb, VerbKind, as_list
 from zkprov.runbooks.windows import HORIZON, Freeze, Window, begins, open_from, overlap, rule_of
 from zkprov.runbooks.yaml_reader import (
     MARK,
     KeyPath,
-    Text,
+    YamlFile,
     fill_in,
     parse_date,
     parse_duration,
@@ -47,7 +47,7 @@ class Condition(msgspec.Struct, frozen=True):
         return earlier.outcome in self.outcomes or earlier.exit_code in self.exits
 
 
-class Step(msgspec.Struct, frozen=True):
+class RunbookStep(msgspec.Struct, frozen=True):
     """A step of a runbook.
 
     `values`: the verb's options, checked. `takes_s`: the duration, if the file has one. `place`: file, line and key.
@@ -70,7 +70,7 @@ class Step(msgspec.Struct, frozen=True):
 class Runbook(msgspec.Struct, frozen=True):
     name: str
     place: str
-    steps: tuple[Step, ...]
+    steps: tuple[RunbookStep, ...]
     ensemble: str = ""
     parameters: dict[str, str] = {}
     window: Window | None = None
@@ -87,11 +87,11 @@ class Runbook(msgspec.Struct, frozen=True):
     def zone(self) -> str:
         return self.window.zone if self.window else "UTC"
 
-    def step(self, name: str) -> Step:
+    def step(self, name: str) -> RunbookStep:
         return next(step for step in self.steps if step.name == name)
 
 
-def runbook(text: Text, verbs: Mapping[str, Verb], now: datetime, given: Mapping[str, str] = {}) -> Runbook:
+def runbook(text: YamlFile, verbs: Mapping[str, Verb], now: datetime, given: Mapping[str, str] = {}) -> Runbook:
     """The runbook in a file, with the parameters that were `given`. Raises `BadInputs` with all errors at once."""
     try:
         return _Reader(text, verbs, now, given).read()
@@ -107,7 +107,7 @@ class _Reader:
     `raw` is a value as the file has it, of any type.
     """
 
-    def __init__(self, text: Text, verbs: Mapping[str, Verb], now: datetime, overrides: Mapping[str, str]) -> None:
+    def __init__(self, text: YamlFile, verbs: Mapping[str, Verb], now: datetime, overrides: Mapping[str, str]) -> None:
         self._text = text
         self._verbs = verbs
         self._now = now
@@ -116,7 +116,7 @@ class _Reader:
         self._errors: list[BadInput] = []
         self._parameters: dict[str, str] = {}
         self._secret_parameters: set[str] = set()
-        self._steps: list[Step] = []
+        self._steps: list[RunbookStep] = []
 
     def read(self) -> Runbook:
         top = self._read_mapping(self._text.value, (), self._schema)
@@ -304,7 +304,7 @@ class _Reader:
         """Each step that cannot be interrupted must fit into one window."""
         for number, step in enumerate(self._steps):
             verb = self._verbs[step.verb]
-            if verb.kind is Kind.CHANGE or step.verb == "approve":
+            if verb.kind is VerbKind.CHANGE or step.verb == "approve":
                 continue
             takes_s = verb.takes_s(step.values) if step.takes_s is None else step.takes_s
             if takes_s > window.length_s:
@@ -330,7 +330,7 @@ class _Reader:
                 self._report(f"two steps are named {step.name!r}", (*path, "name"), "give each step its own name")
             self._steps.append(step)
 
-    def _read_step(self, raw: Any, path: KeyPath) -> Step | None:
+    def _read_step(self, raw: Any, path: KeyPath) -> RunbookStep | None:
         fields = self._read_mapping(raw, path, self._schema["$defs"]["step"])
         if fields is None:
             return None
@@ -354,7 +354,7 @@ class _Reader:
         when = self._read_condition(fields["when"], (*path, "when")) if "when" in fields else None
         if values is None:
             return None
-        return Step(
+        return RunbookStep(
             name=name,
             verb=verb.name,
             values=values,

@@ -47,7 +47,7 @@ def locked(folder: Path, runbook: str, ensemble: str, inventory: str, who: str) 
         raise BusyError(problem, place=str(path), remedy=Suggestion("zkprov runbook status", "shows its step"))
 
 
-def is_run(folder: Path, runbook: str, ensemble: str, inventory: str) -> bool:
+def is_running(folder: Path, runbook: str, ensemble: str, inventory: str) -> bool:
     """Whether the process that took the lock last still has it.
 
     This does not take the lock itself, so it never blocks a run.

@@ -160,7 +160,7 @@ class ScheduledFile(msgspec.Struct, frozen=True):
     sealed: str = ""
 
 
-class Scheduled:
+class TimerCall:
     """One call of a runbook's timer. `book` and `read` are set as soon as they are known.
 
     `complete`: makes the commands in a remedy work for the reader of a notification.

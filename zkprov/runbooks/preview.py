@@ -12,7 +12,7 @@ from zkprov.plan.plan import Refusal
 from zkprov.runbooks.change_step import PENDING
 from zkprov.runbooks.commands import change_output, last_line
 from zkprov.runbooks.document import Runbook
-from zkprov.runbooks.verbs import Kind, Verb, without_kind
+from zkprov.runbooks.verbs import Verb, VerbKind, without_kind
 from zkprov.system.subprocesses import ProgramResult
 
 
@@ -43,7 +43,7 @@ def planned_changes(
     pending_step = ""
     for step in book.steps:
         verb = verbs[step.planned_verb]
-        if verb.kind is not Kind.CHANGE:
+        if verb.kind is not VerbKind.CHANGE:
             continue
         if pending_step:
             changes.append(PlannedChange(step.name, after=pending_step))
@@ -66,7 +66,7 @@ def _change_of(name: str, planning: ProgramResult) -> PlannedChange:
         return PlannedChange(name, steps=len(titles), titles=titles)
     if output.refusal is not None:
         return PlannedChange(name, refusal=output.refusal)
-    headline = last_line(planning.said).removeprefix("error: ")
+    headline = last_line(planning.messages).removeprefix("error: ")
     # a killed command has a negative exit code, which means nothing here
     return PlannedChange(
         name, refusal=Refusal(rule=Rule.NONE, headline=headline, exit_code=max(planning.exit_code, ExitCode.FAILED))

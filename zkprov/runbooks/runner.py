@@ -27,8 +27,8 @@ from zkprov.model.errors import InterruptedRun
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.durations import duration_text
 from zkprov.runbooks.change_step import Changes
-from zkprov.runbooks.commands import last_line, typed, zkprov
-from zkprov.runbooks.document import Runbook, Step
+from zkprov.runbooks.commands import command_to_type, last_line, zkprov_command_line
+from zkprov.runbooks.document import Runbook, RunbookStep
 from zkprov.runbooks.notification import Occasion
 from zkprov.runbooks.notify import Notifications
 from zkprov.runbooks.receivers import receiver_in
@@ -42,7 +42,7 @@ from zkprov.runbooks.record import (
     WaitForWindow,
     measured_s,
 )
-from zkprov.runbooks.verbs import DEFAULT_APPROVAL_S, DEFAULT_PROBE_S, Kind, Verb, as_list, seconds_of
+from zkprov.runbooks.verbs import DEFAULT_APPROVAL_S, DEFAULT_PROBE_S, Verb, VerbKind, as_list, seconds_of
 from zkprov.runbooks.windows import OpenWindow, open_from
 from zkprov.system.clock import Clock
 from zkprov.system.environment import for_others, for_zkprov
@@ -82,7 +82,7 @@ class RunbookRunner:
     """Descriptors that child processes inherit."""
     waits: bool = False
     """Whether this process waits for the next window. Otherwise it ends, and a later call continues."""
-    heedless: bool = False
+    ignores_windows: bool = False
     """Whether the operator asked to ignore windows and freeze dates."""
     ask: Callable[[bool], bool | None] | None = None
     """Returns the answer that was typed at the terminal, or None. With `True`, it begins to ask."""
@@ -159,11 +159,11 @@ class RunbookRunner:
 
     @property
     def _needs_window(self) -> bool:
-        return self.book.window is not None and not self.heedless
+        return self.book.window is not None and not self.ignores_windows
 
     def windows(self) -> Iterator[OpenWindow]:
         """The windows from now on, beginning with an open one. There are none if time does not matter."""
-        if self.book.window is not None and not self.heedless:
+        if self.book.window is not None and not self.ignores_windows:
             yield from open_from(self.book.window, self.book.freezes, self.now())
 
     def window(self) -> OpenWindow | None:
@@ -177,7 +177,7 @@ class RunbookRunner:
     def local_time_text(self, instant: datetime) -> str:
         return instant.astimezone(ZoneInfo(self.book.zone)).strftime("%a %Y-%m-%d %H:%M:%S %Z")
 
-    def takes_s(self, step: Step) -> float:
+    def takes_s(self, step: RunbookStep) -> float:
         """The expected duration of the step: from the file, otherwise as measured, otherwise by its verb."""
         if step.takes_s is not None:
             return step.takes_s
@@ -271,7 +271,7 @@ class RunbookRunner:
         if self.record.window != opens:
             self.record = msgspec.structs.replace(self.record, window=opens, windows=self.record.windows + 1)
 
-    def _why_too_long(self, step: Step, window: OpenWindow) -> str:
+    def _why_too_long(self, step: RunbookStep, window: OpenWindow) -> str:
         """Why the step cannot begin in this window; empty if it fits, or if it can continue in the next one."""
         if self.verbs[step.verb].changes_ensemble or step.verb == "approve":
             return ""
@@ -299,7 +299,7 @@ class RunbookRunner:
         """Record the plan that was made for the step. From now on, the step applies this plan."""
         self._save_step(number, plan=plan_id)
 
-    def _carry_out(self, step: Step, number: int, window: OpenWindow | None) -> StepResult | WaitForWindow:
+    def _carry_out(self, step: RunbookStep, number: int, window: OpenWindow | None) -> StepResult | WaitForWindow:
         verb = self.verbs[step.verb]
         began = self.record.steps[number].began or 0.0
         result: StepResult | WaitForWindow
@@ -317,17 +317,19 @@ class RunbookRunner:
                 result = self._changes.plan(step, number)
             case "apply":
                 result = self._apply_earlier_plan(step, began, window)
-            case _ if verb.kind is Kind.CHANGE:
+            case _ if verb.kind is VerbKind.CHANGE:
                 result = self._changes.plan_and_apply(step, number, window)
             case _:
                 result = self._run_short_command(verb, step)
         return result
 
-    def _notify(self, step: Step) -> StepResult:
+    def _notify(self, step: RunbookStep) -> StepResult:
         notification = self.notifications.notify_from_step(receiver_in(step.values), self.record)
         return StepResult(Outcome.DONE, message=self.notifications.send_now(notification))
 
-    def _apply_earlier_plan(self, step: Step, began: float, window: OpenWindow | None) -> StepResult | WaitForWindow:
+    def _apply_earlier_plan(
+        self, step: RunbookStep, began: float, window: OpenWindow | None
+    ) -> StepResult | WaitForWindow:
         planning = self.record.step(str(step.values["plan"]))
         if planning.outcome is not Outcome.DONE:
             return StepResult(Outcome.NOTHING, message=f"{planning.name}: {planning.outcome}")
@@ -343,13 +345,13 @@ class RunbookRunner:
     def _ensemble(self) -> str:
         return self.target[3]
 
-    def _run_short_command(self, verb: Verb, step: Step) -> StepResult:
+    def _run_short_command(self, verb: Verb, step: RunbookStep) -> StepResult:
         ended = self.run_zkprov([*verb.command, *self.target, *verb.words(step.values)])
         if ended.exit_code == 0:
             return StepResult.done()
         if ended.exit_code == ExitCode.INTERRUPTED:
             self.checkpoint()
-        return StepResult.failed(ended.exit_code, last_line(ended.said or ended.output))
+        return StepResult.failed(ended.exit_code, last_line(ended.messages or ended.output))
 
     def run_zkprov(self, words: list[str]) -> ProgramResult:
         """Run one of zkprov's own commands, and show its progress.
@@ -374,7 +376,7 @@ class RunbookRunner:
 
     def _run_child(self, words: list[str], meanwhile: Callable[[], None]) -> ProgramResult:
         return run_child(
-            zkprov(words, self.records.journal.path),
+            zkprov_command_line(words, self.records.journal.path),
             stop=self.stop,
             environment=for_zkprov(os.environ),
             keep_open=self.locks,
@@ -383,7 +385,7 @@ class RunbookRunner:
             meanwhile=meanwhile,
         )
 
-    def _run_probe(self, step: Step) -> StepResult:
+    def _run_probe(self, step: RunbookStep) -> StepResult:
         limit_s = seconds_of(step.values.get("timeout"), default=DEFAULT_PROBE_S)
         variables = {
             "ZKPROV_INVENTORY": self._inventory,
@@ -404,7 +406,7 @@ class RunbookRunner:
         if ended.late:
             message = f"not finished within {duration_text(limit_s)}"
         elif ended.exit_code:
-            message = f"exit code {ended.exit_code}: {last_line(ended.said or ended.output)}"
+            message = f"exit code {ended.exit_code}: {last_line(ended.messages or ended.output)}"
         else:
             return StepResult.done(last_line(ended.output))
         return StepResult(
@@ -413,7 +415,7 @@ class RunbookRunner:
 
     # -- approvals
 
-    def _get_approval(self, step: Step, began: float, window: OpenWindow | None) -> StepResult | WaitForWindow:
+    def _get_approval(self, step: RunbookStep, began: float, window: OpenWindow | None) -> StepResult | WaitForWindow:
         within_s = seconds_of(step.values.get("within"), default=DEFAULT_APPROVAL_S)
         until = (began or self.clock.now()) + within_s
         self._request_approval(step, left_s=max(0.0, until - self.clock.now()))
@@ -424,7 +426,7 @@ class RunbookRunner:
             result = self._await_answer(step, until, window)
         return result or StepResult.failed(ExitCode.NOT_HEALTHY, f"not approved within {duration_text(within_s)}")
 
-    def _request_approval(self, step: Step, left_s: float) -> None:
+    def _request_approval(self, step: RunbookStep, left_s: float) -> None:
         """Print the question and the command that answers it, and send both to the runbook's receiver."""
         record = self.record
         question = str(step.values.get("message", "")) or f"{self.book.name}: continue after {step.name}?"
@@ -443,13 +445,17 @@ class RunbookRunner:
                 following=(approve, self._approval_command(step, "--refuse")),
             )
 
-    def _approval_command(self, step: Step, *options: str) -> str:
+    def _approval_command(self, step: RunbookStep, *options: str) -> str:
         file = os.path.abspath(self.book.place)  # noqa: PTH100 — Path does not take `..` out
         # `--` keeps a name that begins with a dash from becoming an option
         names = ["--", file, step.name] if step.name.startswith("-") else [file, step.name]
-        return typed(["runbook", "approve", *options, "--run", self.record.id, *names], self.records.journal.path)
+        return command_to_type(
+            ["runbook", "approve", *options, "--run", self.record.id, *names], self.records.journal.path
+        )
 
-    def _await_answer(self, step: Step, until: float, window: OpenWindow | None) -> StepResult | WaitForWindow | None:
+    def _await_answer(
+        self, step: RunbookStep, until: float, window: OpenWindow | None
+    ) -> StepResult | WaitForWindow | None:
         """None if there is no answer by `until`. That is a time of the wall clock, because it outlasts the process."""
         is_first = True
         while True:
@@ -465,7 +471,7 @@ class RunbookRunner:
                 return WaitForWindow(f"{step.name} still waits for approval")
             self._pause(min(left_s, POLL_S))
 
-    def _read_answer(self, step: Step, *, is_first: bool) -> Approval | None:
+    def _read_answer(self, step: RunbookStep, *, is_first: bool) -> Approval | None:
         """The answer in the journal, otherwise the one that was typed at the terminal."""
         stored = self.records.approval(self.record.id, step.name)
         typed_yes = self.ask(is_first) if self.ask is not None else None

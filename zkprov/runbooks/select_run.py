@@ -19,7 +19,7 @@ from zkprov.model.suggestion import manual_step
 from zkprov.plan.run_state import OPEN_STATES
 from zkprov.plan.run_state import State as RunState
 from zkprov.runbooks.change_step import source_options
-from zkprov.runbooks.commands import typed
+from zkprov.runbooks.commands import command_to_type
 from zkprov.runbooks.document import Runbook
 from zkprov.runbooks.record import OPEN, Outcome, Records, RunbookRecord, State, StepRecord
 from zkprov.runbooks.runner import RunbookRunner
@@ -48,7 +48,7 @@ def choose_run(runner: RunbookRunner, file: Path, inventory: Inventory, call: Ca
     """
     book = runner.book
     if call.scheduled:
-        has_window(book)
+        check_has_window(book)
     last = runner.records.newest(book.name, inventory.ensemble, inventory.path)
     unfinished = last if last is not None and last.state in OPEN else None
     window = runner.window()
@@ -178,7 +178,7 @@ def _run_command(runner: RunbookRunner, file: Path, *options: str) -> str:
     for name, value in runner.book.given.items():
         shown = "VALUE" if name in runner.book.secret else value
         words.append(f"--set={name}={shown}")
-    return typed([*words, *options], runner.records.journal.path)
+    return command_to_type([*words, *options], runner.records.journal.path)
 
 
 def _change_command(runner: RunbookRunner, run: RunbookRecord, command: str, plan_id: str) -> str:
@@ -188,10 +188,10 @@ def _change_command(runner: RunbookRunner, run: RunbookRecord, command: str, pla
     for step in runner.book.steps:
         if step.name in step_names:
             words += source_options(step)
-    return typed([*words, plan_id], runner.records.journal.path)
+    return command_to_type([*words, plan_id], runner.records.journal.path)
 
 
-def has_window(book: Runbook) -> None:
+def check_has_window(book: Runbook) -> None:
     """Raises `BadInput` for a runbook without a window, because a timer would begin it at each call."""
     if book.window is None:
         problem = "it has no window, so a timer would start it every few minutes"

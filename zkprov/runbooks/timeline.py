@@ -12,7 +12,7 @@ import msgspec
 from zkprov.engine.journal.store import Journal
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.plan.plan import Options
-from zkprov.runbooks.document import Runbook, Step
+from zkprov.runbooks.document import Runbook, RunbookStep
 from zkprov.runbooks.preview import PlannedChange
 from zkprov.runbooks.record import Records, measured_s
 from zkprov.runbooks.verbs import Verb, is_true, seconds_of
@@ -77,16 +77,16 @@ def timeline_of(
     return schedule_steps(durations, windows, now)
 
 
-def reboots(book: Runbook, step: Step) -> bool:
+def reboots(book: Runbook, step: RunbookStep) -> bool:
     return step.verb != "plan" and is_true(_planning_step(book, step).values.get("reboot"))
 
 
-def _planning_step(book: Runbook, step: Step) -> Step:
+def _planning_step(book: Runbook, step: RunbookStep) -> RunbookStep:
     """The step with the options of the change: for `apply`, an earlier `plan`."""
     return book.step(str(step.values["plan"])) if step.verb == "apply" else step
 
 
-def _server_s(book: Runbook, step: Step, measured: Mapping[str, float]) -> float:
+def _server_s(book: Runbook, step: RunbookStep, measured: Mapping[str, float]) -> float:
     """How long the step may take for one server. `measured`: see `Journal.longest_steps`."""
     if reboots(book, step):
         timeout = _planning_step(book, step).values.get("reboot-timeout")

@@ -29,7 +29,7 @@ class OptionProblem(NamedTuple):
     remedy: str
 
 
-class Kind(StrEnum):
+class VerbKind(StrEnum):
     CHANGE = "change"  # planned, then applied; it can stop at a safe point and be resumed
     LOOK = "look"  # a command that ends in a moment
     OWN = "own"  # only in runbooks
@@ -59,7 +59,7 @@ class Verb(msgspec.Struct, frozen=True):
     """
 
     name: str
-    kind: Kind
+    kind: VerbKind
     help: str
     options: tuple[Option, ...]
     command: tuple[str, ...] = ()
@@ -100,7 +100,7 @@ class Verb(msgspec.Struct, frozen=True):
     @property
     def changes_ensemble(self) -> bool:
         """Whether it runs a plan. Such a step can stop between two servers, and continue in a later window."""
-        return self.kind is Kind.CHANGE or self.name == "apply"
+        return self.kind is VerbKind.CHANGE or self.name == "apply"
 
     def problems(self, values: Mapping[str, Value], earlier: Mapping[str, str]) -> Iterator[OptionProblem]:
         """The problems with `values`. `earlier`: the names of earlier steps, with their verbs."""
@@ -111,7 +111,7 @@ class Verb(msgspec.Struct, frozen=True):
         elif self.parse is not None:
             if message := self.parse(self.words(values)):
                 yield OptionProblem(key="", text=message, remedy=f"zkprov {' '.join(self.command)} --help")
-        elif self.kind is Kind.OWN:
+        elif self.kind is VerbKind.OWN:
             yield from _own_problems(self.name, values, earlier)
 
     def _plan_problems(self, values: Mapping[str, Value], earlier: Mapping[str, str]) -> Iterator[OptionProblem]:
@@ -208,7 +208,7 @@ def without_kind(values: Mapping[str, Value]) -> dict[str, Value]:
 
 
 def _own(name: str, text: str, *options: Option) -> Verb:
-    return Verb(name, Kind.OWN, help=text, options=options)
+    return Verb(name, VerbKind.OWN, help=text, options=options)
 
 
 _COMMAND = "Command as a list of words, run without a shell."

@@ -38,7 +38,7 @@ KeyPath = tuple[str | int, ...]
 """The keys and list indexes that lead to a part of a file."""
 
 
-class Text:
+class YamlFile:
     """The value in a file, and the line of each part."""
 
     def __init__(self, name: str, value: Any, lines: dict[KeyPath, int], digest: str = "") -> None:
@@ -46,7 +46,7 @@ class Text:
         self.value = value
         self._lines = lines
         self.digest = digest
-        self.with_blanks: Text | None = None
+        self.with_blanks: YamlFile | None = None
         """The other reading of a file with no-break spaces, in case this one is not a valid runbook."""
 
     def place(self, *path: str | int) -> str:
@@ -79,7 +79,7 @@ def _dotted(path: KeyPath) -> str:
     return "".join(parts).lstrip(".")
 
 
-def read(path: Path) -> Text:
+def read(path: Path) -> YamlFile:
     """Raises `BadInput`, with file, line and remedy, for a file that is not valid."""
     try:
         data = limited_read.read_bytes(path, RUNBOOK, pipe=True)
@@ -90,7 +90,7 @@ def read(path: Path) -> Text:
     return parse(mark + decoded(data, str(path)), str(path))
 
 
-def parse(text: str, name: str) -> Text:
+def parse(text: str, name: str) -> YamlFile:
     """Like `read`, for text in memory."""
     digest = hashlib.sha256(text.encode("utf-8", "surrogatepass")).hexdigest()
     with_blanks = _with_blanks_outside_texts(text)
@@ -140,7 +140,7 @@ def _quoted_spans(event: yaml.Event, text: str) -> list[slice]:
     return spans[1:] if is_block_text else spans
 
 
-def _parse(text: str, name: str, digest: str) -> Text:
+def _parse(text: str, name: str, digest: str) -> YamlFile:
     try:
         _check_allowed(text, name)
         documents = list(yaml.compose_all(text, Loader=yaml.SafeLoader))
@@ -157,7 +157,7 @@ def _parse(text: str, name: str, digest: str) -> Text:
 
     lines: dict[KeyPath, int] = {}
     value = _value_of(documents[0], name, (), lines)
-    return Text(name, value, lines, digest=digest)
+    return YamlFile(name, value, lines, digest=digest)
 
 
 def _syntax_error(error: yaml.YAMLError, text: str, name: str) -> BadInput:

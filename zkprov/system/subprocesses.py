@@ -37,7 +37,7 @@ class ProgramResult(msgspec.Struct, frozen=True):
 
     exit_code: int
     output: str = ""
-    said: str = ""
+    messages: str = ""
     late: bool = False
 
 
@@ -84,7 +84,7 @@ def run(  # noqa: PLR0913 - independent options with defaults, as for `subproces
             )
     except (OSError, ValueError) as error:
         logged.end(error)
-        return ProgramResult(127, said=f"cannot be started: {getattr(error, 'strerror', None) or error}")
+        return ProgramResult(127, messages=f"cannot be started: {getattr(error, 'strerror', None) or error}")
 
     output = _StreamReader(process.stdout, show=None)
     printer = _pass_on if raw else LinePrinter()
@@ -101,7 +101,9 @@ def run(  # noqa: PLR0913 - independent options with defaults, as for `subproces
     messages.join(1)
 
     lines = [line for line in messages.text.splitlines() if line.strip()]
-    return ProgramResult(process.returncode, output=output.text, said="\n".join(lines)[-LONGEST_MESSAGES:], late=late)
+    return ProgramResult(
+        process.returncode, output=output.text, messages="\n".join(lines)[-LONGEST_MESSAGES:], late=late
+    )
 
 
 def _write_input(process: subprocess.Popen[bytes], text: str) -> None:

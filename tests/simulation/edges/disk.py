@@ -19,7 +19,7 @@ from tests.simulation.world.world import World
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.host.disk_facts import READS_WITHIN_S, Disk, DiskSpace, History, Peer, ProcessFacts
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.files import DataDirFacts, StoreFile
 
@@ -67,7 +67,7 @@ def read_disk(world: World, host: InventoryHost) -> Fact[Disk]:
     """Like `observe.host.remote.read_remote`. It takes no time: a survey waits for all silent hosts at once."""
     machine = answering_machine(world, host.name)
     if machine is None:
-        return Fact(f"disk@{host.name}", Outcome.TIMEOUT, detail=NO_ANSWER)
+        return Fact(f"disk@{host.name}", FactOutcome.TIMEOUT, detail=NO_ANSWER)
     folders = f"{host.zoo_cfg_dir}/", f"{host.data_dir}/", f"{host.data_log_dir}/"
     files = [entry for entry in machine.files.items() if entry[0].startswith(folders)]
     if machine.data is not None:

@@ -10,7 +10,7 @@ from tests.simulation.world.machine import Machine
 from tests.simulation.world.world import World
 from zkprov.hosts.transport import problem_of
 from zkprov.model.errors import UnreachableError
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.remote.problem import Problem
 
 T = TypeVar("T")
@@ -45,7 +45,7 @@ class HostConnection:
         machine = answering_machine(self._process.world, self._name)
         if machine is None:
             self._process.spend(CONNECT_S)
-            raise UnreachableError(NO_ANSWER, outcome=Outcome.TIMEOUT.value, place=self._name)
+            raise UnreachableError(NO_ANSWER, outcome=FactOutcome.TIMEOUT.value, place=self._name)
         try:
             return program(machine, *arguments)
         except Problem as problem:

@@ -34,8 +34,8 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Fact, Outcome, Reach
-from zkprov.observe.host.key_stores import unread_stores, wished_stores
+from zkprov.model.survey.facts import Fact, FactOutcome, Reach
+from zkprov.observe.host.key_stores import inventory_stores, unread_stores
 from zkprov.observe.host.next_start import SOURCE
 
 T = TypeVar("T")
@@ -98,11 +98,11 @@ class SimulatedMachines:
         self._process.check_alive()
         machine = answering_machine(self._world, host.name)
         if machine is None:
-            return Fact(SOURCE, Outcome.JUNK, detail=NO_ANSWER)
-        return Fact(SOURCE, Outcome.OK, host_software.next_start(machine, change))
+            return Fact(SOURCE, FactOutcome.JUNK, detail=NO_ANSWER)
+        return Fact(SOURCE, FactOutcome.OK, host_software.next_start(machine, change))
 
     def stores(self, host: InventoryHost) -> Stores:
-        found = self._read(host, lambda machine: wished_stores(host, MemoryFiles(machine.files)))
+        found = self._read(host, lambda machine: inventory_stores(host, MemoryFiles(machine.files)))
         return unread_stores(host, NO_ANSWER) if found is None else found
 
     def installed(self, hosts: Sequence[InventoryHost], seal: Seal) -> dict[str, Fact[Installed]]:
@@ -171,7 +171,7 @@ class SimulatedMachines:
 
 
 def _fact(source: str, value: T | None) -> Fact[T]:
-    return Fact(source, Outcome.TIMEOUT, detail=NO_ANSWER) if value is None else Fact(source, Outcome.OK, value)
+    return Fact(source, FactOutcome.TIMEOUT, detail=NO_ANSWER) if value is None else Fact(source, FactOutcome.OK, value)
 
 
 def _is_address(name: str) -> bool:

@@ -24,8 +24,8 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.inventory.kafka import Broker, BrokerAccess, KafkaCluster
-from zkprov.model.survey.client_look import ClientLook
-from zkprov.model.survey.facts import IN_WORDS, Fact, Mode, Outcome, Survey
+from zkprov.model.survey.client_look import ClientSurvey
+from zkprov.model.survey.facts import IN_WORDS, Fact, FactOutcome, Mode, Survey
 from zkprov.model.survey.znode_stats import Reading, Znode
 from zkprov.observe.dependents import Found
 
@@ -79,7 +79,11 @@ class SimulatedServers:
         if tree.value is None:
             return Fact(source, tree.outcome)
         znode = tree.value.get(path)
-        return Fact(source, Outcome.OK, znode.data) if znode else Fact(source, Outcome.ABSENT, detail="no such znode")
+        return (
+            Fact(source, FactOutcome.OK, znode.data)
+            if znode
+            else Fact(source, FactOutcome.ABSENT, detail="no such znode")
+        )
 
     def has_znode(self, at: HostPort, path: str, timeout_s: float) -> bool | None:
         tree = self._tree_at(at, timeout_s).value
@@ -96,10 +100,10 @@ class SimulatedServers:
         server = self._world.server_at(at)
         if machine is None or not machine.answers or (server is not None and server.frozen):
             self._process.spend(timeout_s)
-            return Fact(str(at), Outcome.TIMEOUT)
+            return Fact(str(at), FactOutcome.TIMEOUT)
         if server is None:
-            return Fact(str(at), Outcome.REFUSED)
-        return Fact(str(at), Outcome.OK, server.tree) if server.serves else Fact(str(at), Outcome.NOT_SERVING)
+            return Fact(str(at), FactOutcome.REFUSED)
+        return Fact(str(at), FactOutcome.OK, server.tree) if server.serves else Fact(str(at), FactOutcome.NOT_SERVING)
 
     def connect(self, endpoints: Sequence[HostPort], keyring: Keyring, stop: threading.Event | None) -> Any:
         self._process.check_alive()
@@ -153,11 +157,11 @@ class SimulatedServers:
 
     def look_at_clients(
         self, ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]
-    ) -> ClientLook:
+    ) -> ClientSurvey:
         self._process.check_alive()
         serving = [facts for facts in topology.members if facts.serving]
         leaders = (facts.name for facts in serving if facts.srvr.value and facts.srvr.value.mode is Mode.LEADER)
-        return ClientLook(
+        return ClientSurvey(
             systems=tuple((dependent, DependentState(unread={"/": NOT_SIMULATED})) for dependent in dependents),
             expired={facts.name: 0 for facts in serving},
             leader=next(leaders, ""),

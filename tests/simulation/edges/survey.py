@@ -18,9 +18,9 @@ from zkprov.model.survey.facts import (
     Conf,
     Digests,
     Fact,
+    FactOutcome,
     LeaderView,
     Mode,
-    Outcome,
     ServerFacts,
     Srvr,
     Survey,
@@ -69,7 +69,7 @@ class Surveyor:
             self._facts(target, disks.get(target.name), words, want_sessions, target.client in in_session)
             for target in asked
         )
-        is_late = any(Outcome.TIMEOUT in (s.srvr.outcome, s.config.outcome, s.disk.outcome) for s in servers)
+        is_late = any(FactOutcome.TIMEOUT in (s.srvr.outcome, s.config.outcome, s.disk.outcome) for s in servers)
         self._process.spend(max(0.0, began + (timeout_s if is_late else ANSWER_S) - self._world.now))
         if slow_s := self._world.slow_answers_s:
             servers = tuple(replace(facts, srvr=replace(facts.srvr, at=slow_s)) for facts in servers)
@@ -128,15 +128,15 @@ class Surveyor:
             return server_of(target, facts, self._expected_id(target))
 
         if not server.serves:
-            facts |= _without_values(sources | by_session, Outcome.NOT_SERVING, NOT_SERVING)
+            facts |= _without_values(sources | by_session, FactOutcome.NOT_SERVING, NOT_SERVING)
         else:
             facts |= _facts_of(sources, _word_answers(self._world, server, sources))
             if in_session:
                 facts |= _facts_of(by_session, _session_answers(server))
             else:
-                facts |= _without_values(by_session, Outcome.TIMEOUT, "no session: no answer in time")
+                facts |= _without_values(by_session, FactOutcome.TIMEOUT, "no session: no answer in time")
             if in_session and "mntr" in words and _mismatches(server):
-                facts["new_mismatches"] = Fact(f"mismatches@{at}", Outcome.OK, 1)
+                facts["new_mismatches"] = Fact(f"mismatches@{at}", FactOutcome.OK, 1)
         if by_admin:
             facts |= _facts_of(by_admin, _admin_answers(server))
         return server_of(target, facts, self._expected_id(target))
@@ -154,20 +154,22 @@ def _change_nothing(tree: Tree, _: Stamp) -> tuple[Tree, None]:
     return tree, None
 
 
-def _why_silent(world: World, at: HostPort) -> Outcome:
+def _why_silent(world: World, at: HostPort) -> FactOutcome:
     machine = world.machine_at(at.host)
     refuses = machine is not None and machine.answers and world.server_at(at) is None
-    return Outcome.REFUSED if refuses else Outcome.TIMEOUT
+    return FactOutcome.REFUSED if refuses else FactOutcome.TIMEOUT
 
 
-def _without_values(sources: dict[str, str], outcome: Outcome, detail: str = "") -> dict[str, Fact[Any]]:
+def _without_values(sources: dict[str, str], outcome: FactOutcome, detail: str = "") -> dict[str, Fact[Any]]:
     return {name: Fact(source, outcome, detail=detail) for name, source in sources.items()}
 
 
 def _facts_of(sources: dict[str, str], answers: dict[str, Any]) -> dict[str, Fact[Any]]:
-    """An answer is a value, or the `Outcome` that says why there is none."""
+    """An answer is a value, or the `FactOutcome` that says why there is none."""
     return {
-        name: Fact(sources[name], answer) if isinstance(answer, Outcome) else Fact(sources[name], Outcome.OK, answer)
+        name: Fact(sources[name], answer)
+        if isinstance(answer, FactOutcome)
+        else Fact(sources[name], FactOutcome.OK, answer)
         for name, answer in answers.items()
         if name in sources
     }
@@ -229,21 +231,21 @@ def _counts_of_learners(leader: Server) -> dict[str, str]:
 def _session_answers(server: Server) -> dict[str, Any]:
     tree = server.applied.tree
     return {
-        "config": Outcome.ABSENT if server.is_standalone else server.config,
+        "config": FactOutcome.ABSENT if server.is_standalone else server.config,
         "identity": identity_of(tree),
         "ledger": ledger_of(tree),
-        "session": Outcome.ABSENT if server.is_standalone else server.id,
+        "session": FactOutcome.ABSENT if server.is_standalone else server.id,
     }
 
 
 def _admin_answers(server: Server) -> dict[str, Any]:
     """Without a quorum, the AdminServer answers none of these commands."""
     if not server.serves:
-        return dict.fromkeys(BY_ADMIN_SERVER, Outcome.NOT_SERVING)
+        return dict.fromkeys(BY_ADMIN_SERVER, FactOutcome.NOT_SERVING)
     logged = [(zxid, digest) for zxid, digest in server.applied.digests if zxid > server.digests_after]
     digests = Digests({zxid: digest + server.data.divergence for zxid, digest in logged})
     if server.is_standalone:
-        return {"zabstate": Outcome.NOT_SERVING, "leader": Outcome.ABSENT, "hash": digests}
+        return {"zabstate": FactOutcome.NOT_SERVING, "leader": FactOutcome.ABSENT, "hash": digests}
     leader = server.leader
     zxid = _zxid(server)
     assert leader is not None
@@ -251,5 +253,5 @@ def _admin_answers(server: Server) -> dict[str, Any]:
     return {
         "zabstate": ZabState(server.id, is_voting, zxid >> 32, zxid, PHASES[server.phase], server.client_port),
         "leader": LeaderView(server.leads, leader.id, leader.client.host),
-        "hash": digests if server.machine.shows_digests else Outcome.DENIED,
+        "hash": digests if server.machine.shows_digests else FactOutcome.DENIED,
     }

@@ -13,7 +13,7 @@ from kazoo.protocol.states import ZnodeStat
 from tests.simulation.world.tree import Tree
 from zkprov.connect.dial import Unanswered
 from zkprov.ensemble.acls import acl_of
-from zkprov.model.survey.facts import Identity, Outcome
+from zkprov.model.survey.facts import FactOutcome, Identity
 from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.observe import znodes
 
@@ -39,13 +39,13 @@ class TreeSession:
         return acl_of(znode.acl) if znode else None
 
 
-def identity_of(tree: Tree) -> Identity | Outcome:
+def identity_of(tree: Tree) -> Identity | FactOutcome:
     if "identity" not in tree.derived:
         tree.derived["identity"] = _read_identity(tree)
     return tree.derived["identity"]
 
 
-def ledger_of(tree: Tree) -> LedgerEntries | Outcome:
+def ledger_of(tree: Tree) -> LedgerEntries | FactOutcome:
     if "ledger" not in tree.derived:
         tree.derived["ledger"] = _read_ledger(tree)
     return tree.derived["ledger"]

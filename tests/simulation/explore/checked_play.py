@@ -12,7 +12,7 @@ from tests.simulation.language.play import Player
 from tests.simulation.language.script import Action, Command, FollowAll, Script, Show, parse
 from tests.simulation.language.stage import Running
 from tests.simulation.language.views import view
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import CommandOutcome
 
 VIOLATED = "VIOLATED: "
 
@@ -28,10 +28,10 @@ class CheckedPlayer(Player):
         if not isinstance(action, FollowAll):
             super().do(action, running)
             return
-        story = follow_all(self.stage, self.outcomes[-1] if self.outcomes else Outcome(()), self._run_silently)
+        story = follow_all(self.stage, self.outcomes[-1] if self.outcomes else CommandOutcome(()), self._run_silently)
         self.lines.append(f"followed: {story}; members {self.stage.members()}")
 
-    def _run_silently(self, words: Words) -> Outcome:
+    def _run_silently(self, words: Words) -> CommandOutcome:
         self.do(Command(words))
         self.lines.pop()
         return self.outcomes[-1]

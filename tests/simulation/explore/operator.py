@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 from tests.simulation.explore import truth
 from tests.simulation.explore.properties import RISKS, CheckedStage, Promise, Violation
 from tests.simulation.language.script import Fault
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.oracle import is_healthy, live_config
 from zkprov.checks.incidents.recognize import BESIDE_US, TREES
 from zkprov.cli import LOOKING, SECTIONS
@@ -36,7 +36,7 @@ _TO_FILL_IN = re.compile(r"…|\b(?!R\d)[A-Z]{3,}\b")
 Words = tuple[str, ...]
 
 
-def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcome]) -> str:
+def follow_all(stage: CheckedStage, last: CommandOutcome, run: Callable[[Words], CommandOutcome]) -> str:
     """Returns what the operator did, and how that ended. Raises `Violation` at a dead end."""
     done: list[str] = []
     tried: set[tuple[Words, object]] = set()
@@ -86,7 +86,7 @@ def follow_all(stage: CheckedStage, last: Outcome, run: Callable[[Words], Outcom
     raise Violation(Promise.NO_DEAD_END, _story(done, "the suggestions do not end"))
 
 
-def _advice(outcome: Outcome) -> list[Words | None]:
+def _advice(outcome: CommandOutcome) -> list[Words | None]:
     """The suggestions in their order; None for a manual step."""
     plan = outcome.plan
     if {"--plan", "--dry-run"}.intersection(outcome.words) and plan is not None and plan.split is not None:
@@ -122,14 +122,14 @@ def _pasted(suggestion: Suggestion) -> Words | None:
     return tuple(shlex.split(command))[1:]
 
 
-def _suggested_wait_s(last: Outcome, words: Words) -> float:
+def _suggested_wait_s(last: CommandOutcome, words: Words) -> float:
     """The time in a suggestion such as `zkprov replace-node zk1 zk6  again, in 14 min`, which is rounded."""
     purposes = (suggestion.purpose for suggestion in last.suggestions if _pasted(suggestion) == words)
     match = re.search(r"again, in (\d+) min", next(purposes, ""))
     return 60.0 * (int(match[1]) + 1) if match else 0.0
 
 
-def _is_rejected(stage: CheckedStage, outcome: Outcome, *, was_first_suggestion: bool) -> bool:
+def _is_rejected(stage: CheckedStage, outcome: CommandOutcome, *, was_first_suggestion: bool) -> bool:
     """Whether zkprov has rejected its own suggestion. Only the first one must be accepted in the present state."""
     if _is_question(outcome):
         return False
@@ -138,7 +138,7 @@ def _is_rejected(stage: CheckedStage, outcome: Outcome, *, was_first_suggestion:
     return was_first_suggestion and _is_refused(outcome) and not _has_unseen_cut(stage)
 
 
-def _is_refused(outcome: Outcome) -> bool:
+def _is_refused(outcome: CommandOutcome) -> bool:
     """Whether a command that should change something has not even begun."""
     has_begun = outcome.result is not None or any(event.kind == "mend" for event in outcome.events)
     # a recovery has no result; with exit code 7, it has met a problem that only the operator can solve
@@ -161,7 +161,7 @@ def _has_fresh_cut(stage: CheckedStage) -> bool:
     return is_partition and stage.world.now - stage.fault_at < SYNC_LIMIT_S
 
 
-def _is_question(outcome: Outcome) -> bool:
+def _is_question(outcome: CommandOutcome) -> bool:
     """Whether the command only needs an answer that no suggestion may give: which side to keep, or which disks are lost."""
     if outcome.refusal is None:
         return False

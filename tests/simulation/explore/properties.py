@@ -14,7 +14,7 @@ from tests.simulation.explore.kept_writes import KeptWrites, acknowledged_on_dis
 from tests.simulation.language.script import NEWCOMERS, Fault, Operator, Setup
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.language.stage import Listener, Running
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.oracle import has_lost_writes, is_healthy, live_config, two_leaders_are_possible
 from zkprov.checks.overall import Condition
 from zkprov.engine.journal.events import Event
@@ -79,7 +79,7 @@ class CheckedStage(SimulatedStage):
         self.faults: list[Fault] = []
         self.fault_at = 0.0
         self.commands = 0
-        self.outcomes: list[Outcome] = []
+        self.outcomes: list[CommandOutcome] = []
         self._may_lose_writes = False
         self._kept_writes = KeptWrites()
         self._is_founding = setup.empty
@@ -132,7 +132,7 @@ class CheckedStage(SimulatedStage):
         super().wait(seconds)
         self._check_writes()
 
-    def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> Outcome:
+    def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> CommandOutcome:
         world = self.world
         was_well = is_healthy(world) and truth.is_undisturbed(world) and not self._may_lose_writes
         was_well = (
@@ -244,7 +244,9 @@ class CheckedStage(SimulatedStage):
         if not is_stored and not self._may_lose_writes:
             raise Violation(Promise.NO_LOST_WRITE, "it is on no disk")
 
-    def _check_result(self, outcome: Outcome, operator: Operator, before: Members | None, acts: list[str]) -> None:
+    def _check_result(
+        self, outcome: CommandOutcome, operator: Operator, before: Members | None, acts: list[str]
+    ) -> None:
         """The exit code and the result must say what is really the case."""
         world = self.world
         result = outcome.result
@@ -285,7 +287,7 @@ class CheckedStage(SimulatedStage):
         _require(not held, f"the run is {result.state}, but {', '.join(held)} has its fence")
 
 
-def _kept_by(outcome: Outcome, with_data: Collection[str]) -> Collection[str]:
+def _kept_by(outcome: CommandOutcome, with_data: Collection[str]) -> Collection[str]:
     """The machines whose data the command promises to keep; none if it is no repair, or only continues one."""
     if outcome.name == "heal" and outcome.plan is not None and outcome.plan.split is not None:
         return [server.name for server in outcome.plan.split.kept.servers]
@@ -300,7 +302,7 @@ def _require(holds: bool, otherwise: str) -> None:
         raise Violation(Promise.TRUE_RESULT, otherwise)
 
 
-def _check_no_false_alarm(outcome: Outcome) -> None:
+def _check_no_false_alarm(outcome: CommandOutcome) -> None:
     """For a command on a healthy ensemble, without any fault."""
     if outcome.status is not None and outcome.verdict != Condition.SAFE:
         raise Violation(Promise.NO_FALSE_ALARM, f"a healthy ensemble is called {outcome.verdict}")

@@ -22,7 +22,7 @@ from tests.simulation.language.script import (
 )
 from tests.simulation.language.stage import Running, Stage
 from tests.simulation.language.summary import summary
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import CommandOutcome
 from zkprov.engine.journal.events import Event
 from zkprov.model.errors import ZkprovError
 
@@ -42,7 +42,7 @@ class Player:
 
     def __init__(self, stage: Stage) -> None:
         self.stage = stage
-        self.outcomes: list[Outcome] = []
+        self.outcomes: list[CommandOutcome] = []
         self.lines: list[str] = []
 
     def do(self, action: Action, running: Running | None = None) -> None:

@@ -14,7 +14,7 @@ from tests.simulation.command import SimulatedCommand
 from tests.simulation.journal import JournalFile
 from tests.simulation.language.script import Fault, Operator, ScriptError, Setup, number_of
 from tests.simulation.language.stage import Listener
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import CommandOutcome
 from tests.simulation.process import Process
 from tests.simulation.world import build, faults
 from tests.simulation.world.machine import Machine
@@ -87,7 +87,7 @@ class SimulatedStage:
         self._saved_plan = b""
         self._backups: dict[str, faults.DiskImage] = {}
 
-    def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> Outcome:
+    def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> CommandOutcome:
         if PLAN_FILE in words:
             return self._run_with_plan_file(words, operator, listener)
         process = Process(self.world)
@@ -101,7 +101,7 @@ class SimulatedStage:
         self.points = process.points
         return outcome
 
-    def _run_with_plan_file(self, words: Sequence[str], operator: Operator, listener: Listener) -> Outcome:
+    def _run_with_plan_file(self, words: Sequence[str], operator: Operator, listener: Listener) -> CommandOutcome:
         """The file is on disk only while the command runs."""
         with TemporaryDirectory() as folder:
             file = Path(folder, PLAN_FILE)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from tests.simulation.language.script import Fault, Operator
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import CommandOutcome
 from zkprov.engine.journal.events import Event
 
 
@@ -38,7 +38,7 @@ class Listener(Protocol):
 class Stage(Protocol):
     """An ensemble that was made from a `Setup`."""
 
-    def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> Outcome:
+    def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> CommandOutcome:
         """Run `zkprov WORDS` to its end. The listener may call this again, for another process."""
 
     def cause(self, fault: Fault) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.simulation.outcome import Outcome
+from tests.simulation.outcome import CommandOutcome
 from zkprov.checks.verdict import Verdict
 from zkprov.cli import CHANGES
 from zkprov.engine.journal.result import Result
@@ -17,12 +17,12 @@ WITH_RUN = (*CHANGES, "apply", "resume", "abort", "bootstrap", "recover", "plan"
 """The commands that show a plan or a result if they have something to do."""
 
 
-def summary(outcome: Outcome, members: str) -> str:
+def summary(outcome: CommandOutcome, members: str) -> str:
     """For example `failed at step 3: R2 newcomers; undone; members {1,2,3}`."""
     return "; ".join([*_parts(outcome), f"members {members}"])
 
 
-def _parts(outcome: Outcome) -> list[str]:
+def _parts(outcome: CommandOutcome) -> list[str]:
     if outcome.exit_code is None:
         return [f"killed{_at_step(outcome)}"]
     if outcome.status is not None:
@@ -47,7 +47,7 @@ def _of_status(status: StatusDocument) -> list[str]:
     return parts
 
 
-def _of_failed_run(outcome: Outcome, result: Result) -> list[str]:
+def _of_failed_run(outcome: CommandOutcome, result: Result) -> list[str]:
     failed = outcome.failed_step
     gate = str(failed.evidence["gate"]) if failed else ""
     parts = [_with_cause(AFTER_RUN[result.exit_code] + _at_step(outcome), gate)]
@@ -60,7 +60,7 @@ def _of_failed_run(outcome: Outcome, result: Result) -> list[str]:
     return parts
 
 
-def _at_step(outcome: Outcome) -> str:
+def _at_step(outcome: CommandOutcome) -> str:
     return f" at step {outcome.step}" if outcome.step else ""
 
 

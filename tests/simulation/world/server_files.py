@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from tests.simulation.world.machine import Machine, Server
 from zkprov.model.cluster.members import Members
-from zkprov.model.config.dynamic_config import is_list_key, parse_members, version_from_file_name
+from zkprov.model.config.dynamic_config import is_member_key, parse_members, version_from_file_name
 from zkprov.model.config.zoo_cfg import POINTER, parse_zoo_cfg
 from zkprov.model.errors import BadInput
 
@@ -123,7 +123,7 @@ def _pointing_at(zoo_cfg: str, path: str, *, has_client_part: bool) -> str:
     """ZooKeeper writes the settings of the file again, without comments and without the servers."""
     dropped = {POINTER, "peerType", *(("clientPort", "clientPortAddress") if has_client_part else ())}
     settings, _ = _zoo_cfg(zoo_cfg)
-    kept = [f"{key}={value}" for key, value in settings.items() if key not in dropped and not is_list_key(key)]
+    kept = [f"{key}={value}" for key, value in settings.items() if key not in dropped and not is_member_key(key)]
     return _text((*kept, f"{POINTER}={path}"))
 
 

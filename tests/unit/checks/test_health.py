@@ -27,7 +27,7 @@ from zkprov.checks.gates.joiner import joiner_follows
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, first_stop, gate_result
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Fact, LeaderView, Mode, Outcome, Srvr, ZabState
+from zkprov.model.survey.facts import Fact, FactOutcome, LeaderView, Mode, Srvr, ZabState
 
 PASS = Verdict.PASS
 FAIL = Verdict.FAIL
@@ -91,7 +91,7 @@ class TestStandalone:
         "zk1",
         HostPort("10.0.0.1", 2181),
         srvr=Srvr(Mode.STANDALONE, 5, "3.9.5", 0, 5),
-        config=Outcome.ABSENT,
+        config=FactOutcome.ABSENT,
         identity=OURS,
     )
 
@@ -102,7 +102,7 @@ class TestStandalone:
         assert "zk1: runs as a standalone server" in told(result)
 
     def test_the_mode_in_mntr_is_enough_to_fail(self) -> None:
-        made = healthy(3).having(1, srvr=Outcome.CLOSED, mntr={"zk_server_state": "standalone"})
+        made = healthy(3).having(1, srvr=FactOutcome.CLOSED, mntr={"zk_server_state": "standalone"})
         assert of(gates.no_standalone, made).verdict is FAIL
 
     def test_the_only_one_is_no_danger_and_no_ensemble(self) -> None:
@@ -117,7 +117,7 @@ class TestStandalone:
         assert FakeSurvey((self.alone, other), members((1, 2))).health().condition is Condition.UNSAFE
 
     def test_one_that_does_not_say_and_has_no_list(self) -> None:
-        made = healthy(3).telling(*SESSIONS_ONLY).having(1, config=Outcome.ABSENT)
+        made = healthy(3).telling(*SESSIONS_ONLY).having(1, config=FactOutcome.ABSENT)
         result = of(gates.no_standalone, made, LOOK)
         assert result.verdict is UNKNOWN
         assert "may run standalone" in told(result)
@@ -133,7 +133,9 @@ class TestJoiner:
 
     def test_a_joiner_that_follows_passes(self) -> None:
         assert self.joining().verdict is PASS
-        assert self.joining(**dict.fromkeys(("zabstate", "leader", "conf", "mntr"), Outcome.NOT_ASKED)).verdict is PASS
+        assert (
+            self.joining(**dict.fromkeys(("zabstate", "leader", "conf", "mntr"), FactOutcome.NOT_ASKED)).verdict is PASS
+        )
 
     @pytest.mark.parametrize(
         ("more", "said"),
@@ -146,8 +148,8 @@ class TestJoiner:
             ({"srvr": Srvr(Mode.STANDALONE, ZXID, "3.9.5", 0, 0)}, "leads instead of following"),
             ({"config": members((1, 2, 3), (4,), version=0)}, "has static config {1,2,3} +4o"),
             ({"identity": OTHERS}, "its data is not of the leader's history"),
-            (dict.fromkeys(("srvr", "config", "identity"), Outcome.REFUSED), "does not serve (connection refused)"),
-            (dict.fromkeys(("srvr", "config", "identity"), Outcome.TIMEOUT), "does not serve (no answer in time)"),
+            (dict.fromkeys(("srvr", "config", "identity"), FactOutcome.REFUSED), "does not serve (connection refused)"),
+            (dict.fromkeys(("srvr", "config", "identity"), FactOutcome.TIMEOUT), "does not serve (no answer in time)"),
         ],
     )
     def test_each_fault_of_a_joiner_fails(self, more: dict[str, Any], said: str) -> None:
@@ -158,10 +160,10 @@ class TestJoiner:
     @pytest.mark.parametrize(
         ("more", "said"),
         [
-            ({"config": Outcome.DENIED}, "its configuration cannot be read"),
-            ({"identity": Outcome.DENIED}, "its history cannot be compared"),
+            ({"config": FactOutcome.DENIED}, "its configuration cannot be read"),
+            ({"identity": FactOutcome.DENIED}, "its history cannot be compared"),
             (
-                {"srvr": Outcome.CLOSED, "zabstate": Outcome.NOT_ASKED, "mntr": Outcome.CLOSED},
+                {"srvr": FactOutcome.CLOSED, "zabstate": FactOutcome.NOT_ASKED, "mntr": FactOutcome.CLOSED},
                 "does not report its role",
             ),
         ],
@@ -189,7 +191,7 @@ def test_a_result_puts_failure_before_unknown_before_pass() -> None:
 
 
 def test_a_leader_that_accepts_no_clients_is_a_healthy_leader() -> None:
-    silent = dict.fromkeys(("mntr", "conf", "cons", "identity", "ledger"), Outcome.NOT_SERVING)
+    silent = dict.fromkeys(("mntr", "conf", "cons", "identity", "ledger"), FactOutcome.NOT_SERVING)
     made = healthy(3)
     srvr = msgspec.structs.replace(made.servers[2].srvr, source="monitor@10.0.0.3:8080")
     made = made.having(3, srvr=srvr, **silent)

@@ -83,7 +83,7 @@ def test_any_challenge_is_answered_or_refused(challenge: bytes) -> None:
 
 
 @given(
-    PRINTABLE.filter(lambda p: not jaas.unfit(p)),
+    PRINTABLE.filter(lambda p: not jaas.why_unusable(p)),
     st.dictionaries(st.sampled_from(["kafka", "a.b", "x-1", "u_2"]), PRINTABLE),
 )
 def test_a_written_jaas_file_is_read_back_and_its_passwords_are_never_shown(
@@ -132,8 +132,8 @@ def test_equal_passwords_are_seen_to_be_equal_and_others_not() -> None:
     ("password", "why"), [("", "empty"), ("a\nb", "printable"), ("ü", "ASCII"), ("a${user.home}", "Java replaces")]
 )
 def test_an_unusable_password_is_refused(password: str, why: str) -> None:
-    assert why in jaas.unfit(password)
-    assert not jaas.unfit('a"b\\c d$e{f}')
+    assert why in jaas.why_unusable(password)
+    assert not jaas.why_unusable('a"b\\c d$e{f}')
 
 
 # -- the inventory

@@ -18,7 +18,7 @@ from zkprov.model.config.jaas import NAME, jaas
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.host.installed import Installed
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
@@ -42,20 +42,20 @@ def error(xid: int, code: int) -> bytes:
 
 
 # what a server says to the first word, and to the second
-SERVERS: dict[str, tuple[list[Callable[[int], bytes]], Outcome, str]] = {
-    "knows nobody by SASL": ([lambda x: token(x, None)], Outcome.ABSENT, ""),
+SERVERS: dict[str, tuple[list[Callable[[int], bytes]], FactOutcome, str]] = {
+    "knows nobody by SASL": ([lambda x: token(x, None)], FactOutcome.ABSENT, ""),
     "refuses": (
-        [lambda x: token(x, CHALLENGE), lambda x: error(x, -115)], Outcome.DENIED, "refused zkprov's SASL credentials (user zkprov)"
+        [lambda x: token(x, CHALLENGE), lambda x: error(x, -115)], FactOutcome.DENIED, "refused zkprov's SASL credentials (user zkprov)"
     ),
     "refuses, and enforces": (
-        [lambda x: token(x, CHALLENGE), lambda x: error(x, -124)], Outcome.DENIED, "refused zkprov's SASL credentials (user zkprov)"
+        [lambda x: token(x, CHALLENGE), lambda x: error(x, -124)], FactOutcome.DENIED, "refused zkprov's SASL credentials (user zkprov)"
     ),
     "does not know the password": (
-        [lambda x: token(x, CHALLENGE), lambda x: token(x, b"rspauth=00")], Outcome.DENIED, "does not prove that it knows"
+        [lambda x: token(x, CHALLENGE), lambda x: token(x, b"rspauth=00")], FactOutcome.DENIED, "does not prove that it knows"
     ),
-    "challenges oddly": ([lambda x: token(x, b"what?")], Outcome.DENIED, "not a challenge of DIGEST-MD5"),
-    "answers junk": ([lambda x: frame(struct.pack("!iqi", x, 1, 0) + b"\0")], Outcome.JUNK, "not ZooKeeper's protocol"),
-    "says nothing": ([lambda x: b""], Outcome.TIMEOUT, "no answer"),
+    "challenges oddly": ([lambda x: token(x, b"what?")], FactOutcome.DENIED, "not a challenge of DIGEST-MD5"),
+    "answers junk": ([lambda x: frame(struct.pack("!iqi", x, 1, 0) + b"\0")], FactOutcome.JUNK, "not ZooKeeper's protocol"),
+    "says nothing": ([lambda x: b""], FactOutcome.TIMEOUT, "no answer"),
 }  # fmt: skip
 
 

@@ -14,7 +14,7 @@ from tests.support.ssh_peer import Keys, Make, keys, sshds
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 __all__ = ["keys", "sshds", "stubs"]
 
@@ -41,7 +41,7 @@ def test_the_first_survey_is_complete(tunnel: bool, keys: Keys, sshds: Make, stu
     found = keys.host(sshd, port=way.port)
     host = msgspec.structs.replace(found, client_port=at.port, admin_port=None, tunnel=tunnel, **folders)
     facts = seen(host)
-    assert facts.srvr.outcome is Outcome.OK, facts.srvr
+    assert facts.srvr.outcome is FactOutcome.OK, facts.srvr
     assert facts.disk.value and facts.disk.value.my_id == 1, facts.disk
 
 
@@ -49,4 +49,4 @@ def test_a_port_that_never_answers_is_not_waited_for_any_longer(stubs: Stubs) ->
     host = InventoryHost("zk1", HERE, client_port=stubs.listen(deaf).port, admin_port=None)
     with Ensemble(Inventory("kafka", "inventory.yml", (host,), ""), timeout_s=0.5) as ensemble:
         (server,) = ensemble.survey(["zk1"]).servers
-    assert server.srvr.outcome is Outcome.TIMEOUT
+    assert server.srvr.outcome is FactOutcome.TIMEOUT

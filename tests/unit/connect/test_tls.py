@@ -16,13 +16,13 @@ from cryptography.hazmat.primitives import serialization
 
 from tests.pace import patient
 from zkprov.connect.dial import Dialer, read_all
-from zkprov.connect.kazoo_handler import Handler
+from zkprov.connect.kazoo_handler import KazooHandler
 from zkprov.connect.tls import Tls, context_of
 from zkprov.lab import certificates
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BadInput
 from zkprov.model.security.tls_mode import ClientFiles
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 
 
 @pytest.fixture(scope="module")
@@ -141,7 +141,7 @@ def test_an_endpoint_is_asked_by_tls_or_in_the_clear(made: Path, files: ClientFi
     with serving(server_context(made), b"secure") as at, serving(None, b"plain") as clear:
         tls = Tls(context, frozenset({at}))
         assert (asked(at, tls).value, asked(clear, tls).value) == (b"secure", b"plain")
-        assert asked(clear, Tls(context, frozenset({clear}))).outcome is Outcome.JUNK
+        assert asked(clear, Tls(context, frozenset({clear}))).outcome is FactOutcome.JUNK
         assert asked(at, None).value is None
 
 
@@ -150,24 +150,24 @@ def test_a_failed_handshake_names_the_side_that_does_not_trust(made: Path, files
     foreign = certificates.client_files(tmp_path)
     with serving(server_context(made), b"secure") as at:
         told = asked(at, Tls(context_of(foreign), frozenset({at})))
-        assert (told.outcome, "its certificate is not trusted" in told.detail) == (Outcome.DENIED, True)
+        assert (told.outcome, "its certificate is not trusted" in told.detail) == (FactOutcome.DENIED, True)
         told = asked(at, Tls(context_of(ClientFiles(files.ca, foreign.cert, foreign.key)), frozenset({at})))
-        assert (told.outcome, "it refused zkprov's certificate" in told.detail) == (Outcome.DENIED, True)
+        assert (told.outcome, "it refused zkprov's certificate" in told.detail) == (FactOutcome.DENIED, True)
         told = asked(at, Tls(context_of(ClientFiles(files.ca)), frozenset({at})))
-        assert (told.outcome, "it refused zkprov's certificate" in told.detail) == (Outcome.DENIED, True)
+        assert (told.outcome, "it refused zkprov's certificate" in told.detail) == (FactOutcome.DENIED, True)
 
 
 def test_a_certificate_of_another_name_is_not_trusted(tmp_path: Path) -> None:
     certificates.make(tmp_path, "10.9.9.9")
     with serving(server_context(tmp_path), b"secure") as at:
         told = asked(at, Tls(context_of(certificates.client_files(tmp_path)), frozenset({at})))
-        assert told.outcome is Outcome.DENIED and "127.0.0.1" in told.detail
+        assert told.outcome is FactOutcome.DENIED and "127.0.0.1" in told.detail
 
 
 def test_kazoo_uses_the_tls_context_of_zkprov(made: Path, files: ClientFiles, tmp_path: Path) -> None:
     certificates.make(tmp_path)
     with serving(server_context(made), b"one" + b"two") as at:
-        handler = Handler([at], tls=context_of(files))
+        handler = KazooHandler([at], tls=context_of(files))
         with contextlib.closing(
             handler.create_connection((at.host, at.port), hostname=at.host, timeout=patient(5))
         ) as peer:
@@ -176,6 +176,6 @@ def test_kazoo_uses_the_tls_context_of_zkprov(made: Path, files: ClientFiles, tm
             assert peer.pending() == 3
             assert handler.select([peer], [], [], 5)[0] == [peer], "what was decrypted already is told at once"
             assert peer.recv(3) == b"two"
-        stranger = Handler([at], tls=context_of(certificates.client_files(tmp_path)))
+        stranger = KazooHandler([at], tls=context_of(certificates.client_files(tmp_path)))
         with pytest.raises(ssl.SSLCertVerificationError):
             stranger.create_connection((at.host, at.port), hostname=at.host, timeout=patient(5))

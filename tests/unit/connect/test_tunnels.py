@@ -15,7 +15,7 @@ import pytest
 from tests.pace import paced, patient
 from tests.support.peers import SRVR, Stubs, deaf, says, stubs, tree, welcome
 from tests.support.ssh_peer import Keys, Make, connections, keys, sshds
-from zkprov.connect.kazoo_handler import Handler
+from zkprov.connect.kazoo_handler import KazooHandler
 from zkprov.connect.ssh.connections import Connections
 from zkprov.connect.ssh.forward import not_forwarded
 from zkprov.connect.tunnels import Tunnels
@@ -23,7 +23,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
@@ -111,7 +111,7 @@ def ends(kind: str) -> bool:
 def test_four_letter_words_and_sessions_work_through_a_tunnel(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:
     words = asked(stubs.listen(says(SRVR)))
     assert words.srvr.value and words.srvr.value.zxid == 0x100000002
-    assert words.config.outcome is Outcome.JUNK, "a session to what speaks words only"
+    assert words.config.outcome is FactOutcome.JUNK, "a session to what speaks words only"
     session = asked(stubs.listen(tree({"/zookeeper/config": b"server.1=a:2888:3888:participant\nversion=100000000"})))
     assert session.config.value and session.config.value.ids == {1}
     assert ends("zkprov-there") and ends("zkprov-here")
@@ -124,22 +124,22 @@ def test_a_long_answer_comes_whole_and_an_endless_one_ends(asked: Callable[..., 
             await writer.drain()
 
     long = SRVR + b"".join(b"Key%d: value\n" % n for n in range(200_000))
-    assert asked(stubs.listen(says(long)), timeout_s=paced(60)).srvr.outcome is Outcome.OK
-    assert asked(stubs.listen(endless), timeout_s=paced(60)).srvr.outcome is Outcome.TOO_LARGE
+    assert asked(stubs.listen(says(long)), timeout_s=paced(60)).srvr.outcome is FactOutcome.OK
+    assert asked(stubs.listen(endless), timeout_s=paced(60)).srvr.outcome is FactOutcome.TOO_LARGE
     assert ends("zkprov-there") and ends("zkprov-here"), "also those whose reader went away"
 
 
 def test_a_tunnel_to_a_closed_port_is_refused(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:
     closed = stubs.listen(deaf)
     facts = asked(HostPort(HERE, 1), closed, timeout_s=paced(1.5))
-    assert facts.srvr.outcome is Outcome.REFUSED and facts.srvr.detail == "over SSH: connection refused"
-    assert facts.zabstate.outcome is Outcome.TIMEOUT
+    assert facts.srvr.outcome is FactOutcome.REFUSED and facts.srvr.detail == "over SSH: connection refused"
+    assert facts.zabstate.outcome is FactOutcome.TIMEOUT
 
 
 def test_an_sshd_that_forwards_nothing_is_reported(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:
     facts = asked(stubs.listen(says(SRVR)), stubs.listen(deaf), forwards=False)
     for fact in (facts.srvr, facts.config, facts.zabstate):
-        assert fact.outcome is Outcome.DENIED
+        assert fact.outcome is FactOutcome.DENIED
         assert "its sshd does not allow connections to this port (allow it with AllowTcpForwarding" in str(fact)
 
 
@@ -161,7 +161,7 @@ def test_a_connection_lost_in_the_middle_is_a_fact(
         survey = take_survey(
             look, ensemble="test", timeout_s=paced(3), sessions=sessions, want_sessions=False, words=()
         )
-    assert survey.servers[0].srvr.outcome is Outcome.TRUNCATED
+    assert survey.servers[0].srvr.outcome is FactOutcome.TRUNCATED
 
 
 def test_kazoo_uses_a_tunnel_without_resolving_its_name_here(
@@ -172,17 +172,17 @@ def test_kazoo_uses_a_tunnel_without_resolving_its_name_here(
         keys.host(sshds()), address="inside.invalid", client_host=HERE, client_port=served.port
     )
     tunnels = Tunnels([host], lambda: connections)
-    handler = Handler([served, host.client], tunnels=tunnels)
+    handler = KazooHandler([served, host.client], tunnels=tunnels)
     assert handler.hosts == f"{served},0.0.0.0:1"
     another = msgspec.structs.replace(host, address="other.invalid")
-    both = Handler([host.client], tunnels=Tunnels([host, another], lambda: connections))
+    both = KazooHandler([host.client], tunnels=Tunnels([host, another], lambda: connections))
     assert both.named([another.client, served, host.client]) == f"0.0.0.0:2,{served},0.0.0.0:1", "a number stays"
     for address in ((HERE, served.port), ("0.0.0.0", 1)):
         with contextlib.closing(handler.create_connection(address, hostname=address[0], timeout=patient(5))) as peer:
             peer.sendall(b"open")
             assert peer.recv(4)
     gone = msgspec.structs.replace(host, client_port=1)
-    handler = Handler([gone.client], tunnels=Tunnels([gone], lambda: connections))
+    handler = KazooHandler([gone.client], tunnels=Tunnels([gone], lambda: connections))
     with pytest.raises(ConnectionError, match="connection refused"):
         handler.create_connection(("0.0.0.0", 1), timeout=patient(5))
 
@@ -217,7 +217,7 @@ def test_an_unreachable_host_does_not_count_as_a_closed_port(
         look = [Target("zk1", host.client, host.admin)]
         (facts,) = take_survey(look, ensemble="test", timeout_s=paced(3), sessions=sessions).servers
     for fact in (facts.srvr, facts.config, facts.zabstate, facts.hash):
-        assert fact.outcome is Outcome.TRUNCATED and "check that sshd runs there" in fact.detail, fact
+        assert fact.outcome is FactOutcome.TRUNCATED and "check that sshd runs there" in fact.detail, fact
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.support.surveys import healthy
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.real.client_look import reading_order
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 
 def names_in_order(made):
@@ -20,5 +20,5 @@ def test_a_member_that_is_down_is_left_out_and_the_leader_comes_last():
 def test_members_without_a_znode_for_the_configuration_are_read_too():
     made = healthy(3)
     for number in (1, 2, 3):
-        made = made.having(number, config=Outcome.ABSENT)
+        made = made.having(number, config=FactOutcome.ABSENT)
     assert names_in_order(made) == ["zk1", "zk2", "zk3"]

@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from zkprov.checks.gates.rendered_config import Violation, check_rendered_files, joiner_list
+from zkprov.checks.gates.rendered_config import Violation, check_rendered_files, joiner_config
 from zkprov.hosts.templates import render_host
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
@@ -15,7 +15,7 @@ from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.config.secrets import shown
 from zkprov.model.config.zoo_cfg import parse_zoo_cfg
 from zkprov.model.errors import BadInput
-from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
 
@@ -28,7 +28,7 @@ def server(server_id: int) -> Server:
 
 
 LIVE = Members.of(*(server(i) for i in (1, 2, 3)), version=0x100000007)
-WISH = joiner_list(LIVE, server(4))
+WISH = joiner_config(LIVE, server(4))
 
 
 def judged(
@@ -133,10 +133,10 @@ def test_awkward_values_survive() -> None:
 def test_a_line_without_client_part_has_its_port_in_zoo_cfg() -> None:
     bare = msgspec.structs.replace(server(4), client=None)
     host = msgspec.structs.replace(HOST, client_host="10.0.0.4")
-    files = render_host(host, joiner_list(LIVE, bare), release=NOW)
+    files = render_host(host, joiner_config(LIVE, bare), release=NOW)
     settings = parse_zoo_cfg(files["zoo.cfg"], "z").settings
     assert (settings["clientPort"], settings["clientPortAddress"]) == ("2181", "10.0.0.4")
-    assert judged(files, host=host, wish=joiner_list(LIVE, bare)) == ()
+    assert judged(files, host=host, wish=joiner_config(LIVE, bare)) == ()
 
 
 MEMBER = Disk(
@@ -146,7 +146,7 @@ MEMBER = Disk(
         "reconfigEnabled": "true",
         "dataDir": "/var/lib/zookeeper",
     },
-    ListOnDisk(LIVE.with_server(server(4)), "zk4/zoo.cfg.dynamic.100000007"),
+    ConfigOnDisk(LIVE.with_server(server(4)), "zk4/zoo.cfg.dynamic.100000007"),
 )
 
 
@@ -170,7 +170,7 @@ def test_a_member_is_never_pointed_at_another_dynamic_file() -> None:
 STATIC = Disk(
     4,
     {"dataDir": "/var/lib/zookeeper", "clientPort": "2182"},
-    ListOnDisk(LIVE.with_server(server(4)).at_version(0), "z:1"),
+    ConfigOnDisk(LIVE.with_server(server(4)).at_version(0), "z:1"),
 )
 
 

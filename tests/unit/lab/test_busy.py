@@ -12,7 +12,7 @@ import pytest
 from zkprov.lab.busy.client import Access
 from zkprov.lab.busy.fill import APPS, Filled, app_path, path_of
 from zkprov.lab.busy.members import endpoints_in
-from zkprov.lab.busy.record import Acknowledged, Found, Pause, Record, lost_writes
+from zkprov.lab.busy.record import Acknowledged, ObservedZnode, Pause, Record, lost_writes
 from zkprov.lab.busy.sizes import Data, Load, with_heap
 from zkprov.model.security.tls_mode import ClientFiles
 
@@ -21,9 +21,9 @@ def items(*numbers: int) -> list[str]:
     return [f"item-{number:010}" for number in numbers]
 
 
-def found(version: int, creates: int, children: list[str]) -> Found:
+def found(version: int, creates: int, children: list[str]) -> ObservedZnode:
     deletes = creates - len(children)
-    return Found(version, creates + deletes, children)
+    return ObservedZnode(version, creates + deletes, children)
 
 
 ACKNOWLEDGED = Acknowledged("/client", version=7, creates=5, items=items(3, 4))
@@ -39,10 +39,10 @@ ACKNOWLEDGED = Acknowledged("/client", version=7, creates=5, items=items(3, 4))
         pytest.param(found(7, 4, items(3)), 1, id="a create"),
         pytest.param(found(7, 5, items(4)), 1, id="an item has vanished"),
         pytest.param(found(7, 5, items(2, 3, 4)), 1, id="a delete"),
-        pytest.param(Found(), 12, id="the whole znode"),
+        pytest.param(ObservedZnode(), 12, id="the whole znode"),
     ],
 )
-def test_counts_lost_writes(on_server: Found, lost: int) -> None:
+def test_counts_lost_writes(on_server: ObservedZnode, lost: int) -> None:
     assert lost_writes(ACKNOWLEDGED, on_server) == lost
 
 

@@ -16,7 +16,7 @@ from zkprov.lab.fleet import default_lab, own_labs, read_labs
 from zkprov.lab.founding import inventory_document
 from zkprov.lab.home import labs_home
 from zkprov.lab.lab import Lab
-from zkprov.lab.record import State, write_private
+from zkprov.lab.record import LabRecord, write_private
 from zkprov.lab.spec import host_from
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost
@@ -42,7 +42,7 @@ def write_lab(name: str, port: int) -> Lab:
     hosts = (host_from(example, lab.folder, number=1, port=port),)
     write_private(lab.auth_file, "digest:super:secret\n")
     write_private(lab.inventory_path, inventory_document(name, hosts, str(lab.auth_file)))
-    write_private(lab.folder / "lab.json", msgspec.json.encode(State(name, "3.9.5", 1, hosts)).decode())
+    write_private(lab.folder / "lab.json", msgspec.json.encode(LabRecord(name, "3.9.5", 1, hosts)).decode())
     return lab
 
 
@@ -121,7 +121,7 @@ def test_a_misspelt_pattern_is_refused(running: set[str]) -> None:
 def test_a_damaged_lab_is_an_error_of_its_own_in_the_fleet(running: set[str]) -> None:
     Path(own_labs()["a"]).write_text("all: [")
     damaged, whole = read_labs(own_labs()).ensembles
-    assert damaged.wrong is not None
+    assert damaged.error is not None
     assert whole.inventory is not None
 
 

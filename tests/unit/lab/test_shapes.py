@@ -18,7 +18,7 @@ from zkprov.lab import breaking
 from zkprov.lab import names as name_servers
 from zkprov.lab.incident import FILE, Incident, IncidentSide, incident_of, keep
 from zkprov.lab.lab import Lab
-from zkprov.lab.record import State
+from zkprov.lab.record import LabRecord
 from zkprov.lab.shapes.registry import SHAPES, shape_of
 from zkprov.lab.writer import Acknowledged
 from zkprov.lab.writers import FOLDER, acknowledged, records, running_writers, stop_writers
@@ -60,7 +60,7 @@ def lab_of(
         for i in range(1, hosts + 1)
     )
     folder.mkdir(parents=True, exist_ok=True)
-    (folder / "lab.json").write_bytes(msgspec.json.encode(State(folder.name, release, servers, made, static)))
+    (folder / "lab.json").write_bytes(msgspec.json.encode(LabRecord(folder.name, release, servers, made, static)))
     return Lab(folder)
 
 

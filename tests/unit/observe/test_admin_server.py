@@ -12,10 +12,10 @@ from hypothesis import strategies as st
 
 from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Digests, Fact, LeaderView, Mode, Outcome, Srvr, ZabState
+from zkprov.model.survey.facts import Digests, Fact, FactOutcome, LeaderView, Mode, Srvr, ZabState
 from zkprov.observe.admin_server import (
     PARSERS,
-    Connection,
+    AdminConnection,
     check_status,
     parse_hash,
     parse_leader,
@@ -39,13 +39,13 @@ BODIES = {"zabstate": ZABSTATE, "leader": LEADER, "voting_view": VOTING_VIEW, "h
 COMMANDS = sorted(BODIES)
 
 
-def outcome(command: str, body: bytes) -> Outcome:
+def outcome(command: str, body: bytes) -> FactOutcome:
     try:
         PARSERS[command](body)
     except Unanswered as reason:
         assert reason.detail
         return reason.outcome
-    return Outcome.OK
+    return FactOutcome.OK
 
 
 def test_real_answers_are_parsed() -> None:
@@ -78,15 +78,17 @@ def test_an_error_field_decides_the_outcome(command: str) -> None:
     def error(text: str) -> bytes:
         return msgspec.json.encode({"command": command, "error": text})
 
-    assert outcome(command, error("This ZooKeeper instance is not currently serving requests")) is Outcome.NOT_SERVING
-    assert outcome(command, error(f"Unknown command: {command}")) is Outcome.CLOSED
-    assert outcome(command, error("server is not initialized")) is Outcome.ABSENT
+    assert (
+        outcome(command, error("This ZooKeeper instance is not currently serving requests")) is FactOutcome.NOT_SERVING
+    )
+    assert outcome(command, error(f"Unknown command: {command}")) is FactOutcome.CLOSED
+    assert outcome(command, error("server is not initialized")) is FactOutcome.ABSENT
 
 
 def test_a_server_without_quorum_has_an_empty_zabstate() -> None:
     assert (
         outcome("zabstate", b'{"voting": false, "zabstate": "", "command": "zabstate", "error": null}')
-        is Outcome.NOT_SERVING
+        is FactOutcome.NOT_SERVING
     )
 
 
@@ -110,9 +112,9 @@ def test_a_standalone_server_has_no_voters() -> None:
     ],
 )
 def test_other_documents_are_junk(command: str, body: bytes) -> None:
-    expected = {Outcome.JUNK}
+    expected = {FactOutcome.JUNK}
     if body.startswith(b'{"command"') and command == "zabstate":
-        expected = {Outcome.JUNK, Outcome.NOT_SERVING}
+        expected = {FactOutcome.JUNK, FactOutcome.NOT_SERVING}
     assert outcome(command, body) in expected
 
 
@@ -131,19 +133,19 @@ def test_other_documents_are_junk(command: str, body: bytes) -> None:
     ],
 )
 def test_wrong_types_are_junk(command: str, old: bytes, new: bytes) -> None:
-    assert outcome(command, BODIES[command].replace(old, new)) is Outcome.JUNK
+    assert outcome(command, BODIES[command].replace(old, new)) is FactOutcome.JUNK
 
 
 @pytest.mark.parametrize("command", COMMANDS)
 def test_deep_nesting_is_junk(command: str) -> None:
     deep = b'{"command": "x", "error": null, "current_config": {"1": ' + b"[" * 200_000 + b"]" * 200_000 + b"}}"
-    assert outcome(command, deep) in {Outcome.JUNK, Outcome.NOT_SERVING}
-    assert outcome(command, b"[" * 1_000_000) is Outcome.JUNK
+    assert outcome(command, deep) in {FactOutcome.JUNK, FactOutcome.NOT_SERVING}
+    assert outcome(command, b"[" * 1_000_000) is FactOutcome.JUNK
 
 
 @given(st.sampled_from(COMMANDS), st.binary(max_size=300))
 def test_any_bytes_have_an_outcome(command: str, body: bytes) -> None:
-    assert outcome(command, body) is Outcome.JUNK
+    assert outcome(command, body) is FactOutcome.JUNK
 
 
 @given(st.sampled_from(COMMANDS), st.data())
@@ -158,16 +160,16 @@ def test_mutated_documents_have_an_outcome(command: str, data: st.DataObject) ->
 @pytest.mark.parametrize(
     ("status", "body", "expected"),
     [
-        (401, b"", Outcome.DENIED),
-        (403, b"", Outcome.DENIED),
-        (404, b"", Outcome.CLOSED),
-        (302, b"", Outcome.JUNK),
-        (500, b"<html>nginx</html>", Outcome.JUNK),
-        (500, b"servlet: org.apache.zookeeper.server.admin.JettyAdminServer$CommandServlet", Outcome.NOT_SERVING),
-        (204, b"", Outcome.JUNK),
+        (401, b"", FactOutcome.DENIED),
+        (403, b"", FactOutcome.DENIED),
+        (404, b"", FactOutcome.CLOSED),
+        (302, b"", FactOutcome.JUNK),
+        (500, b"<html>nginx</html>", FactOutcome.JUNK),
+        (500, b"servlet: org.apache.zookeeper.server.admin.JettyAdminServer$CommandServlet", FactOutcome.NOT_SERVING),
+        (204, b"", FactOutcome.JUNK),
     ],
 )
-def test_each_http_status_has_its_outcome(status: int, body: bytes, expected: Outcome) -> None:
+def test_each_http_status_has_its_outcome(status: int, body: bytes, expected: FactOutcome) -> None:
     with pytest.raises(Unanswered) as caught:
         check_status(status, {}, body)
     assert caught.value.outcome is expected
@@ -193,7 +195,7 @@ class TestConnection:
         async def ask() -> list[Fact[LeaderView]]:
             async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
                 at = HostPort("127.0.0.1", server.sockets[0].getsockname()[1])
-                connection = Connection(at)
+                connection = AdminConnection(at)
                 dialer = Dialer(2.0)
                 try:
                     return [await connection.ask(dialer, "leader", parse_leader) for _ in range(3)]
@@ -221,7 +223,7 @@ class TestConnection:
 
     def test_half_an_answer_is_asked_for_again_on_a_connection_of_its_own(self) -> None:
         found, used = self.asked([self.KEPT, self.KEPT[:-5]])
-        assert [f.outcome for f in found] == [Outcome.OK] * 3
+        assert [f.outcome for f in found] == [FactOutcome.OK] * 3
         assert used == 3
 
 

@@ -9,16 +9,16 @@ from tests.support.surveys import members
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, HostPort, Server, ServerAddress
-from zkprov.model.host.disk_facts import Disk, ListOnDisk
-from zkprov.model.survey.facts import Fact, Mode, Outcome, ServerFacts, Srvr
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
+from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts, Srvr
 from zkprov.observe.aliases import NEAR, merge_aliases, server_id_of
 
 THREE = 3 << 56 | 0x0AB26C5 << 16
-SRVR = Fact("srvr", Outcome.OK, Srvr(Mode.LEADER, 1 << 32, "3.9.5", 1, 5))
+SRVR = Fact("srvr", FactOutcome.OK, Srvr(Mode.LEADER, 1 << 32, "3.9.5", 1, 5))
 
 
 def server(name: str, *known_as: str, srvr: Fact[Srvr] | None = None) -> ServerFacts:
-    return ServerFacts(name, HostPort(name, 2181), known_as, srvr=srvr or Fact("srvr", Outcome.CLOSED))
+    return ServerFacts(name, HostPort(name, 2181), known_as, srvr=srvr or Fact("srvr", FactOutcome.CLOSED))
 
 
 @pytest.mark.parametrize(
@@ -69,7 +69,7 @@ def test_a_line_without_a_client_part_is_the_host_whose_disk_says_so(my_id: int,
     line = Server(1, (ServerAddress("10.0.0.1", 2888, 3888),))
     own = Members.of(Server(my_id, (ServerAddress("10.0.0.1", port, 3888),)))
     down = msgspec.structs.replace(
-        server("zk1", "inventory"), disk=Fact("disk", Outcome.OK, Disk(my_id, {}, ListOnDisk(own, "zoo.cfg:1")))
+        server("zk1", "inventory"), disk=Fact("disk", FactOutcome.OK, Disk(my_id, {}, ConfigOnDisk(own, "zoo.cfg:1")))
     )
     named = ServerFacts(f"10.0.0.1:{line.address.quorum_port}", None, ("named by 2",), 1)
     assert len(merge_aliases([down, named], {})) == (1 if alike else 2)
@@ -82,7 +82,7 @@ def test_a_host_name_that_does_not_resolve_is_the_server_whose_own_line_has_it(
     """The operator gives IP addresses; the members know each other by names that only they can resolve, as containers do."""
     own = Members.of(Server(1, (ServerAddress(name, 2888, 3888),), client=ClientAddress(port)))
     answers = msgspec.structs.replace(
-        server("10.0.0.1", "connect", srvr=SRVR), expected_id=1, config=Fact("config", Outcome.OK, own)
+        server("10.0.0.1", "connect", srvr=SRVR), expected_id=1, config=Fact("config", FactOutcome.OK, own)
     )
     unresolved = Fact[Srvr]("srvr", detail="the name zk1 does not resolve")
     named = msgspec.structs.replace(server("zk1", "named by 2", srvr=unresolved), expected_id=1)
@@ -97,12 +97,12 @@ def test_a_host_name_that_does_not_resolve_is_the_server_whose_own_line_has_it(
 def test_a_member_is_merged_with_its_host_at_a_new_address(outcome: str, active: bool, alike: bool) -> None:
     """The inventory has the new address, and the configuration the former one."""
     own = Members.of(Server(2, (ServerAddress("10.0.0.2", 2888, 3888),), client=ClientAddress(2181)))
-    disk = Disk(2, {}, ListOnDisk(own, "zoo.cfg.dynamic"), has_data=True, active=active)
-    refused = Fact[Srvr]("srvr@10.0.0.9:2181", Outcome.REFUSED)
+    disk = Disk(2, {}, ConfigOnDisk(own, "zoo.cfg.dynamic"), has_data=True, active=active)
+    refused = Fact[Srvr]("srvr@10.0.0.9:2181", FactOutcome.REFUSED)
     host = msgspec.structs.replace(
-        server("10.0.0.9", "inventory", srvr=refused), name="zk2", disk=Fact("disk", Outcome.OK, disk)
+        server("10.0.0.9", "inventory", srvr=refused), name="zk2", disk=Fact("disk", FactOutcome.OK, disk)
     )
-    former = Fact[Srvr]("srvr@10.0.0.2:2181", Outcome(outcome))
+    former = Fact[Srvr]("srvr@10.0.0.2:2181", FactOutcome(outcome))
     named = msgspec.structs.replace(server("10.0.0.2", "named by 1", srvr=former), expected_id=2)
     found = merge_aliases([host, named], {})
     assert [s.name for s in found] == (["zk2"] if alike else ["zk2", "10.0.0.2"])

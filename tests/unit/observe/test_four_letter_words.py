@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from zkprov.connect.dial import Unanswered
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import ClientSession, Mode, Outcome
+from zkprov.model.survey.facts import ClientSession, FactOutcome, Mode
 from zkprov.observe import four_letter_words
 from zkprov.observe.four_letter_words import (
     Incomplete,
@@ -58,13 +58,13 @@ PARSERS: dict[str, tuple[Callable[[str], Any], str]] = {
 WORDS = sorted(PARSERS)
 
 
-def outcome(word: str, text: str) -> Outcome:
+def outcome(word: str, text: str) -> FactOutcome:
     try:
         classify(word, text, PARSERS[word][0])
     except Unanswered as reason:
         assert reason.detail and "\n" not in reason.detail
         return reason.outcome
-    return Outcome.OK
+    return FactOutcome.OK
 
 
 def test_srvr_is_parsed() -> None:
@@ -133,8 +133,8 @@ def test_each_shorter_answer_is_truncated_never_junk_and_never_taken_for_whole(w
     whole = PARSERS[word][0](text)
     for length in range(1, len(text)):
         found = outcome(word, text[:length])
-        if found is not Outcome.OK:
-            assert found is Outcome.TRUNCATED, f"{word} cut after {length}"
+        if found is not FactOutcome.OK:
+            assert found is FactOutcome.TRUNCATED, f"{word} cut after {length}"
             continue
         # a cut that cannot be told from a whole answer: between two lines of mntr, before srvr's last line of a leader,
         # within conf's last hex digits
@@ -147,9 +147,9 @@ def test_each_shorter_answer_is_truncated_never_junk_and_never_taken_for_whole(w
 
 @pytest.mark.parametrize("word", WORDS)
 def test_refusals_and_junk_have_their_outcomes(word: str) -> None:
-    assert outcome(word, "") is Outcome.TRUNCATED
-    assert outcome(word, four_letter_words.NOT_SERVING + "\n") is Outcome.NOT_SERVING
-    assert outcome(word, f"{word} is not executed because it is not in the whitelist.\n") is Outcome.CLOSED
+    assert outcome(word, "") is FactOutcome.TRUNCATED
+    assert outcome(word, four_letter_words.NOT_SERVING + "\n") is FactOutcome.NOT_SERVING
+    assert outcome(word, f"{word} is not executed because it is not in the whitelist.\n") is FactOutcome.CLOSED
     for junk in (
         "HTTP/1.1 400 Bad Request\r\n\r\n",
         "\x15\x03\x03\x00\x02\x02\x46",
@@ -158,7 +158,7 @@ def test_refusals_and_junk_have_their_outcomes(word: str) -> None:
         "imok",
         "  \n",
     ):
-        assert outcome(word, junk) is Outcome.JUNK, junk
+        assert outcome(word, junk) is FactOutcome.JUNK, junk
 
 
 def test_a_foreign_protocol_is_named() -> None:
@@ -171,7 +171,7 @@ def test_a_read_only_server_does_not_serve() -> None:
     text = SRVR.replace("Mode: leader", "Mode: read-only")
     with pytest.raises(ReadOnly):
         parse_srvr(text)
-    assert outcome("srvr", text) is Outcome.NOT_SERVING
+    assert outcome("srvr", text) is FactOutcome.NOT_SERVING
 
 
 @pytest.mark.parametrize(
@@ -185,7 +185,7 @@ def test_a_read_only_server_does_not_serve() -> None:
     ],
 )
 def test_impossible_values_are_junk(old: str, new: str) -> None:
-    assert outcome("srvr", SRVR.replace(old, new)) is Outcome.JUNK
+    assert outcome("srvr", SRVR.replace(old, new)) is FactOutcome.JUNK
 
 
 def test_half_a_line_is_not_a_value() -> None:
@@ -207,13 +207,13 @@ def mutated(draw: st.DrawFn) -> tuple[str, str]:
 @given(mutated())
 def test_mutated_answers_have_an_outcome(case: tuple[str, str]) -> None:
     word, text = case
-    assert outcome(word, text) in {Outcome.OK, Outcome.JUNK, Outcome.TRUNCATED, Outcome.NOT_SERVING}
+    assert outcome(word, text) in {FactOutcome.OK, FactOutcome.JUNK, FactOutcome.TRUNCATED, FactOutcome.NOT_SERVING}
 
 
 @given(st.sampled_from(WORDS), st.binary(max_size=400))
 def test_any_bytes_have_an_outcome(word: str, data: bytes) -> None:
     assert outcome(word, data.decode("utf-8", "replace")) in {
-        Outcome.JUNK,
-        Outcome.TRUNCATED,
-        *([Outcome.OK] if data and set(data) <= set(b"\r\n") else []),  # no connections
+        FactOutcome.JUNK,
+        FactOutcome.TRUNCATED,
+        *([FactOutcome.OK] if data and set(data) <= set(b"\r\n") else []),  # no connections
     }

@@ -8,7 +8,7 @@ import pytest
 
 from zkprov.connect.answer_size import MAX_ANSWER
 from zkprov.connect.dial import Unanswered
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.http_response import Response, read_response
 
 OK = b"HTTP/1.1 200 OK\r\n"
@@ -30,22 +30,22 @@ def distinct_headers(count: int) -> bytes:
 
 
 BAD_RESPONSES = [
-    (b"", Outcome.TRUNCATED, "closed the connection without an answer"),
-    (b"HTTP/1.1 20", Outcome.TRUNCATED, "incomplete answer"),
-    (OK + b"Content-Le", Outcome.TRUNCATED, "incomplete answer: ends within its headers"),
-    (OK + b"Content-Length: 500\r\n\r\n{}", Outcome.TRUNCATED, "incomplete answer: 2 of 500 bytes"),
-    (OK + b"Content-Length: -1\r\n\r\n{}", Outcome.JUNK, "Content-Length is not a number: '-1'"),
-    (OK + b"no colon\r\n", Outcome.JUNK, r"not HTTP: 'no colon\r\n'"),
-    (OK + b"X: " + b"y" * 70_000, Outcome.JUNK, "a line of more than 64 KiB"),
-    (OK + distinct_headers(101) + b"\r\n", Outcome.JUNK, "not HTTP: too many headers"),
-    (OK + b"X: y\r\n" * 11_000, Outcome.TOO_LARGE, "more than 65536 bytes of headers"),
-    (OK + b"Content-Length: 4294967296\r\n\r\n", Outcome.TOO_LARGE, "4294967296 bytes announced"),
-    (OK + b"\r\n" + bytes(MAX_ANSWER + 1), Outcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes"),
+    (b"", FactOutcome.TRUNCATED, "closed the connection without an answer"),
+    (b"HTTP/1.1 20", FactOutcome.TRUNCATED, "incomplete answer"),
+    (OK + b"Content-Le", FactOutcome.TRUNCATED, "incomplete answer: ends within its headers"),
+    (OK + b"Content-Length: 500\r\n\r\n{}", FactOutcome.TRUNCATED, "incomplete answer: 2 of 500 bytes"),
+    (OK + b"Content-Length: -1\r\n\r\n{}", FactOutcome.JUNK, "Content-Length is not a number: '-1'"),
+    (OK + b"no colon\r\n", FactOutcome.JUNK, r"not HTTP: 'no colon\r\n'"),
+    (OK + b"X: " + b"y" * 70_000, FactOutcome.JUNK, "a line of more than 64 KiB"),
+    (OK + distinct_headers(101) + b"\r\n", FactOutcome.JUNK, "not HTTP: too many headers"),
+    (OK + b"X: y\r\n" * 11_000, FactOutcome.TOO_LARGE, "more than 65536 bytes of headers"),
+    (OK + b"Content-Length: 4294967296\r\n\r\n", FactOutcome.TOO_LARGE, "4294967296 bytes announced"),
+    (OK + b"\r\n" + bytes(MAX_ANSWER + 1), FactOutcome.TOO_LARGE, f"more than {MAX_ANSWER} bytes"),
 ]
 
 
 @pytest.mark.parametrize(("data", "outcome", "detail"), BAD_RESPONSES, ids=[case[2] for case in BAD_RESPONSES])
-def test_a_bad_response_is_explained(data: bytes, outcome: Outcome, detail: str) -> None:
+def test_a_bad_response_is_explained(data: bytes, outcome: FactOutcome, detail: str) -> None:
     with pytest.raises(Unanswered) as caught:
         read(data)
     assert (caught.value.outcome, caught.value.detail) == (outcome, detail)

@@ -21,7 +21,7 @@ from tests.support.peers import AMPLE_S, TIMEOUT_S, deaf, says, stubs  # noqa: F
 from zkprov.connect.dial import Dialer
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.kafka import BrokerFacts, ControllerFacts, Login, Mode
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.kafka import ask_broker, ask_controller
 
 CONNECT = "zk1:2181,zk2:2181/kafka"
@@ -234,7 +234,7 @@ def test_the_facts_of_a_controller_are_read(stubs, handler, facts: ControllerFac
 
 
 def test_a_silent_broker_is_given_up_in_time(stubs) -> None:  # noqa: F811
-    assert ask(stubs.listen(deaf), timeout_s=TIMEOUT_S).outcome is Outcome.TIMEOUT
+    assert ask(stubs.listen(deaf), timeout_s=TIMEOUT_S).outcome is FactOutcome.TIMEOUT
 
 
 def test_a_port_that_accepts_only_tls_is_named(stubs, tmp_path) -> None:  # noqa: F811

@@ -11,7 +11,7 @@ import pytest
 from tests.real.driver import wait_for
 from tests.support.peers import SRVR, TIMEOUT_S, Stubs, stubs
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.observe.long_answers import LONG, needed_of_mntr
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
@@ -75,7 +75,7 @@ def test_the_beginning_of_a_long_mntr_is_enough_and_the_rest_is_read_to_its_end(
 
 def test_one_survey_reads_a_long_answer_to_its_end_too(stubs: Stubs) -> None:
     busy = Busy(stubs)
-    assert look(busy.at, None).mntr.outcome is Outcome.OK
+    assert look(busy.at, None).mntr.outcome is FactOutcome.OK
     wait_for(lambda: busy.whole == 1, what="an answer that is read to its end")
 
 
@@ -84,9 +84,9 @@ def test_a_server_that_has_not_answered_is_not_asked_again(stubs: Stubs) -> None
     busy.hangs = True
     with Sessions() as sessions:
         found = [look(busy.at, sessions, 0.3).mntr.outcome for _ in range(3)]
-        assert (found, busy.asked["mntr"]) == ([Outcome.TIMEOUT] * 3, 1)
+        assert (found, busy.asked["mntr"]) == ([FactOutcome.TIMEOUT] * 3, 1)
         busy.hangs = False
-        assert look(busy.at, sessions).mntr.outcome is Outcome.OK
+        assert look(busy.at, sessions).mntr.outcome is FactOutcome.OK
 
 
 @pytest.mark.parametrize(

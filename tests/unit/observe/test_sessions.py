@@ -22,7 +22,7 @@ from tests.support.peers import AMPLE_S, TIMEOUT_S, WORDS, Stubs, config, frame,
 from zkprov.connect.dial import Dialer
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.kafka import RegisteredBroker
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe import znodes
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
@@ -31,15 +31,15 @@ from zkprov.observe.target import Target
 __all__ = ["stubs"]  # the fixture
 
 
-REPLIES: dict[str, tuple[Callable[[int], bytes], Outcome]] = {
-    "junk": (lambda xid: frame(struct.pack("!iqi", xid, 1, 0) + b"\x7f\xff\xff\xff"), Outcome.JUNK),
-    "no header": (lambda xid: frame(b"\0"), Outcome.JUNK),
-    "a negative length": (lambda xid: b"\xff\xff\xff\xff", Outcome.JUNK),
-    "2 GB": (lambda xid: b"\x7f\x00\x00\x00", Outcome.TOO_LARGE),
-    "an unknown error": (lambda xid: frame(struct.pack("!iqi", xid, 1, -9999)), Outcome.JUNK),
-    "no right": (lambda xid: frame(struct.pack("!iqi", xid, 1, -102)), Outcome.DENIED),
-    "another request's": (lambda xid: frame(struct.pack("!iqi", xid + 1000, 1, 0)), Outcome.TIMEOUT),
-    "no such znode": (lambda xid: frame(struct.pack("!iqi", xid, 1, -101)), Outcome.ABSENT),
+REPLIES: dict[str, tuple[Callable[[int], bytes], FactOutcome]] = {
+    "junk": (lambda xid: frame(struct.pack("!iqi", xid, 1, 0) + b"\x7f\xff\xff\xff"), FactOutcome.JUNK),
+    "no header": (lambda xid: frame(b"\0"), FactOutcome.JUNK),
+    "a negative length": (lambda xid: b"\xff\xff\xff\xff", FactOutcome.JUNK),
+    "2 GB": (lambda xid: b"\x7f\x00\x00\x00", FactOutcome.TOO_LARGE),
+    "an unknown error": (lambda xid: frame(struct.pack("!iqi", xid, 1, -9999)), FactOutcome.JUNK),
+    "no right": (lambda xid: frame(struct.pack("!iqi", xid, 1, -102)), FactOutcome.DENIED),
+    "another request's": (lambda xid: frame(struct.pack("!iqi", xid + 1000, 1, 0)), FactOutcome.TIMEOUT),
+    "no such znode": (lambda xid: frame(struct.pack("!iqi", xid, 1, -101)), FactOutcome.ABSENT),
 }
 
 
@@ -53,7 +53,7 @@ def test_each_odd_reply_of_a_session_has_its_outcome(stubs: Stubs, reply: str) -
                 xid, _, _ = await request(reader)
                 writer.write(make(xid))
 
-    timeout_s = paced(1.0) if expected is Outcome.TIMEOUT else AMPLE_S
+    timeout_s = paced(1.0) if expected is FactOutcome.TIMEOUT else AMPLE_S
     server = one(client=stubs.listen(handler), timeout_s=timeout_s)
     assert server.config.outcome is expected, server.config
     assert server.ledger.outcome is expected, server.ledger
@@ -75,14 +75,14 @@ def test_a_survey_sends_only_reading_operations(stubs: Stubs) -> None:
 
 
 def test_identity_is_the_ledgers_else_the_brokers_else_the_first_permanent_znode(stubs: Stubs) -> None:
-    def identity(*paths: str, ephemeral: tuple[str, ...] = ()) -> str | Outcome:
+    def identity(*paths: str, ephemeral: tuple[str, ...] = ()) -> str | FactOutcome:
         fact = one(client=stubs.listen(tree(dict.fromkeys(paths, b""), frozenset(ephemeral)))).identity
         return fact.value.path if fact.value else fact.outcome
 
     assert identity("/a", "/cluster/id", "/zkprov/ensemble") == "/zkprov/ensemble"
     assert identity("/a", "/cluster/id") == "/cluster/id"
     assert identity("/zookeeper", "/c", "/b", "/a", ephemeral=("/a",)) == "/b"
-    assert identity("/zookeeper", "/a", ephemeral=("/a",)) is Outcome.ABSENT
+    assert identity("/zookeeper", "/a", ephemeral=("/a",)) is FactOutcome.ABSENT
 
 
 def test_the_ledger_is_read_and_a_broken_entry_is_named(stubs: Stubs) -> None:

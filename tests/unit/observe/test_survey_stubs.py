@@ -36,7 +36,7 @@ from tests.unit.observe.test_four_letter_words import CONF
 from zkprov.connect.dial import MAX_SOCKETS, sockets_at_once
 from zkprov.model.cluster.server import ClientAddress, HostPort, Server, ServerAddress
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target, client_of
 
@@ -71,15 +71,15 @@ async def drip(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
         await asyncio.sleep(30)
 
 
-PEERS: dict[str, tuple[Handler, set[Outcome]]] = {
-    "junk": (says(bytes(range(256)) * 4), {Outcome.JUNK}),
-    "an HTTP server": (says(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n"), {Outcome.JUNK}),
-    "a TLS alert": (says(b"\x15\x03\x03\x00\x02\x02\x46"), {Outcome.JUNK}),
-    "nothing": (says(b""), {Outcome.TRUNCATED}),
-    "a reset": (reset, {Outcome.TRUNCATED}),
-    "never": (deaf, {Outcome.TIMEOUT}),
-    "a drip": (drip, {Outcome.TIMEOUT}),
-    "50 MB": (endless, {Outcome.TOO_LARGE, Outcome.JUNK}),
+PEERS: dict[str, tuple[Handler, set[FactOutcome]]] = {
+    "junk": (says(bytes(range(256)) * 4), {FactOutcome.JUNK}),
+    "an HTTP server": (says(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n"), {FactOutcome.JUNK}),
+    "a TLS alert": (says(b"\x15\x03\x03\x00\x02\x02\x46"), {FactOutcome.JUNK}),
+    "nothing": (says(b""), {FactOutcome.TRUNCATED}),
+    "a reset": (reset, {FactOutcome.TRUNCATED}),
+    "never": (deaf, {FactOutcome.TIMEOUT}),
+    "a drip": (drip, {FactOutcome.TIMEOUT}),
+    "50 MB": (endless, {FactOutcome.TOO_LARGE, FactOutcome.JUNK}),
 }
 
 
@@ -87,7 +87,7 @@ PEERS: dict[str, tuple[Handler, set[Outcome]]] = {
 def test_a_peer_that_is_no_zookeeper_is_a_fact_for_every_question(stubs: Stubs, peer: str) -> None:
     handler, expected = PEERS[peer]
     at = stubs.listen(handler)
-    timeout_s = TIMEOUT_S if Outcome.TIMEOUT in expected else AMPLE_S
+    timeout_s = TIMEOUT_S if FactOutcome.TIMEOUT in expected else AMPLE_S
     server = one(client=at, admin=at, timeout_s=timeout_s)
     for fact in facts_of(server):
         if fact.source in ("disk", "dependents", "mismatches", "next start"):
@@ -112,12 +112,12 @@ def test_50_mb_are_not_read(stubs: Stubs) -> None:
             await writer.drain()
             sent += 100_000
 
-    assert one(client=stubs.listen(counting)).srvr.outcome is Outcome.TOO_LARGE
+    assert one(client=stubs.listen(counting)).srvr.outcome is FactOutcome.TOO_LARGE
     assert sent < 25_000_000  # what both kernels buffer included
 
 
 def test_a_whole_answer_before_a_reset_is_not_believed(stubs: Stubs) -> None:
-    assert one(client=stubs.listen(half_then_reset)).srvr.outcome is Outcome.TRUNCATED
+    assert one(client=stubs.listen(half_then_reset)).srvr.outcome is FactOutcome.TRUNCATED
 
 
 def test_refused_unresolvable_and_missing_addresses_have_their_outcomes() -> None:
@@ -125,13 +125,13 @@ def test_refused_unresolvable_and_missing_addresses_have_their_outcomes() -> Non
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
     refused = one(client=HostPort("127.0.0.1", port))
-    assert refused.srvr.outcome is Outcome.REFUSED
-    assert refused.config.outcome is Outcome.REFUSED
+    assert refused.srvr.outcome is FactOutcome.REFUSED
+    assert refused.config.outcome is FactOutcome.REFUSED
     unresolvable = one(client=HostPort("no-such-host.invalid", 2181), timeout_s=TIMEOUT_S)
-    assert unresolvable.srvr.outcome in {Outcome.NOT_ASKED, Outcome.TIMEOUT}, "it may serve all the same"
+    assert unresolvable.srvr.outcome in {FactOutcome.NOT_ASKED, FactOutcome.TIMEOUT}, "it may serve all the same"
     assert "no-such-host.invalid" in unresolvable.srvr.detail
     nothing = one()
-    assert {f.outcome for f in facts_of(nothing)} == {Outcome.NOT_ASKED}
+    assert {f.outcome for f in facts_of(nothing)} == {FactOutcome.NOT_ASKED}
 
 
 def test_a_server_that_answers_only_srvr_keeps_that_fact(stubs: Stubs) -> None:
@@ -144,9 +144,9 @@ def test_a_server_that_answers_only_srvr_keeps_that_fact(stubs: Stubs) -> None:
 
     server = one(client=stubs.listen(handler))
     assert server.srvr.value is not None
-    assert {server.mntr.outcome, server.conf.outcome, server.cons.outcome} == {Outcome.CLOSED}
-    assert server.config.outcome is Outcome.TRUNCATED
-    assert server.zabstate.outcome is Outcome.NOT_ASKED
+    assert {server.mntr.outcome, server.conf.outcome, server.cons.outcome} == {FactOutcome.CLOSED}
+    assert server.config.outcome is FactOutcome.TRUNCATED
+    assert server.zabstate.outcome is FactOutcome.NOT_ASKED
     assert server.serving
 
 
@@ -170,26 +170,26 @@ def test_a_server_without_quorum_says_so_for_sessions_too(stubs: Stubs) -> None:
             writer.write(b"This ZooKeeper instance is not currently serving requests\n")
 
     server = one(client=stubs.listen(handler))
-    assert server.srvr.outcome is server.config.outcome is server.identity.outcome is Outcome.NOT_SERVING
+    assert server.srvr.outcome is server.config.outcome is server.identity.outcome is FactOutcome.NOT_SERVING
     assert server.up
     assert not server.serving
 
 
 HTTP = b"HTTP/1.1 200 OK\r\n"
-ADMINS: dict[str, tuple[bytes, Outcome]] = {
-    "wrong length, too long": (HTTP + b"Content-Length: 500\r\n\r\n{}", Outcome.TRUNCATED),
-    "wrong length, no number": (HTTP + b"Content-Length: -1\r\n\r\n{}", Outcome.JUNK),
-    "4 GB announced": (HTTP + b"Content-Length: 4294967296\r\n\r\n{}", Outcome.TOO_LARGE),
-    "ends within headers": (HTTP + b"Content-Le", Outcome.TRUNCATED),
-    "ends within status": (b"HTTP/1.1 20", Outcome.TRUNCATED),
-    "endless header": (HTTP + b"X: " + b"y" * 200_000, Outcome.JUNK),
-    "many headers": (HTTP + b"X: y\r\n" * 200_000, Outcome.TOO_LARGE),
-    "200 headers": (HTTP + b"X: y\r\n" * 200 + b"\r\n{}", Outcome.JUNK),
-    "a redirect": (b"HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:1/\r\n\r\n", Outcome.JUNK),
-    "HTML": (HTTP + b"\r\n<html>", Outcome.JUNK),
-    "deep nesting": (HTTP + b"\r\n" + b"[" * 3_000_000, Outcome.JUNK),
-    "deep nesting in a field": (HTTP + b'\r\n{"command":"x","x":' + b'{"a":' * 500_000, Outcome.JUNK),
-    "an error": (HTTP + b'\r\n{"command":"x","error":"Unknown command: x"}', Outcome.CLOSED),
+ADMINS: dict[str, tuple[bytes, FactOutcome]] = {
+    "wrong length, too long": (HTTP + b"Content-Length: 500\r\n\r\n{}", FactOutcome.TRUNCATED),
+    "wrong length, no number": (HTTP + b"Content-Length: -1\r\n\r\n{}", FactOutcome.JUNK),
+    "4 GB announced": (HTTP + b"Content-Length: 4294967296\r\n\r\n{}", FactOutcome.TOO_LARGE),
+    "ends within headers": (HTTP + b"Content-Le", FactOutcome.TRUNCATED),
+    "ends within status": (b"HTTP/1.1 20", FactOutcome.TRUNCATED),
+    "endless header": (HTTP + b"X: " + b"y" * 200_000, FactOutcome.JUNK),
+    "many headers": (HTTP + b"X: y\r\n" * 200_000, FactOutcome.TOO_LARGE),
+    "200 headers": (HTTP + b"X: y\r\n" * 200 + b"\r\n{}", FactOutcome.JUNK),
+    "a redirect": (b"HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:1/\r\n\r\n", FactOutcome.JUNK),
+    "HTML": (HTTP + b"\r\n<html>", FactOutcome.JUNK),
+    "deep nesting": (HTTP + b"\r\n" + b"[" * 3_000_000, FactOutcome.JUNK),
+    "deep nesting in a field": (HTTP + b'\r\n{"command":"x","x":' + b'{"a":' * 500_000, FactOutcome.JUNK),
+    "an error": (HTTP + b'\r\n{"command":"x","error":"Unknown command: x"}', FactOutcome.CLOSED),
 }
 
 
@@ -243,12 +243,12 @@ def test_members_that_are_named_are_asked_by_the_same_deadline(stubs: Stubs) -> 
     assert by_id[2].client == second
     assert by_id[2].known_as == ("named by a",)
     assert by_id[2].identity.value is not None
-    assert by_id[7].srvr.outcome is Outcome.TIMEOUT
+    assert by_id[7].srvr.outcome is FactOutcome.TIMEOUT
     # a loopback client address of another machine would be a server of ours
     assert by_id[8].client is None
     assert "only at 127.0.0.1" in by_id[8].srvr.detail
     assert by_id[9].client is None
-    assert by_id[9].srvr.outcome is Outcome.NOT_ASKED
+    assert by_id[9].srvr.outcome is FactOutcome.NOT_ASKED
     assert len(take_survey([Target("a", first)], ensemble="t", timeout_s=TIMEOUT_S, discover=False).servers) == 1
 
 
@@ -303,15 +303,15 @@ def test_a_disk_that_fails_hangs_or_answers_becomes_a_fact() -> None:
         stuck.wait(patient(20))
         return Fact("late")
 
-    found = Fact("disk@c", Outcome.OK, Disk(3, {}))
+    found = Fact("disk@c", FactOutcome.OK, Disk(3, {}))
     targets = [Target("a", disk=broken), Target("b", disk=hanging), Target("c", disk=lambda: found)]
     began = time.monotonic()
     a, b, c = take_survey(targets, ensemble="t", timeout_s=paced(0.5)).servers
     assert in_time(time.monotonic() - began, 1.5)
     stuck.set()
-    assert a.disk.outcome is Outcome.DENIED
+    assert a.disk.outcome is FactOutcome.DENIED
     assert "denied" in a.disk.detail.lower()
-    assert b.disk.outcome is Outcome.TIMEOUT
+    assert b.disk.outcome is FactOutcome.TIMEOUT
     assert c.id == 3
 
 
@@ -362,7 +362,7 @@ def test_members_without_client_ports_are_tried_at_the_known_port(stubs: Stubs) 
     second = stubs.listen(member(2), "127.0.0.2", first.port)
     survey = take_survey([Target("zk1", first)], ensemble="e", timeout_s=paced(TIMEOUT_S), want_sessions=False)
     found = {s.name: s.srvr.outcome for s in survey.servers}
-    assert found == {"zk1": Outcome.OK, str(second): Outcome.OK, "127.0.0.3:2888": Outcome.NOT_ASKED}
+    assert found == {"zk1": FactOutcome.OK, str(second): FactOutcome.OK, "127.0.0.3:2888": FactOutcome.NOT_ASKED}
 
 
 def test_a_ledger_with_too_many_entries_is_not_taken_for_complete(stubs: Stubs, monkeypatch) -> None:

@@ -18,7 +18,7 @@ from tests.support.surveys import disk_of, healthy, members, serving
 from zkprov.checks.cluster.topology import ServerStanding
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import Disk, Peer
-from zkprov.model.survey.facts import Fact, Mode, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome, Mode
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
@@ -74,7 +74,7 @@ def test_without_the_socket_table_no_peer_is_found(tmp_path: Path) -> None:
 
 
 def disk_with(*peers: Peer) -> Fact[Disk]:
-    return Fact("disk", Outcome.OK, msgspec.structs.replace(disk_of(1, members((1,))), peers=peers))
+    return Fact("disk", FactOutcome.OK, msgspec.structs.replace(disk_of(1, members((1,))), peers=peers))
 
 
 async def server(reader: object, writer: object) -> None:
@@ -120,7 +120,7 @@ def test_a_failed_guess_is_not_repeated_in_each_survey(stubs: Stubs) -> None:
 @pytest.mark.parametrize("known", ["connected to 2", "named by 2"])
 def test_an_unrelated_server_is_an_incident_only_if_it_is_connected(known: str) -> None:
     other = members((8, 9), version=5, host="10.9.0.1")
-    found = serving(9, other, 9, identity=Outcome.ABSENT, known_as=(known,), host="10.9.0.9", name="10.9.0.9:2181")
+    found = serving(9, other, 9, identity=FactOutcome.ABSENT, known_as=(known,), host="10.9.0.9", name="10.9.0.9:2181")
     made = healthy(3).also(found)
     assert made.topology.standing[found.name] is ServerStanding.STRANGER
     shapes = [str(i.shape) for i in made.health().incidents]
@@ -250,7 +250,7 @@ def test_another_ensemble_at_a_client_s_host_is_no_incident() -> None:
     """A host of clients may have an ensemble of its own; one that acts as ours is a rogue wherever it is."""
     other = members((8, 9), version=5, host="10.9.0.1")
     found = serving(
-        9, other, 9, identity=Outcome.ABSENT, known_as=("client of 1, 2",), host="10.9.0.9", name="10.9.0.9:2181"
+        9, other, 9, identity=FactOutcome.ABSENT, known_as=("client of 1, 2",), host="10.9.0.9", name="10.9.0.9:2181"
     )
     made = healthy(3).also(found)
     assert made.topology.standing[found.name] is ServerStanding.STRANGER and made.health().incidents == ()

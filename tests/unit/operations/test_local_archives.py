@@ -11,7 +11,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.real.real_machines import RealMachines
 from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations import local_archives
 from zkprov.plan.plan import Refusal
 from zkprov.plan.step import Step, StepKind
@@ -30,7 +30,7 @@ class MachinesWithReleases(RealMachines):
     releases: tuple[str, ...] = ()
 
     def installed(self, hosts, seal):
-        return {host.name: Fact("installed", Outcome.OK, Installed({}, releases=self.releases)) for host in hosts}
+        return {host.name: Fact("installed", FactOutcome.OK, Installed({}, releases=self.releases)) for host in hosts}
 
 
 @pytest.mark.parametrize(

@@ -24,7 +24,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import Role
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.admission import with_members_release
@@ -55,7 +55,7 @@ def stopped(made: FakeSurvey, name: str, disk: Disk) -> FakeSurvey:
 
 def test_a_host_where_a_server_runs_on_other_files_is_not_empty() -> None:
     detail = "nothing in /etc/zookeeper, and a ZooKeeper server runs there on /srv/zk/zoo.cfg (zk.service)"
-    made = healthy(3).spare("zk5").having("zk5", disk=Fact("disk@zk5", Outcome.ANOTHERS, detail=detail))
+    made = healthy(3).spare("zk5").having("zk5", disk=Fact("disk@zk5", FactOutcome.ANOTHERS, detail=detail))
     plan = add(made, 5)
     told = refused(plan)
     assert "another ZooKeeper server uses zk5" in told and "/srv/zk/zoo.cfg (zk.service)" in told
@@ -110,7 +110,7 @@ def test_the_id_of_a_voter_in_a_configuration_on_a_stopped_disk_is_not_reused(wa
 def test_the_id_of_a_voter_in_a_configuration_in_memory_is_not_reused() -> None:
     """A server that was removed runs on, under a list of before; its disk cannot be read."""
     named = members((1, 2, 3, 5, 6), version=VERSION - 4)
-    left = msgspec.structs.replace(serving(5, named, 3), disk=found("disk", Outcome.NOT_ASKED))
+    left = msgspec.structs.replace(serving(5, named, 3), disk=found("disk", FactOutcome.NOT_ASKED))
     made = healthy(3).spare("zk4").also(left)
     assert given_id(add(made, 4)) == 4
     assert "in memory has 6 as a voter" in refused(add(made, 4, 6))
@@ -162,8 +162,8 @@ def test_an_unsafe_ensemble_is_the_first_reason_for_a_refusal() -> None:
 
 
 def test_a_server_that_seeks_another_leader_stops_the_plan() -> None:
-    words = dict.fromkeys((*WORDS, *SESSION), Outcome.NOT_SERVING)
-    made = healthy(3).spare("zk4", "zk5").having("zk5", **words, disk=Outcome.NOT_ASKED)
+    words = dict.fromkeys((*WORDS, *SESSION), FactOutcome.NOT_SERVING)
+    made = healthy(3).spare("zk4", "zk5").having("zk5", **words, disk=FactOutcome.NOT_ASKED)
     plan = add(made, 4)
     assert isinstance(plan, Refusal)
     assert (plan.rule, plan.exit_code) == ("R8", 4)

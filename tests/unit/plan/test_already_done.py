@@ -24,13 +24,13 @@ from tests.support.surveys import (
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import HostPort, Role
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.operations.remove_node.plan import RemoveRequest, plan_remove
 from zkprov.operations.restart.plan import RestartRequest, plan_restart
 from zkprov.operations.set_role.plan import SetRoleRequest, plan_role
-from zkprov.plan.already_done import FinalList, find_final_list, other_releases, why_other_history
+from zkprov.plan.already_done import FinalState, find_final_state, other_releases, why_other_history
 from zkprov.plan.plan import Options, Plan
 
 LATER = VERSION + 9
@@ -76,8 +76,8 @@ def removed(**more: Any) -> FakeSurvey:
     return known(at(LATER, 1, 3, 4), 1, 3, 4, **{"retired": (gone(),), **more})
 
 
-def told(plan: Plan, made: FakeSurvey, ran: str = "") -> FinalList:
-    found = find_final_list(plan, made.health(), ran)
+def told(plan: Plan, made: FakeSurvey, ran: str = "") -> FinalState:
+    found = find_final_state(plan, made.health(), ran)
     assert found is not None
     return found
 
@@ -100,7 +100,7 @@ def test_a_plan_whose_joiner_is_a_member_is_done() -> None:
     ids=["before", "same version", "older", "half way", "further", "another"],
 )
 def test_another_configuration_is_not_the_result_of_the_plan(made: FakeSurvey) -> None:
-    assert find_final_list(adding(), made.health(), "4f1c") is None
+    assert find_final_state(adding(), made.health(), "4f1c") is None
 
 
 def test_only_the_ledger_shows_that_a_plan_without_a_reconfig_is_done() -> None:
@@ -110,8 +110,8 @@ def test_only_the_ledger_shows_that_a_plan_without_a_reconfig_is_done() -> None:
     plan = made_plan(plan_restart(before.health(Purpose.CHANGE), inventory(), request))
     for version in (VERSION, LATER):
         now = known(at(version, 1, 2, 3), 1, 2, 3).health()
-        assert find_final_list(plan, now) is None and find_final_list(plan, now, "another") is None
-        found = find_final_list(plan, now, plan.id)
+        assert find_final_state(plan, now) is None and find_final_state(plan, now, "another") is None
+        found = find_final_state(plan, now, plan.id)
         assert found is not None and found.done
 
 
@@ -132,7 +132,7 @@ def test_a_joiner_that_does_not_serve_does_not_count_as_done() -> None:
 
 def test_another_member_that_is_down_is_reported_and_the_plan_is_done() -> None:
     found = told(adding(), added().down(2, disk=True))
-    assert found.done and "degraded" in found.said[0]
+    assert found.done and "degraded" in found.messages[0]
 
 
 def test_a_plan_is_not_done_while_the_ensemble_is_unsafe() -> None:
@@ -161,7 +161,7 @@ def test_the_ensemble_is_recognized_by_its_history_or_by_the_run() -> None:
 
 def test_a_plan_whose_leaver_is_removed_and_retired_is_done() -> None:
     found = told(removing(), removed())
-    assert found.done and found.said == ("zk2 was removed (set aside)",)
+    assert found.done and found.messages == ("zk2 was removed (set aside)",)
     assert told(removing(), removed(retired=(gone(LEFT_BEHIND),))).done
     assert told(removing(), removed(retired=(gone(reason="run 77 by her"),))).done
 
@@ -196,7 +196,7 @@ def test_a_change_of_role_is_done_when_the_member_has_the_role() -> None:
 
     less = role(known(healthy(4, leader=3), 1, 2, 3, 4), Role.OBSERVER)
     assert told(less, known(at(LATER, 1, 2, 3, observers=(4,)), 1, 2, 3, 4)).done
-    assert find_final_list(less, known(healthy(4, leader=3), 1, 2, 3, 4).health()) is None
+    assert find_final_state(less, known(healthy(4, leader=3), 1, 2, 3, 4).health()) is None
     more = role(known(healthy(3, observers=(4,)), 1, 2, 3), Role.PARTICIPANT)
     assert told(more, added()).done
     assert not told(more, known(at(LATER, 1, 2, 3, 4), 1, 2, 3)).done
@@ -211,5 +211,5 @@ def test_a_plan_knows_the_releases_that_it_was_made_for() -> None:
         "zk2 runs 3.8.4, but the plan was made for 3.9.5",
     )
     # nobody knows of one that is silent, and an older zkprov's plan says nothing
-    assert other_releases(plan, same.having(2, srvr=Outcome.TIMEOUT).topology) == ()
+    assert other_releases(plan, same.having(2, srvr=FactOutcome.TIMEOUT).topology) == ()
     assert other_releases(msgspec.structs.replace(plan, releases={}), same.reading(2, release="3.8.4").topology) == ()

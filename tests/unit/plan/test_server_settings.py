@@ -17,7 +17,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.model.survey.facts import Digests, Outcome
+from zkprov.model.survey.facts import Digests, FactOutcome
 from zkprov.model.survey.server_settings import shortest_session_s
 from zkprov.operations.add_node.member_defaults import with_defaults
 from zkprov.operations.registry import traits_of
@@ -60,7 +60,7 @@ def test_the_time_limit_includes_the_delay_of_observers(delay_ms: str, limit_s: 
 
 @pytest.mark.parametrize(("settings", "seconds"), [({"minSessionTimeout": "90000"}, 90), ({"tickTime": "20000"}, 40)])
 def test_the_shortest_session_timeout_follows_from_the_settings(settings: dict[str, str], seconds: int) -> None:
-    made = with_settings(healthy(3), settings, [2]).having(2, conf=Outcome.CLOSED)
+    made = with_settings(healthy(3), settings, [2]).having(2, conf=FactOutcome.CLOSED)
     assert shortest_session_s(made.survey) == seconds
 
 
@@ -69,7 +69,7 @@ def test_the_shortest_session_timeout_follows_from_the_settings(settings: dict[s
     [
         ({}, Digests({}), "not compared yet"),
         ({"digest.enabled": "false"}, Digests({}), "digest.enabled is false"),
-        ({}, Outcome.CLOSED, "the AdminServers cannot be read"),
+        ({}, FactOutcome.CLOSED, "the AdminServers cannot be read"),
     ],
 )
 def test_digests_that_will_never_come_are_not_promised(settings: dict[str, str], digests: object, why: str) -> None:

@@ -32,7 +32,7 @@ from zkprov.operations.configure.diff import WantedFiles, drift_of
 from zkprov.operations.discover.inventory_text import inventory_text
 from zkprov.operations.discover.plan import wrong_values
 from zkprov.operations.discover.request import USUAL
-from zkprov.operations.discover.values import Given
+from zkprov.operations.discover.values import GivenAccess
 
 PIN = "vendor.pin"
 CANARY = "c4nary"
@@ -130,7 +130,7 @@ def test_discover_names_hidden_settings_as_kept() -> None:
 
     def wrong_pins(**variables: object) -> list[tuple[str, str]]:
         hosts = [(host_of(member.name, variables, "hosts.yml"), member) for member in running]
-        return [(w.inventory, w.running) for w in wrong_values(hosts, LIVE, Given(), USUAL) if PIN in w.variable]
+        return [(w.inventory, w.running) for w in wrong_values(hosts, LIVE, GivenAccess(), USUAL) if PIN in w.variable]
 
     assert wrong_pins(zkprov_kept_settings=[PIN]) == wrong_pins(zkprov_settings={PIN: CANARY}) == []
     assert wrong_pins(zkprov_settings={PIN: "other"}) == [(HIDDEN, HIDDEN)] * 3

@@ -20,7 +20,7 @@ from zkprov.lab import download
 from zkprov.model import limits
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.limits import Limit, TooLarge
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe import kafka
 from zkprov.observe.live_tree import read_tree
 
@@ -52,7 +52,7 @@ def test_kazoo_reads_a_znode_of_a_raised_jute_maxbuffer(stubs: Stubs) -> None:  
 
 def test_a_broker_with_a_huge_answer_is_still_a_broker(stubs: Stubs, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
     monkeypatch.setattr(kafka, "MAX_ANSWER", 60)  # enough for its versions, but not for its metadata
-    assert ask(stubs.listen(broker())).outcome is Outcome.TOO_LARGE
+    assert ask(stubs.listen(broker())).outcome is FactOutcome.TOO_LARGE
 
 
 def test_each_member_is_searched_once_for_all_questions(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -37,7 +37,7 @@ from zkprov.model.config.line_diff import line_diff
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import Limit, TooLarge
 from zkprov.model.security.tls_mode import ClientFiles
-from zkprov.operations.add_node.member_defaults import plain
+from zkprov.operations.add_node.member_defaults import comparable_value
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.remote.read.failure_kinds import failure_kind
 from zkprov.remote.read.server_setup import WRITTEN_BY
@@ -253,7 +253,7 @@ def test_the_difference_of_long_files_shows_both() -> None:
 @pytest.mark.parametrize(
     ("search", "start", "repeated", "found"),
     [
-        (lambda text: plain(text + ", B")[-3:], "a", " ", "!,b"),
+        (lambda text: comparable_value(text + ", B")[-3:], "a", " ", "!,b"),
         (lambda text: len(scan(text, "zoo.cfg")), "a=", "b\\\n", 1),
         (MARK.search, "", "{{", None),
         (WRITTEN_BY.findall, "", "# ", []),

@@ -21,7 +21,7 @@ from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import MULTI_ADDRESS_FLAG
 from zkprov.model.release.release import Release
-from zkprov.model.survey.facts import Outcome, ZabState
+from zkprov.model.survey.facts import FactOutcome, ZabState
 from zkprov.observe.admin_owner import own_answers
 from zkprov.observe.discovery import in_network_of
 from zkprov.operations.set_address.plan import wanted_line
@@ -95,7 +95,7 @@ class TestIds:
     def test_a_joiner_is_not_the_member_with_the_same_session_byte(self) -> None:
         zab = ZabState(257, False, 7, 1, "BROADCAST")
         (joiner,) = own_answers([facts("zk4", HostPort("zk4", 2181), session=1, zabstate=zab)])
-        assert joiner.zabstate.outcome is Outcome.OK
+        assert joiner.zabstate.outcome is FactOutcome.OK
         assert facts("zk4", None, session=1, expected_id=257).id == 257
         assert facts("zk4", None, session=2, expected_id=257).id == 2
 

@@ -21,7 +21,7 @@ from zkprov.engine.journal.result import Result
 from zkprov.model.errors import BadInput, BadInputs, StaleError
 from zkprov.plan.plan import Refusal
 from zkprov.plan.run_state import State
-from zkprov.reports.ci_account import Account, Outcome
+from zkprov.reports.ci_account import CaseOutcome, CiAccount
 from zkprov.reports.documents import status_document
 from zkprov.reports.github import annotated, summary
 from zkprov.reports.junit import junit
@@ -42,8 +42,8 @@ def begun(step: int, second: int = 0) -> Event:
     return event(step, "step.begun", second, step="x", title=TITLES[step - 1], host="zk4")
 
 
-def account(*events: Event, code: int = 0, known: bool = True, result: Result | None = None) -> Account:
-    made = Account("zkprov apply")
+def account(*events: Event, code: int = 0, known: bool = True, result: Result | None = None) -> CiAccount:
+    made = CiAccount("zkprov apply")
     if known:
         made.planned(plan())
     for one in events:
@@ -72,11 +72,11 @@ FAILED = Result(
 CUT = Result("4f1c00", State.STOPPED, 7, "Stopped before or in step 2.", next=("zkprov resume",))
 
 
-def outcomes(made: Account) -> list[str]:
+def outcomes(made: CiAccount) -> list[str]:
     return [str(c.outcome) for s in made.suites for c in s.cases]
 
 
-def parsed(made: Account) -> ET.Element:
+def parsed(made: CiAccount) -> ET.Element:
     return ET.fromstring(junit(made, at="2026-11-24T22:00:00.000Z"))
 
 
@@ -120,9 +120,9 @@ def test_resumed_run_skips_the_steps_that_were_done_before() -> None:
     resumed = event(0, "run.resumed", head=3, attempt=1, first_by="you")
     made = account(resumed, BEGUN, begun(3), done(3), begun(4), done(4), known=False, result=DONE)
     assert [(c.outcome, c.said) for s in made.suites for c in s.cases][:3] == [
-        (Outcome.SKIPPED, "done before"),
-        (Outcome.SKIPPED, "done before"),
-        (Outcome.PASSED, "done"),
+        (CaseOutcome.SKIPPED, "done before"),
+        (CaseOutcome.SKIPPED, "done before"),
+        (CaseOutcome.PASSED, "done"),
     ]
     assert "done before" in summary(made)
 
@@ -185,8 +185,8 @@ def test_changes_that_are_pending_are_no_failure() -> None:
     assert made.failed is None and annotated(made)[-1].startswith("::notice title=zkprov apply kafka::4 steps planned")
 
 
-def judged(made: Any, code: int) -> Account:
-    found = Account("zkprov check")
+def judged(made: Any, code: int) -> CiAccount:
+    found = CiAccount("zkprov check")
     found.judged(status_document(made.health()))
     found.code = code
     return found

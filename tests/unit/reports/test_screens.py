@@ -9,13 +9,13 @@ import msgspec
 import pytest
 
 from tests.support.plans import plan, server
-from tests.support.runs import Told, whole
+from tests.support.runs import RunStory, finished_run
 from tests.support.surveys import FakeSurvey, healthy, outage
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.repair.split_brain import SideSeen, SideServer, Split, Weighed
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.plan.plan import HEAL, ROLLING, Plan, Refusal, Restarted
 from zkprov.plan.run_state import State
@@ -109,8 +109,8 @@ class TestStatus:
         assert "  zk7  epoch 1, followed by zk4, zk5, zk6  static config {1,2,3,4,5,6,7}" in lines
 
     def test_equal_reasons_share_a_line_with_the_servers_named_once(self) -> None:
-        made = healthy(3).having(1, mntr=Outcome.CLOSED, conf=Outcome.CLOSED).having(2, mntr=Outcome.CLOSED)
-        found = document(made.having(3, disk=Outcome.DENIED))
+        made = healthy(3).having(1, mntr=FactOutcome.CLOSED, conf=FactOutcome.CLOSED).having(2, mntr=FactOutcome.CLOSED)
+        found = document(made.having(3, disk=FactOutcome.DENIED))
         gates = [
             GateRow(name, Verdict.UNKNOWN, False, False, "", [f"{who}: disk at zk3:1: no access"], [], "")
             for name, who in (("room", "zk3"), ("certificates", "3 (zk3)"))
@@ -139,7 +139,7 @@ class TestStatus:
         assert unknown_facts(document(healthy(3)), gates)[0] == f"same config, same history: {why} (zk1, zk2)"
 
     def test_unknown_facts_say_whether_there_is_anything_to_do(self) -> None:
-        found = document(healthy(3).having(2, zabstate=Outcome.TIMEOUT, leader=Outcome.TIMEOUT))
+        found = document(healthy(3).having(2, zabstate=FactOutcome.TIMEOUT, leader=FactOutcome.TIMEOUT))
         unread = GateRow("room", Verdict.UNKNOWN, False, False, "", ["zk1: disk: not read"], [], "")
         digests = GateRow("digests", Verdict.UNKNOWN, False, False, "not compared yet", [], [], "")
         assert unknown_facts(found, [unread, digests]) == [
@@ -190,7 +190,7 @@ class TestPlan:
 class TestRun:
     def test_progress_prints_each_step_as_it_ends(self, screen: Screen) -> None:
         progress = Progress()
-        told = whole().step_begun(4).say("step.failed", step="settle 4", gate="members answer", why=LONG)
+        told = finished_run().step_begun(4).say("step.failed", step="settle 4", gate="members answer", why=LONG)
         told.step_begun(1).say("step.failed", step="start 4", gate="", why=LONG)
         lines = screen(lambda: list(map(progress, told.events))).splitlines()
         assert lines[0].split() == ["#", "step", "took", "write", "pause", "result"]
@@ -211,20 +211,20 @@ class TestRun:
 
     def test_a_report_keeps_paths_whole(self, screen: Screen) -> None:
         path = "/var/lib/zookeeper/ensembles/production/kafka/zk5/data.set-aside-f2d434"
-        told = Told(of=split_plan()).begin().step_begun(1).gates().step_done(f"moved to {path}")
+        told = RunStory(of=split_plan()).begin().step_begun(1).gates().step_done(f"moved to {path}")
         told.step_begun(2).gates().step_done("short")
         shown = screen(lambda: show_report(run_report(told.record(State.STOPPED, 2), told.events, "/var/journal.db")))
         assert f"{path}\n" in shown and "see below\n" in shown and "  short\n" in shown
 
     def test_reports_and_the_list_of_runs_fit_the_screen(self, screen: Screen) -> None:
-        told = Told(of=split_plan()).begin()
+        told = RunStory(of=split_plan()).begin()
         for number in range(1, 6):
             told.step_begun(number).gates().step_done(LONG)
         told.step_begun(6).say("step.failed", step="confirm", gate="", why=LONG)
         told.ended(State.STOPPED, 7, LONG, evidence=[LONG], stands=LONG, next=[COMMAND])
         shown = screen(lambda: show_report(run_report(told.record(State.STOPPED, 6), told.events, "/var/journal.db")))
         assert "FAILED" in shown and "write pause" in shown and f"next      {COMMAND}\n" in shown
-        listed = screen(lambda: show_runs([told.record(State.STOPPED, 6), whole().record()]))
+        listed = screen(lambda: show_runs([told.record(State.STOPPED, 6), finished_run().record()]))
         assert all(word in listed for word in ("zk1", "zk7", "stopped", "6/6", "done", "you@here"))
 
 

@@ -312,7 +312,7 @@ class TestWindows:
         text = steps("{name: p, plan: {kind: restart}}", "{name: do, apply: {plan: p}}", top=WINDOW)
         book = stand.book(text)
         record = stand.record(book).with_step(0, outcome=Outcome.DONE, plan="gone")
-        stand.plays = [lambda: ProgramResult(2, said="error  gone: cannot be read")]
+        stand.plays = [lambda: ProgramResult(2, messages="error  gone: cannot be read")]
         ended = stand.runner(text).run(record)
         assert (ended.state, ended.exit_code, ended.why) == (State.FAILED, 2, "do: error  gone: cannot be read")
 

@@ -7,7 +7,7 @@ import json
 import pytest
 from click.testing import CliRunner
 
-from tests.support.runs import Told
+from tests.support.runs import RunStory
 from tests.unit.runbooks.test_resumed import Stand, opens
 from tests.unit.runbooks.test_runs import FAIL, PASS, steps
 from zkprov.cli import zkprov as command
@@ -43,7 +43,7 @@ class TestStatus:
         assert stand.go(steps(PASS)).shown_position == 1
 
     def test_the_hosts_that_a_step_rebooted_are_shown(self, stand):
-        told = Told("aaa").begin().step_begun(1).say("act", what="zk1: reboot", boot="b")
+        told = RunStory("aaa").begin().step_begun(1).say("act", what="zk1: reboot", boot="b")
         told.say("rebooted", 42.0, host="zk1", was="b", boot="c", took_s=42.0)
         for event in told.events:
             stand.records.journal.record(event)

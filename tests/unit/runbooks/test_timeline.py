@@ -136,7 +136,7 @@ class TestPlannedChanges:
         assert not ran and found[0].after == "spare"
 
     def test_a_command_that_fails_without_a_document_counts_as_a_refusal(self) -> None:
-        _, found = self.planned("restart: {}", ended=ProgramResult(4, said="error: no server answers"))
+        _, found = self.planned("restart: {}", ended=ProgramResult(4, messages="error: no server answers"))
         assert found[0].refusal and (found[0].refusal.exit_code, str(found[0].refusal)) == (
             4,
             "Refused: no server answers",

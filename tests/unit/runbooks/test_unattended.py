@@ -25,7 +25,7 @@ from zkprov.model.errors import BadInput, StaleError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.runbooks.document import runbook
 from zkprov.runbooks.notification import message_of
-from zkprov.runbooks.notify import REMIND_S, Scheduled
+from zkprov.runbooks.notify import REMIND_S, TimerCall
 from zkprov.runbooks.outbox import JournalOutbox, unsent
 from zkprov.runbooks.record import State
 from zkprov.runbooks.sealed_receiver import key_path, seal
@@ -49,7 +49,7 @@ def test_a_failed_night_is_notified_once_the_receiver_is_back(stand, hook):
     assert ended is not None and ended.state is State.FAILED and len(hook.requests) > 1, "it is tried again at once"
     assert "warning: 1 notification not delivered" in stand.said and "  HTTP 500 Internal Server Error" in stand.said
     assert not any("secret" in s for s in stand.said)
-    call = Scheduled(Path("other.yml"), stand.clock, stand.said.append)
+    call = TimerCall(Path("other.yml"), stand.clock, stand.said.append)
     call.send_unsent(stand.records)
     assert not hook.heard and len(unsent(stand.records.journal)) == 1
     hook.status = 200
@@ -80,7 +80,7 @@ def test_no_address_is_stored_or_shown_in_clear(stand, hook, monkeypatch, key):
     notify = f"notify: {{{key.format(url=url)}}}"
     text = steps(notify, top=f"{notify}\n{WINDOW}")
     stand.go(text, scheduled=True)
-    call = Scheduled(Path("r.yml"), stand.clock, stand.said.append)
+    call = TimerCall(Path("r.yml"), stand.clock, stand.said.append)
     call.book = stand.book(text)
     call.note_start(stand.records)
     assert len(unsent(stand.records.journal)) == 2
@@ -116,7 +116,7 @@ def test_what_an_earlier_release_stored_is_still_used(stand, hook):
     journal.keep("notification", "1", json.dumps(waiting).encode())
     timer = {"notify": to, "runbook": "r", "ensemble": "kafka", "inventory": "hosts", "said": "", "at": 0.0}
     journal.keep("scheduled", str(Path("r.yml").absolute()), json.dumps(timer).encode())
-    Scheduled(Path("r.yml"), stand.clock, stand.said.append).notify_blocked(stand.records, BadInput("not YAML"))
+    TimerCall(Path("r.yml"), stand.clock, stand.said.append).notify_blocked(stand.records, BadInput("not YAML"))
     assert hook.requests[0].body == body.encode() and hook.heard[1]["why"] == "blocked"
     assert not unsent(journal) and b"secret" not in journal.documents("scheduled")[0]
 
@@ -126,7 +126,7 @@ def test_after_the_key_is_lost_the_runbook_names_the_receiver_again(stand, hook)
     stand.go(text)
     key_path(stand.records.journal.path).unlink()
     hook.status = 200
-    Scheduled(Path("r.yml"), stand.clock, stand.said.append).send_unsent(stand.records)
+    TimerCall(Path("r.yml"), stand.clock, stand.said.append).send_unsent(stand.records)
     assert "  its stored address cannot be decrypted" in stand.said
     stand.clock.at += 60
     stand.go(text)
@@ -134,12 +134,12 @@ def test_after_the_key_is_lost_the_runbook_names_the_receiver_again(stand, hook)
 
 
 def test_without_the_key_a_blocked_timer_warns_and_notifies_once_the_key_is_back(stand, hook):
-    first = Scheduled(Path("r.yml"), stand.clock, stand.said.append)
+    first = TimerCall(Path("r.yml"), stand.clock, stand.said.append)
     first.book = stand.book(steps(PASS, top=f"notify: {{webhook: '{hook.url}'}}\n"))
     first.note_start(stand.records)
     key = key_path(stand.records.journal.path)
     moved = key.rename(stand.folder / "moved")
-    later = Scheduled(Path("r.yml"), stand.clock, stand.said.append)
+    later = TimerCall(Path("r.yml"), stand.clock, stand.said.append)
     assert later.notify_blocked(stand.records, BadInput("not YAML"))
     assert f"  restore {key}" in stand.said
     moved.rename(key)
@@ -252,7 +252,7 @@ class TestBlocked:
     """What keeps it from running."""
 
     def call(self, stand, notify):
-        made = Scheduled(Path("r.yml"), stand.clock, stand.said.append)
+        made = TimerCall(Path("r.yml"), stand.clock, stand.said.append)
         if notify is not None:
             made.book = msgspec.structs.replace(stand.book(steps(PASS, top=WINDOW)), notify=notify, ensemble="kafka")
         return made

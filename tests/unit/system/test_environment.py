@@ -12,7 +12,7 @@ import zkprov
 from tests.pace import paced
 from tests.support.receivers import MESSAGE
 from zkprov.connect.ssh.connections import Connections
-from zkprov.engine.child_process import Child
+from zkprov.engine.child_process import ChildZkprov
 from zkprov.hosts.ansible.playbooks import Plays
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import UnreachableError
@@ -91,7 +91,7 @@ def test_another_zkprov_gets_all_variables(told: Path, tmp_path: Path, monkeypat
     monkeypatch.setattr(
         "zkprov.engine.child_process.this_zkprov", lambda _: [program(tmp_path / "zkprov", told, "exit 0")]
     )
-    Child([], tmp_path / "child")._process.wait()
+    ChildZkprov([], tmp_path / "child")._process.wait()
     assert f"{SUPER_PASSWORD}={CANARY}" in told.read_text() and "GITHUB_ACTIONS" not in told.read_text()
     assert for_zkprov({"GITHUB_ACTIONS": "true"}) == {"GITHUB_ACTIONS": "true"}
 

@@ -11,14 +11,14 @@ from zkprov.checks.gates.own_disk import is_blank, why_not_start
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 Ways = tuple[tuple[str, str], ...]  # TRANSITION: use Suggestions, once no caller mixes the result with bare pairs
 OLDER_DATA = "older-data"
 """The word for `--accept` with which a quorum is started although it may lack acknowledged writes."""
 
 
-class Part(StrEnum):
+class MemberState(StrEnum):
     """The state of a member while there is no quorum."""
 
     WAITS = "waits"  # it runs, and has data or an unread disk
@@ -33,24 +33,24 @@ def lacks_quorum(topology: Topology) -> bool:
     return topology.live is not None and not any(facts.serving for facts in topology.members)
 
 
-def parts_of(topology: Topology) -> dict[int, Part]:
+def member_states(topology: Topology) -> dict[int, MemberState]:
     """Id → the state of each member of the live configuration."""
     return {server.id: _part_of(server, topology.member(server.id)) for server in topology.live_servers}
 
 
-def _part_of(server: Server, facts: ServerFacts | None) -> Part:
+def _part_of(server: Server, facts: ServerFacts | None) -> MemberState:
     if facts is None:
-        return Part.UNREAD
+        return MemberState.UNREAD
     disk = facts.disk.value
-    if facts.disk.outcome is Outcome.ABSENT or (disk is not None and is_blank(disk)):
-        return Part.EMPTY
+    if facts.disk.outcome is FactOutcome.ABSENT or (disk is not None and is_blank(disk)):
+        return MemberState.EMPTY
     if facts.up:
-        return Part.WAITS
+        return MemberState.WAITS
     if disk is None:
-        return Part.UNREAD
+        return MemberState.UNREAD
     if not _is_stopped(facts) or why_not_start(disk, server):
-        return Part.UNFIT
-    return Part.STARTABLE
+        return MemberState.UNFIT
+    return MemberState.STARTABLE
 
 
 def _is_stopped(facts: ServerFacts) -> bool:
@@ -59,18 +59,20 @@ def _is_stopped(facts: ServerFacts) -> bool:
     A process whose port is closed counts as down: systemd starts a failing server again and again.
     """
     runs = facts.disk.value.active if facts.disk.value else None
-    is_down = runs is False or facts.srvr.outcome is Outcome.REFUSED
+    is_down = runs is False or facts.srvr.outcome is FactOutcome.REFUSED
     return is_down and not expected_elsewhere(facts)
 
 
-def ids_with(parts: dict[int, Part], *wanted: Part) -> frozenset[int]:
+def ids_with(parts: dict[int, MemberState], *wanted: MemberState) -> frozenset[int]:
     return frozenset(server_id for server_id, part in parts.items() if part in wanted)
 
 
 def doubts_about_data(topology: Topology) -> dict[int, str]:
     """Id → why a voter that runs, or can be started, may lack writes that it has acknowledged."""
     doubts = {}
-    for server_id in sorted(ids_with(parts_of(topology), Part.WAITS, Part.STARTABLE) & topology.live_voters):
+    for server_id in sorted(
+        ids_with(member_states(topology), MemberState.WAITS, MemberState.STARTABLE) & topology.live_voters
+    ):
         facts = topology.member(server_id)
         disk = facts.disk.value if facts else None
         if disk is None:
@@ -95,7 +97,7 @@ def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> Ways:
     """What to do if starting `wanted` gives a quorum only with a voter whose data is in doubt."""
     doubtful = topology.names_of(doubts_about_data(topology))
     suggestions = [manual_step(f"make all data of {doubtful} readable; mount a disk that is missing")]
-    if away := ids_with(parts_of(topology), Part.UNREAD, Part.UNFIT) & topology.live_voters:
+    if away := ids_with(member_states(topology), MemberState.UNREAD, MemberState.UNFIT) & topology.live_voters:
         suggestions.append(manual_step(f"or bring {topology.names_of(away)} back, with the disks that they had"))
     accepting = f"{start_command(topology, wanted)} --accept {OLDER_DATA}"
     return (*suggestions, Suggestion(accepting, "only if that is impossible; acknowledged writes can be lost"))
@@ -106,22 +108,22 @@ def ways_to_quorum(topology: Topology) -> Ways:
     live = topology.live
     if live is None or not lacks_quorum(topology) or not any(facts.disk.value for facts in topology.members):
         return ()
-    parts = parts_of(topology)
+    parts = member_states(topology)
     is_quorum = live.quorums.contains_quorum
-    if is_quorum(ids_with(parts, Part.WAITS, Part.STARTABLE)):
+    if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)):
         return _start_a_quorum(topology, live, parts)
-    if is_quorum(ids_with(parts, Part.WAITS, Part.STARTABLE, Part.UNFIT)):
+    if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE, MemberState.UNFIT)):
         return ()
-    if is_quorum(ids_with(parts, Part.WAITS, Part.STARTABLE, Part.UNFIT, Part.UNREAD)):
+    if is_quorum(ids_with(parts, MemberState.WAITS, MemberState.STARTABLE, MemberState.UNFIT, MemberState.UNREAD)):
         return _bring_back_unread(topology, parts)
     return _replace_lost_data(topology, parts)
 
 
-def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, Part]) -> Ways:
+def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberState]) -> Ways:
     """For an ensemble whose members that run or can be started are a quorum."""
-    startable = ids_with(parts, Part.STARTABLE)
+    startable = ids_with(parts, MemberState.STARTABLE)
     doubtful = frozenset(doubts_about_data(topology))
-    ready = ids_with(parts, Part.WAITS, Part.STARTABLE)
+    ready = ids_with(parts, MemberState.WAITS, MemberState.STARTABLE)
     if not live.quorums.contains_quorum(ready - doubtful):
         return ways_despite_doubts(topology, startable) if startable else ()
 
@@ -132,11 +134,11 @@ def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, Part]) -
     return (Suggestion(start_command(topology, intact), purpose),)
 
 
-def _bring_back_unread(topology: Topology, parts: dict[int, Part]) -> Suggestions:
+def _bring_back_unread(topology: Topology, parts: dict[int, MemberState]) -> Suggestions:
     """For an ensemble that needs voters whose hosts do not answer."""
-    startable = ids_with(parts, Part.STARTABLE)
-    empty = ids_with(parts, Part.EMPTY) & topology.live_voters
-    unread = ids_with(parts, Part.UNREAD) & topology.live_voters
+    startable = ids_with(parts, MemberState.STARTABLE)
+    empty = ids_with(parts, MemberState.EMPTY) & topology.live_voters
+    unread = ids_with(parts, MemberState.UNREAD) & topology.live_voters
     suggestions = []
     if startable and not empty:
         start = start_command(topology, startable)
@@ -148,9 +150,9 @@ def _bring_back_unread(topology: Topology, parts: dict[int, Part]) -> Suggestion
     )
 
 
-def _replace_lost_data(topology: Topology, parts: dict[int, Part]) -> Suggestions:
+def _replace_lost_data(topology: Topology, parts: dict[int, MemberState]) -> Suggestions:
     """For an ensemble in which so many voters have lost their data that the others are no quorum."""
-    empty = ids_with(parts, Part.EMPTY) & topology.live_voters
+    empty = ids_with(parts, MemberState.EMPTY) & topology.live_voters
     names = topology.names_of(empty)
     mount = manual_step(
         f"no data on {names}: if a disk is only not mounted, mount it; start no server without its data"

@@ -10,7 +10,7 @@ from enum import StrEnum
 
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.gates.data_consistency import MAX_BEHIND, zxid_of
-from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.facts import FactOutcome, Survey
 
 SOME_BYTES = 1_000_000
 """Reading fewer bytes than this between two looks is no progress. A server that waits reads a little too."""
@@ -43,12 +43,12 @@ class StartProgress:
         """In this phase."""
         self._read_before: int | None = None
 
-    def see_port(self, outcome: Outcome) -> bool:
+    def see_port(self, outcome: FactOutcome) -> bool:
         """`outcome`: of `srvr`. The port accepts connections before the data is loaded, but answers only after that."""
         phase = {
-            Outcome.TIMEOUT: Phase.LOADING,
-            Outcome.NOT_SERVING: Phase.JOINING,
-            Outcome.OK: Phase.CATCHING_UP,
+            FactOutcome.TIMEOUT: Phase.LOADING,
+            FactOutcome.NOT_SERVING: Phase.JOINING,
+            FactOutcome.OK: Phase.CATCHING_UP,
         }.get(outcome, Phase.STARTING)
         order = list(Phase)
         if order.index(phase) <= order.index(self.phase):

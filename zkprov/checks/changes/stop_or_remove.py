@@ -15,7 +15,7 @@ import msgspec
 
 from zkprov.checks.changes.unknown_server import unknown_server
 from zkprov.checks.cluster.newcomers import newcomers_rule
-from zkprov.checks.cluster.server_reports import leads, member_at, own_list
+from zkprov.checks.cluster.server_reports import leads, member_at, own_config
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.configuration import dynamic
@@ -32,7 +32,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 UNSAFE = "the ensemble is unsafe: "
 MOST_EVIDENCE = 8
@@ -287,7 +287,7 @@ def why_may_be_up(topology: Topology, leaver: Leaver) -> str:
     facts = topology.member(leaver.id) if leaver.id is not None else None
     if facts is not None and facts.serving:
         return "it serves"
-    if facts is not None and facts.srvr.outcome is Outcome.REFUSED:
+    if facts is not None and facts.srvr.outcome is FactOutcome.REFUSED:
         return ""
     silence = "it was not asked" if facts is None else str(facts.srvr)
 
@@ -470,7 +470,7 @@ class _NamedConfig(NamedTuple):
 def _newer_configs(facts: ServerFacts, live: Members) -> list[_NamedConfig]:
     """The configurations of a server, in memory or on its disk, that are newer than the live one."""
     configs = []
-    if (own := own_list(facts)) is not None:
+    if (own := own_config(facts)) is not None:
         configs.append(_NamedConfig(own, f"the newer configuration of {facts.name}"))
     if (disk := facts.disk.value) is not None:
         waiting = disk.next if disk.reconfig_enabled else None

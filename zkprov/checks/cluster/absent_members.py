@@ -7,7 +7,7 @@ from collections.abc import Mapping, Set
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.server_settings import may_lead_unseen
 
 ASK_ALL = (
@@ -82,4 +82,4 @@ def _advice_without_quorum(topology: Topology, down: _FactsById) -> str:
 
 
 def _timed_out(members: _FactsById) -> set[int]:
-    return {server_id for server_id, facts in members.items() if facts and facts.srvr.outcome is Outcome.TIMEOUT}
+    return {server_id for server_id, facts in members.items() if facts and facts.srvr.outcome is FactOutcome.TIMEOUT}

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
-from zkprov.checks.cluster.server_reports import client_of, config_by_conf, names_us, reported_release
+from zkprov.checks.cluster.server_reports import client_of, config_by_conf, our_ids_in, reported_release
 from zkprov.checks.cluster.server_seen_twice import distinct_servers
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.model.cluster.members import Members
@@ -89,7 +89,7 @@ def _belongs_to_others(disk: Disk | None, live: Members | None) -> bool:
     if live is None or disk is None or disk.acting is None:
         return False
     waiting = disk.next.members if disk.next else None
-    return not names_us(disk.acting.members, live) and not names_us(waiting, live)
+    return not our_ids_in(disk.acting.members, live) and not our_ids_in(waiting, live)
 
 
 def servers_on_disks(disks: Sequence[tuple[str, Fact[Disk]]]) -> tuple[ServerUnderProof, ...]:
@@ -144,7 +144,7 @@ def configs_of(servers: Iterable[ServerUnderProof]) -> Iterator[Members]:
                 yield observed.next
 
 
-def lists_on_disk(server_id: int, disk: Disk) -> Iterator[ObservedConfig]:
+def configs_on_disk(server_id: int, disk: Disk) -> Iterator[ObservedConfig]:
     """The configurations that a server may use by its files; nothing if none could be read."""
     if disk.acting is None:
         return
@@ -195,7 +195,7 @@ def _server(
 def _observed_configs(facts: ServerFacts, server_id: int) -> tuple[ObservedConfig, ...]:
     """The configurations on the server's disk and in its memory, each once."""
     disk = facts.disk.value
-    configs = list(lists_on_disk(server_id, disk)) if disk else []
+    configs = list(configs_on_disk(server_id, disk)) if disk else []
     if facts.srvr.value and facts.srvr.value.mode is Mode.STANDALONE and facts.config.value is None:
         configs.append(ObservedConfig(standalone_config(server_id), f"{facts.name}: runs standalone"))
 

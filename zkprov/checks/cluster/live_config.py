@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from zkprov.checks.cluster.server_reports import config_by_conf, leads, list_on_disk, member_at, reported_list
+from zkprov.checks.cluster.server_reports import config_by_conf, config_on_disk, leads, member_at, reported_config
 from zkprov.model.cluster.members import Members
 from zkprov.model.survey.facts import ServerFacts, Survey
 
@@ -34,7 +34,7 @@ class _Rank(NamedTuple):
     holders: int
 
 
-def live_list(survey: Survey) -> Members | None:
+def live_config_of(survey: Survey) -> Members | None:
     """The configuration that the ensemble uses now; None if none could be read.
 
     It is in the memory of a server that serves; without any, the newest on a disk counts. If
@@ -42,7 +42,7 @@ def live_list(survey: Survey) -> Members | None:
     """
     holders: dict[Members, list[ServerFacts]] = defaultdict(list)
     for facts in survey.servers:
-        held = reported_list(facts) if facts.config.value else None
+        held = reported_config(facts) if facts.config.value else None
         if held is not None and held.servers:
             holders[held].append(facts)
 
@@ -81,7 +81,7 @@ def _newest_without_session(survey: Survey) -> Members | None:
             candidates.append(shown)
     for facts in survey.servers:
         disk = facts.disk.value
-        on_disk = list_on_disk(facts)
+        on_disk = config_on_disk(facts)
         if disk and on_disk is not None and disk.my_id in on_disk.ids:
             candidates.append(on_disk)
     return max(candidates, key=lambda members: members.version, default=None)

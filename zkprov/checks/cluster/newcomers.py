@@ -19,7 +19,7 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids
 from zkprov.model.host.disk_facts import History
-from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 
 SEASON_S = 900.0
@@ -146,7 +146,7 @@ def is_ledger_known(topology: Topology) -> bool:
     reporting = frozenset(
         topology.member_id(facts)
         for facts in topology.members
-        if facts.ledger.value is not None or facts.ledger.outcome is Outcome.ABSENT
+        if facts.ledger.value is not None or facts.ledger.outcome is FactOutcome.ABSENT
     )
     return topology.live is not None and topology.live.quorums.contains_quorum(reporting)
 

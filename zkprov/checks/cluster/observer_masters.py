@@ -6,7 +6,7 @@ instead of the leader. Such an observer reports that follower as its leader (`Ob
 
 from __future__ import annotations
 
-from zkprov.checks.cluster.server_reports import epoch_of, leads, own_list, reported_mode, same_server, two_histories
+from zkprov.checks.cluster.server_reports import epoch_of, leads, own_config, reported_mode, same_server, two_histories
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.survey.facts import Mode, ServerFacts, Survey
 
@@ -53,7 +53,7 @@ def _leader_behind(observer: ServerFacts, master_id: int, survey: Survey) -> int
         if master.leader.value is not None and not _in_earlier_epoch(observer, master):
             return master.leader.value.leader_id
 
-    known = own_list(observer)
+    known = own_config(observer)
     if not masters and (known is None or master_id not in known.ids):
         return None  # it may lead another ensemble, which has the same epoch
 
@@ -67,8 +67,8 @@ def _may_be_related(observer: ServerFacts, other: ServerFacts) -> bool:
     """Whether nothing shows that they belong to two ensembles, which may use the same ids and epochs."""
     if two_histories(observer, other):
         return False
-    ours = own_list(observer)
-    theirs = own_list(other)
+    ours = own_config(observer)
+    theirs = own_config(other)
     if ours is None or theirs is None or other.id is None:
         return True
     if other.id in ours.ids and other.id in theirs.ids:

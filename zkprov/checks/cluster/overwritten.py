@@ -5,7 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from zkprov.checks.cluster.newcomers import ledger_in
-from zkprov.checks.cluster.server_reports import config_by_conf, is_static, leads, list_on_disk, names_us, own_list
+from zkprov.checks.cluster.server_reports import (
+    config_by_conf,
+    config_on_disk,
+    is_static,
+    leads,
+    our_ids_in,
+    own_config,
+)
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import GateResult, first_danger
@@ -56,13 +63,13 @@ def related_servers(topology: Topology) -> list[ServerFacts]:
     if live is None:
         return []
     members = topology.with_standing(ServerStanding.MEMBER)
-    return [facts for facts in topology.survey.servers if facts in members or names_us(list_on_disk(facts), live)]
+    return [facts for facts in topology.survey.servers if facts in members or our_ids_in(config_on_disk(facts), live)]
 
 
 def configs_seen(topology: Topology) -> Iterator[Members]:
     """The configurations in the memory and on the disks of the related servers."""
     for facts in related_servers(topology):
-        yield from (config for config in (facts.config.value, list_on_disk(facts)) if config is not None)
+        yield from (config for config in (facts.config.value, config_on_disk(facts)) if config is not None)
 
 
 def confirmed_version(topology: Topology) -> int:
@@ -94,7 +101,7 @@ def was_dynamic(topology: Topology) -> bool:
     """
     if confirmed_version(topology):
         return True
-    on_disks = map(list_on_disk, related_servers(topology))
+    on_disks = map(config_on_disk, related_servers(topology))
     if any(config is not None and config.version for config in on_disks):
         return True
     return not has_static_leader(topology) and any(config.version for config in configs_seen(topology))
@@ -125,14 +132,14 @@ def second_side(topology: Topology) -> tuple[str, ...]:
     if not leaders or has_static_leader(topology):
         return ()
     (leader,) = leaders
-    leaders_config = own_list(leader)
+    leaders_config = own_config(leader)
     if leaders_config is None:
         return ()
 
     # a server with other members in its static configuration cannot have joined this leader
     evidence = []
     for facts in filter(started_static, serving):
-        own = own_list(facts)
+        own = own_config(facts)
         if own is not None and not own.same_servers(leaders_config):
             evidence.append(f"{facts.name} serves with other members than leader {leader.name}")
     return tuple(evidence)

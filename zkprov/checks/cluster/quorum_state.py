@@ -9,9 +9,9 @@ from __future__ import annotations
 from enum import StrEnum
 
 from zkprov.checks.cluster.topology import Topology
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
-MAY_SERVE_OTHERS = (Outcome.TIMEOUT, Outcome.TRUNCATED, Outcome.JUNK, Outcome.CLOSED)
+MAY_SERVE_OTHERS = (FactOutcome.TIMEOUT, FactOutcome.TRUNCATED, FactOutcome.JUNK, FactOutcome.CLOSED)
 """A firewall, `maxClientCnxns` or a port for TLS may keep out only zkprov."""
 
 
@@ -43,7 +43,7 @@ def quorum_state(topology: Topology) -> QuorumState:
     serving = {topology.member_id(facts) for facts in topology.members if facts.serving}
     late = _members_with(topology, *MAY_SERVE_OTHERS)
     # a server that does not trust zkprov's certificate runs, and may serve others
-    unasked = _members_with(topology, Outcome.DENIED, Outcome.NOT_ASKED)
+    unasked = _members_with(topology, FactOutcome.DENIED, FactOutcome.NOT_ASKED)
     may_have_quorum = live.quorums.contains_quorum((serving | late | unasked) & live.voters)
     if serving:
         # a leader serves for a moment after its followers have ended, and a firewall may refuse only zkprov
@@ -55,7 +55,7 @@ def quorum_state(topology: Topology) -> QuorumState:
     return QuorumState.UNREACHABLE
 
 
-def _members_with(topology: Topology, *outcomes: Outcome) -> set[int]:
+def _members_with(topology: Topology, *outcomes: FactOutcome) -> set[int]:
     """The ids of the members for which `srvr` had one of these outcomes."""
     return {topology.member_id(facts) for facts in topology.members if facts.srvr.outcome in outcomes}
 
@@ -65,6 +65,6 @@ def _without_configuration(topology: Topology) -> QuorumState:
     servers = topology.survey.servers
     if any(f.serving for f in servers):
         return QuorumState.UNKNOWN
-    if any(f.srvr.outcome is Outcome.NOT_SERVING for f in servers):
+    if any(f.srvr.outcome is FactOutcome.NOT_SERVING for f in servers):
         return QuorumState.UNREACHABLE
     return QuorumState.UNKNOWN

@@ -10,13 +10,13 @@ from zkprov.model.release.release import Release
 from zkprov.model.survey.facts import Mode, ServerFacts
 
 
-def own_list(facts: ServerFacts) -> Members | None:
+def own_config(facts: ServerFacts) -> Members | None:
     """The configuration that a server uses, as far as known: by its own report, otherwise by its disk."""
-    reported = reported_list(facts)
-    return list_on_disk(facts) if reported is None else reported
+    reported = reported_config(facts)
+    return config_on_disk(facts) if reported is None else reported
 
 
-def reported_list(facts: ServerFacts) -> Members | None:
+def reported_config(facts: ServerFacts) -> Members | None:
     """The configuration that a server reports.
 
     `/zookeeper/config` is a znode, and for a static configuration it may show that of the former
@@ -55,7 +55,7 @@ def _static_in_force(facts: ServerFacts) -> Members | None:
         return None
     own = config_by_conf(facts)
     if own is None and disk.written_since is False:
-        own = list_on_disk(facts)
+        own = config_on_disk(facts)
     return own if is_static(own) else None
 
 
@@ -73,7 +73,7 @@ def member_at(live: Members, facts: ServerFacts) -> Server | None:
     member_with_id = live.get(facts.id) if facts.id is not None else None
     if member_with_id is None:
         return None
-    own = own_list(facts)
+    own = own_config(facts)
     if own is not None:
         return member_with_id if same_server(own.get(member_with_id.id), member_with_id) else None
 
@@ -95,7 +95,7 @@ def is_at(facts: ServerFacts, member: Server) -> bool:
         return True
     if facts.address is None or facts.address not in member.addresses:
         return False
-    own = own_list(facts)
+    own = own_config(facts)
     return own is None or member.id not in own.ids or same_server(own.get(member.id), member)
 
 
@@ -109,7 +109,7 @@ def same_server(one: Server | None, other: Server | None) -> bool:
     return one is not None and other is not None and bool(set(one.addresses) & set(other.addresses))
 
 
-def has_list_on_disk(facts: ServerFacts, members: Members) -> bool:
+def has_config_on_disk(facts: ServerFacts, members: Members) -> bool:
     """Whether a server's disk has this configuration at this version, and no newer one waits in `.next`."""
     disk = facts.disk.value
     if disk is None or disk.acting is None or not disk.acting.members.same_config(members):
@@ -136,11 +136,11 @@ def epoch_of(facts: ServerFacts) -> int | None:
     return facts.srvr.value.epoch if facts.srvr.value else None
 
 
-def list_on_disk(facts: ServerFacts) -> Members | None:
+def config_on_disk(facts: ServerFacts) -> Members | None:
     return facts.disk.value.acting.members if facts.disk.value and facts.disk.value.acting else None
 
 
-def names_us(own: Members | None, live: Members) -> tuple[int, ...]:
+def our_ids_in(own: Members | None, live: Members) -> tuple[int, ...]:
     """The ids of our members that another server's configuration has at our addresses."""
     if own is None:
         return ()
@@ -193,16 +193,16 @@ def predates_reconfig(facts: ServerFacts) -> bool:
     return release is not None and not release.has_reconfig and facts.serving and not is_standalone(facts)
 
 
-def list_in_force(facts: ServerFacts) -> Members | None:
+def config_in_force(facts: ServerFacts) -> Members | None:
     """The configuration that a server uses, as it reports it.
 
     Before 3.5, that in zoo.cfg, if the file was not written since the server was started.
     """
     if facts.config.value is not None:
-        return reported_list(facts)
+        return reported_config(facts)
     disk = facts.disk.value
     if disk is not None and disk.written_since is False and predates_reconfig(facts):
-        return list_on_disk(facts)
+        return config_on_disk(facts)
     return None
 
 

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from zkprov.checks.cluster.server_reports import client_of, own_list
-from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.checks.cluster.server_reports import client_of, own_config
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 
 if TYPE_CHECKING:
     from zkprov.model.cluster.server import Server
@@ -35,7 +35,7 @@ def serves_at(facts: ServerFacts) -> Server | None:
     # the server itself writes a configuration with a version
     if disk.active is not True or (disk.written_since and not disk.acting.members.version):
         return None
-    if facts.serving or facts.srvr.outcome is not Outcome.REFUSED:
+    if facts.serving or facts.srvr.outcome is not FactOutcome.REFUSED:
         return None
 
     line = disk.acting.members.get(disk.my_id)
@@ -68,7 +68,7 @@ def distinct_servers(survey: Survey) -> Iterator[ServerFacts]:
 
 def _answers_at(facts: ServerFacts, line: Server) -> bool:
     """Whether a server answers at the line's client port."""
-    own = own_list(facts)
+    own = own_config(facts)
     own_line = own.get(line.id) if own is not None else None
     return (
         facts.serving

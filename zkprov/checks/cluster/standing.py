@@ -7,21 +7,21 @@ from typing import NamedTuple
 
 from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import (
+    config_on_disk,
     epoch_of,
     is_at,
     leads,
-    list_on_disk,
     member_at,
-    names_us,
-    own_list,
+    our_ids_in,
+    own_config,
     same_server,
     two_histories,
 )
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
-from zkprov.model.survey.facts import CONNECTED, Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import CONNECTED, FactOutcome, ServerFacts, Survey
 
-MOMENTARY = frozenset({Outcome.TIMEOUT, Outcome.TRUNCATED, Outcome.REFUSED, Outcome.NOT_SERVING})
+MOMENTARY = frozenset({FactOutcome.TIMEOUT, FactOutcome.TRUNCATED, FactOutcome.REFUSED, FactOutcome.NOT_SERVING})
 """Outcomes of a question that may be answered in the next survey."""
 
 
@@ -87,7 +87,7 @@ class StandingClassifier:
 
     def _classify_member(self, facts: ServerFacts, member: Server) -> Classification:
         """For a server with the address and the id of `member`."""
-        own = own_list(facts)
+        own = own_config(facts)
         is_outside_own_config = own is not None and bool(own.servers) and member.id not in own.ids
         if leads(facts) and is_outside_own_config and not self._led_until_removed(facts):
             return _rogue("leads, but is not in its own configuration")
@@ -103,7 +103,7 @@ class StandingClassifier:
         if follows is None and facts.config.value is None:
             return _joiner(f"serves, but its configuration could not be read ({facts.config})")
         if follows is None:
-            return _joiner(f"has the members {own_list(facts)}, but does not report its leader")
+            return _joiner(f"has the members {own_config(facts)}, but does not report its leader")
         if self._led_until_removed(facts):
             return _joiner("was the leader until it was removed, and still claims to lead")
         return None
@@ -112,7 +112,7 @@ class StandingClassifier:
         """For a server that serves, is no member, and does not follow our leader."""
         if facts.identity.value in self._our_identities:
             return _rogue("is not in the configuration, but has the data of this ensemble")
-        our_ids = names_us(own_list(facts), self._live) or names_us(list_on_disk(facts), self._live)
+        our_ids = our_ids_in(own_config(facts), self._live) or our_ids_in(config_on_disk(facts), self._live)
         if our_ids:
             names = ", ".join(self._name_of(server_id) for server_id in our_ids)
             return _rogue(f"has a configuration of its own, which also contains {names}")
@@ -137,7 +137,7 @@ class StandingClassifier:
             return False
         if facts.client in self._retired_places or facts.name in self._retired_places:
             return False
-        own = own_list(facts)
+        own = own_config(facts)
         has_config = own is not None and bool(own.servers)
         return facts.serving and (leads(facts) or has_config)
 
@@ -212,15 +212,15 @@ class StandingClassifier:
         """
         identity_may_come = facts.identity.outcome in MOMENTARY
         if facts.config.value is not None:
-            has_our_members = bool(names_us(facts.config.value, self._live))
+            has_our_members = bool(our_ids_in(facts.config.value, self._live))
             return identity_may_come and has_our_members and self._is_in_our_epoch(facts)
 
         if facts.config.outcome not in MOMENTARY:
             return False
         if not identity_may_come and facts.identity.value not in self._our_identities:
             return False
-        configs = [config for config in (own_list(facts), list_on_disk(facts)) if config and config.servers]
-        return not configs or any(names_us(config, self._live) for config in configs)
+        configs = [config for config in (own_config(facts), config_on_disk(facts)) if config and config.servers]
+        return not configs or any(our_ids_in(config, self._live) for config in configs)
 
     def _led_until_removed(self, facts: ServerFacts) -> bool:
         """Whether this leader was removed by its own reconfig, and says `leader` until it notices.
@@ -229,7 +229,7 @@ class StandingClassifier:
         configuration and the live one are that one, or the one before. The gate `one leader`
         decides whether this lasts too long, or whether a quorum still follows it.
         """
-        own = own_list(facts)
+        own = own_config(facts)
         if not leads(facts) or own is None or facts.id is None:
             return False
         if facts.identity.value not in self._our_identities and facts.identity.outcome not in MOMENTARY:

@@ -19,7 +19,7 @@ change it.
 
 from __future__ import annotations
 
-from zkprov.model.survey.facts import Fact, Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts, Survey
 
 QUICK_S = 2.0
 """Up to this age, a survey is not repeated before the act.
@@ -58,7 +58,7 @@ def cut_short(survey: Survey) -> bool:
     firewall.
     """
     serving = [server for server in survey.servers if server.serving]
-    has_timeout = any(fact.outcome is Outcome.TIMEOUT for server in serving for fact in _facts(server))
+    has_timeout = any(fact.outcome is FactOutcome.TIMEOUT for server in serving for fact in _facts(server))
     return has_timeout and answered_s(survey) > survey.took / 3
 
 

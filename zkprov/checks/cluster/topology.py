@@ -12,14 +12,14 @@ from functools import cached_property
 import msgspec
 
 from zkprov.checks.cluster.last_result import keeps_last_result
-from zkprov.checks.cluster.live_config import live_list as live_list  # noqa: PLC0414 - TRANSITION: import it from there
+from zkprov.checks.cluster.live_config import live_config_of as live_list  # noqa: PLC0414 - TRANSITION: import it from there
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.standing import NO_ANSWER, Classification, StandingClassifier
 from zkprov.checks.cluster.standing import ServerStanding as ServerStanding  # noqa: PLC0414 - callers need both names
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 
 
 class Topology(msgspec.Struct, frozen=True, dict=True):
@@ -70,7 +70,7 @@ class Topology(msgspec.Struct, frozen=True, dict=True):
 
         Their lines do not say where they serve clients, or their names do not resolve here.
         """
-        return tuple(facts for facts in self.members if facts.srvr.outcome is Outcome.NOT_ASKED)
+        return tuple(facts for facts in self.members if facts.srvr.outcome is FactOutcome.NOT_ASKED)
 
     def member_id(self, facts: ServerFacts) -> int:
         """The server's id in the live configuration, otherwise the one that it reports; −1 if there is none."""

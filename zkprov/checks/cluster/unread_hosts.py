@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from zkprov.model.suggestion import Suggestions, manual_step
-from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.facts import FactOutcome, Survey
 
 
 def suggest_reaching(names: Collection[str]) -> Suggestions:
@@ -22,5 +22,5 @@ def how_to_reach(names: Collection[str]) -> list[str]:
 
 def unread_hosts(survey: Survey, names: Collection[str]) -> list[str]:
     """Those of the hosts whose files the survey could not read."""
-    read = (Outcome.OK, Outcome.ABSENT, Outcome.NOT_ASKED)
+    read = (FactOutcome.OK, FactOutcome.ABSENT, FactOutcome.NOT_ASKED)
     return [facts.name for facts in survey.servers if facts.name in names and facts.disk.outcome not in read]

@@ -11,7 +11,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.disclosure import slow_digest, without_passwords
-from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
 from zkprov.model.survey.facts import Survey
 
 DIGITS = 16
@@ -30,7 +30,7 @@ def renewed(planned: Mapping[int, str], survey: Survey, converted_to: Members | 
     """
     disks = [facts.disk.value for facts in survey.servers if facts.disk.value is not None]
     if converted_to is not None:
-        disks = [msgspec.structs.replace(disk, acting=ListOnDisk(converted_to, "")) for disk in disks]
+        disks = [msgspec.structs.replace(disk, acting=ConfigOnDisk(converted_to, "")) for disk in disks]
     by_hash = {_plain_hash(_whole(disk)): disk for disk in disks}
     current = dict(planned)
     for server_id, digest in planned.items():

@@ -21,7 +21,7 @@ import msgspec
 from zkprov.checks.dependents.complete import has_member
 from zkprov.checks.verdict import listed
 from zkprov.model.inventory.dependents import Dependent, DependentState, Watch
-from zkprov.model.survey.client_look import ClientLook, Connected
+from zkprov.model.survey.client_look import ClientSurvey, Connected
 
 
 class Interval(msgspec.Struct, frozen=True):
@@ -32,13 +32,13 @@ class Interval(msgspec.Struct, frozen=True):
     `stranded`: sessions that one of these readings showed with a znode, but on no server, and that have not returned
     """
 
-    before: ClientLook
-    now: ClientLook
+    before: ClientSurvey
+    now: ClientSurvey
     stopped: Set[str] = frozenset()
     seen: Mapping[int, Connected] = {}
     stranded: Set[int] = frozenset()
 
-    def until(self, later: ClientLook) -> Interval:
+    def until(self, later: ClientSurvey) -> Interval:
         """This interval, extended to a later reading."""
         longer = Interval(self.before, later, self.stopped, {**self.seen, **later.sessions})
         stranded = {session for session in later.unlisted_members if longer.can_see(session)}

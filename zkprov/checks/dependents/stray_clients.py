@@ -13,14 +13,14 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, gate_result
 from zkprov.model.inventory.dependents import Watch
 from zkprov.model.suggestion import manual_step
-from zkprov.model.survey.client_look import ClientLook
+from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import ServerFacts
 
 OWN = 2
 """Connections of zkprov itself to a server: its session, and the one that asks for their number."""
 
 
-def clients_on_members(topology: Topology, look: ClientLook, excused: Set[int] = frozenset()) -> GateResult:
+def clients_on_members(topology: Topology, look: ClientSurvey, excused: Set[int] = frozenset()) -> GateResult:
     """Whether no session that holds a znode of the dependents is on a server outside the configuration.
 
     `look`: has the dependents
@@ -54,7 +54,7 @@ def _may_have_clients(facts: ServerFacts) -> bool:
     return facts.serving and (facts.srvr.value is None or facts.srvr.value.connections > OWN)
 
 
-def _holders_by_session(look: ClientLook) -> Mapping[int, str]:
+def _holders_by_session(look: ClientSurvey) -> Mapping[int, str]:
     """Session → the member or leader that holds a znode by it, for each system that may stop a run."""
     holders = dict[int, str]()
     for dependent, state in look.systems:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence, Set
 
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_file, overwritten, second_side
-from zkprov.checks.cluster.server_reports import is_standalone, list_in_force, predates_reconfig, reported_release
+from zkprov.checks.cluster.server_reports import config_in_force, is_standalone, predates_reconfig, reported_release
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
@@ -25,7 +25,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 READ_DISKS = manual_step("make configuration and data of every member readable for zkprov (ansible_become)")
 GIVE_CREDENTIALS = manual_step(
@@ -85,7 +85,7 @@ def _check_still_dynamic(topology: Topology) -> Objection | None:
 
 
 def _check_memory(facts: ServerFacts, live: Members) -> Objection | None:
-    in_memory = list_in_force(facts)
+    in_memory = config_in_force(facts)
     if in_memory is not None:
         if in_memory.same_config(live):
             return None
@@ -147,7 +147,7 @@ def _live_version(topology: Topology) -> str:
 
 
 def _how_to_read(members: Sequence[ServerFacts]) -> Suggestion:
-    if any(facts.config.outcome is Outcome.DENIED for facts in members):
+    if any(facts.config.outcome is FactOutcome.DENIED for facts in members):
         return GIVE_CREDENTIALS
 
     disks = [facts.disk.value for facts in members if facts.disk.value]
@@ -191,7 +191,7 @@ def _has_other_servers_on_disk(facts: ServerFacts | None, live: Members) -> bool
     return not disk.acting.members.same_list(live)
 
 
-def unchangeable_list(topology: Topology) -> Members | None:
+def unchangeable_config(topology: Topology) -> Members | None:
     """The live configuration if it cannot be changed, because a member with a release before 3.5 serves."""
     is_static = topology.live is not None and not topology.live.version
     return topology.live if is_static and any(map(predates_reconfig, topology.members)) else None

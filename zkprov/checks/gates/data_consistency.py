@@ -21,7 +21,7 @@ from zkprov.checks.gates.members_to_check import (
 )
 from zkprov.checks.verdict import COMPARE_SIDES, REPEAT, Evidence, GateResult, Purpose, gate_result, names_in
 from zkprov.model.suggestion import manual_step
-from zkprov.model.survey.facts import LASTING, Identity, Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import LASTING, FactOutcome, Identity, ServerFacts, Survey
 
 MAX_BEHIND = 1000
 """How many transactions a synced follower may be behind or ahead within one survey of an idle ensemble.
@@ -254,7 +254,7 @@ def _unread_identities(servers: Sequence[ServerFacts]) -> Iterator[Objection]:
 
 def _has_no_identity(facts: ServerFacts) -> bool:
     """Whether the server has answered that it has no permanent znode."""
-    return facts.identity.value is None and facts.identity.outcome is Outcome.ABSENT
+    return facts.identity.value is None and facts.identity.outcome is FactOutcome.ABSENT
 
 
 def _preference(identity: Identity) -> tuple[int, str]:

@@ -27,14 +27,16 @@ from zkprov.checks.gates.leaders import number_in
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, gate_result, listed
 from zkprov.model.errors import Remedy
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import MISMATCHES, Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import MISMATCHES, FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.server_settings import makes_no_digests
 
-LOST = frozenset({Outcome.TIMEOUT, Outcome.TRUNCATED})
+LOST = frozenset({FactOutcome.TIMEOUT, FactOutcome.TRUNCATED})
 """Outcomes of a question that the next survey may answer."""
-UNREADABLE = frozenset({Outcome.REFUSED, Outcome.CLOSED, Outcome.DENIED, Outcome.JUNK, Outcome.ANOTHERS})
+UNREADABLE = frozenset(
+    {FactOutcome.REFUSED, FactOutcome.CLOSED, FactOutcome.DENIED, FactOutcome.JUNK, FactOutcome.ANOTHERS}
+)
 """Outcomes of a question that stay until a setting changes."""
-BUSY = LOST | {Outcome.NOT_SERVING}
+BUSY = LOST | {FactOutcome.NOT_SERVING}
 """Outcomes of the measurement of new mismatches at a server that may still be catching up."""
 SETTLED_S = 10.0
 """A server that has followed its leader for less time may not have applied what it missed."""
@@ -124,7 +126,7 @@ def _why_no_digests(facts: ServerFacts) -> str:
         return "digest.enabled is false"
     if facts.hash.outcome in UNREADABLE:
         return "the AdminServers cannot be read"
-    if facts.admin is None and facts.hash.outcome is Outcome.NOT_ASKED:
+    if facts.admin is None and facts.hash.outcome is FactOutcome.NOT_ASKED:
         return "no AdminServer is known"
     return ""
 

@@ -16,7 +16,7 @@ from zkprov.checks.gates.members_to_check import (
 from zkprov.checks.verdict import Evidence, GateResult, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids, tolerated_failures
-from zkprov.model.survey.facts import Mode, Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts
 
 SOURCES = ("AdminServer zabstate and leader", "srvr Mode", "/zookeeper/config", "identity znode")
 
@@ -61,7 +61,7 @@ def _check_serves(facts: ServerFacts, server_id: int) -> Objection | None:
         return failure(facts.name, f"does not serve ({facts.srvr})")
     if leads(facts):
         return failure(facts.name, "leads instead of following")
-    if facts.zabstate.outcome is Outcome.ANOTHERS:
+    if facts.zabstate.outcome is FactOutcome.ANOTHERS:
         return _unknown(facts.name, str(facts.zabstate))
     if facts.srvr.value is None and facts.zabstate.value is None:
         return _unknown(facts.name, f"does not report its role ({facts.srvr})")

@@ -19,8 +19,8 @@ from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import (
     epoch_of,
     leads,
-    own_list,
-    reported_list,
+    own_config,
+    reported_config,
     reports_mode,
     same_server,
     two_histories,
@@ -42,7 +42,7 @@ from zkprov.checks.verdict import (
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import Remedy
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Mode, Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts, Survey
 
 UNRELATED = frozenset({ServerStanding.STRANGER, ServerStanding.DOWN})
 """The standings of a server whose leadership is not that of our ensemble."""
@@ -171,7 +171,7 @@ def _rivals_of(leader: ServerFacts, topology: Topology) -> frozenset[str]:
 
 def _config_of(facts: ServerFacts, topology: Topology) -> Members | None:
     """The configuration that a leader reports. A member that reports none has the live one, unless its voters differ."""
-    own = reported_list(facts)
+    own = reported_config(facts)
     if own is not None or topology.standing[facts.name] is not ServerStanding.MEMBER:
         return own
     voters = facts.voting_view.value
@@ -183,7 +183,7 @@ def _config_of(facts: ServerFacts, topology: Topology) -> Members | None:
 def _history(facts: ServerFacts) -> str:
     if facts.identity.value is not None:
         return str(facts.identity.value)
-    return "no permanent znode" if facts.identity.outcome is Outcome.ABSENT else "not read"
+    return "no permanent znode" if facts.identity.outcome is FactOutcome.ABSENT else "not read"
 
 
 def _followed_claimant(facts: ServerFacts, claimants: list[ServerFacts], topology: Topology) -> ServerFacts | None:
@@ -223,7 +223,7 @@ def _fits_epoch(facts: ServerFacts, leader: ServerFacts, *, is_only_leader: bool
 
 def _fits_config(facts: ServerFacts, leader: ServerFacts, topology: Topology) -> bool:
     """Whether both have the same servers in their configurations, or one of these is unknown."""
-    own = own_list(facts)
+    own = own_config(facts)
     leaders_config = _config_of(leader, topology)
     return own is None or leaders_config is None or own.same_list(leaders_config)
 
@@ -235,7 +235,7 @@ def _may_follow(facts: ServerFacts, leader: ServerFacts, topology: Topology) -> 
     if identity and leaders_identity and identity.path == leaders_identity.path and identity != leaders_identity:
         return False
 
-    own = own_list(facts)
+    own = own_config(facts)
     leaders_config = _config_of(leader, topology)
     if own is None or leaders_config is None or leader.id is None:
         return True

@@ -10,7 +10,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
 from zkprov.model.errors import Remedy
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import NO_RIGHT, Fact, Outcome, ServerFacts
+from zkprov.model.survey.facts import NO_RIGHT, Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import HOW_TO_CREATE_FIRST_ENTRY, LedgerEntries, how_to_clear
 
 UNREAD = Evidence("", "the ledger (/zkprov) could not be read on any member")
@@ -52,7 +52,7 @@ def _doubts_about_absence(members: Sequence[ServerFacts]) -> list[Evidence]:
 
 def _is_empty(ledger: Fact[LedgerEntries]) -> bool:
     """Whether the ledger is absent, or has no entry. A lock or a pause may exist before the first one."""
-    if ledger.outcome is Outcome.ABSENT:
+    if ledger.outcome is FactOutcome.ABSENT:
         return True
     entries = ledger.value
     return entries is not None and not (entries.uuid or entries.members or entries.retired or ledger.detail)
@@ -60,7 +60,7 @@ def _is_empty(ledger: Fact[LedgerEntries]) -> bool:
 
 def _how_to_read(topology: Topology, *, has_first_entry: bool) -> Remedy:
     ledgers = [facts.ledger for facts in topology.members]
-    if any(ledger.outcome is Outcome.DENIED or NO_RIGHT in ledger.detail for ledger in ledgers):
+    if any(ledger.outcome is FactOutcome.DENIED or NO_RIGHT in ledger.detail for ledger in ledgers):
         return TAKE_RIGHTS_BACK
     if invalid := invalid_entries(topology):
         return how_to_clear(invalid[0])
@@ -92,7 +92,7 @@ def ledger_rights(topology: Topology, credentials: bool | None = None) -> GateRe
     passed = "only identities with rights can write /zkprov"
     if not ledgers:
         passed = "no ledger yet"
-        if not any(facts.ledger.outcome is Outcome.ABSENT for facts in topology.members):
+        if not any(facts.ledger.outcome is FactOutcome.ABSENT for facts in topology.members):
             unknown.append(UNREAD)
     elif all(ledger.open is None for ledger in ledgers):
         unknown.append(Evidence("", "the ACLs of /zkprov could not be read"))

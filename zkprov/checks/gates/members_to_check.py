@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.verdict import Evidence
 from zkprov.model.cluster.server import Server
-from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
+from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 
 NO_CONFIG = Evidence("", "no configuration could be read from any server")
 
@@ -75,7 +75,7 @@ def not_asked(server: Server) -> Evidence:
 def why_unknown(facts: ServerFacts, *wanted: Fact[Any]) -> Evidence:
     """Why a fact about a member is unknown: the first of `wanted` without a value, if possible one that was asked for."""
     missing = [fact for fact in wanted if fact.value is None]
-    asked_for = [fact for fact in missing if fact.outcome is not Outcome.NOT_ASKED]
+    asked_for = [fact for fact in missing if fact.outcome is not FactOutcome.NOT_ASKED]
     reasons = asked_for or missing or [facts.srvr]
     return Evidence(facts.name, str(reasons[0]))
 

@@ -7,7 +7,13 @@ from collections.abc import Iterable, Mapping, Set
 
 from zkprov.checks.cluster.absent_members import suggest_asking_all, suggest_bringing_back
 from zkprov.checks.cluster.quorum_state import QuorumState, quorum_state
-from zkprov.checks.cluster.server_reports import client_of, is_standalone, list_in_force, reported_release, reports_mode
+from zkprov.checks.cluster.server_reports import (
+    client_of,
+    config_in_force,
+    is_standalone,
+    reported_release,
+    reports_mode,
+)
 from zkprov.checks.cluster.standalone import lone_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
@@ -28,7 +34,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.cluster.server_ids import EXTENDED_TYPES, HIGHEST_WITH_TTL, has_extended_types
 from zkprov.model.release.release import TABLE, Release
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Mode, Outcome, ServerFacts, ZabState
+from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts, ZabState
 
 
 def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
@@ -70,7 +76,7 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
 def _other_port_in_line(server: Server, facts: ServerFacts) -> int | None:
     """The client port in the server's line, if another port was asked and nothing listens there."""
     endpoint = client_of(server)
-    if facts.srvr.outcome is not Outcome.REFUSED or endpoint is None or not facts.client:
+    if facts.srvr.outcome is not FactOutcome.REFUSED or endpoint is None or not facts.client:
         return None
     return endpoint.port if endpoint.port != facts.client.port else None
 
@@ -113,7 +119,7 @@ def no_standalone(topology: Topology, purpose: Purpose) -> GateResult:
 
 def _may_run_standalone(facts: ServerFacts) -> bool:
     """Whether the server runs, and shows nothing that tells a standalone server from a member."""
-    if not facts.up or facts.srvr.outcome is Outcome.NOT_SERVING:
+    if not facts.up or facts.srvr.outcome is FactOutcome.NOT_SERVING:
         return False
     return not (reports_mode(facts) or facts.config.value or facts.zabstate.value)
 
@@ -130,7 +136,7 @@ def voting_as_planned(topology: Topology, purpose: Purpose, excused: Set[int] = 
             objections.unknown.append(not_asked(server))
         elif facts.zabstate.value is not None:
             objections.add(_check_vote_by_zabstate(server, facts.name, facts.zabstate.value))
-        elif facts.zabstate.outcome is Outcome.ANOTHERS:
+        elif facts.zabstate.outcome is FactOutcome.ANOTHERS:
             objections.unknown.append(why_unknown(facts, facts.zabstate))
         else:
             objections.add(_check_vote_by_mode(server, facts))
@@ -162,7 +168,7 @@ def _check_vote_by_zabstate(server: Server, name: str, zabstate: ZabState) -> Ob
 
 
 def _check_vote_by_mode(server: Server, facts: ServerFacts) -> Objection | None:
-    in_force = list_in_force(facts)
+    in_force = config_in_force(facts)
     if facts.srvr.value is None or in_force is None:
         return doubt(why_unknown(facts, facts.zabstate, facts.srvr, facts.config))
 
@@ -218,14 +224,14 @@ def _objections_without_quorum(topology: Topology, live: Members) -> list[Object
     serving = serving_voters(topology)
     # a server that does not trust our certificate, or whose certificate we do not trust, runs and
     # may serve others
-    denied = [facts for facts in topology.members if facts.srvr.outcome is Outcome.DENIED]
+    denied = [facts for facts in topology.members if facts.srvr.outcome is FactOutcome.DENIED]
     may_serve = [*denied, *topology.unasked]
     possible_voters = serving | (set(map(topology.member_id, may_serve)) & live.voters)
     if tolerated_failures(live.quorums, possible_voters) >= 0:
         return [doubt(Evidence(facts.name, str(facts.srvr))) for facts in may_serve]
 
     # a server that does not answer in time may still serve others (R9)
-    timed_out = [facts for facts in topology.members if facts.srvr.outcome is Outcome.TIMEOUT]
+    timed_out = [facts for facts in topology.members if facts.srvr.outcome is FactOutcome.TIMEOUT]
     late_voters = [facts for facts in timed_out if topology.member_id(facts) in live.voters]
     in_sync = topology.names_of(serving) or "no voter"
     if quorum_state(topology) is QuorumState.LOST:

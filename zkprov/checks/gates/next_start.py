@@ -20,7 +20,7 @@ from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 
 def next_start(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
@@ -93,7 +93,7 @@ def _has_own_files(facts: ServerFacts | None) -> bool:
 def surveyed_start(topology: Topology, name: str) -> StartVerdict:
     """The verdict on what would start on the host `name`; empty if the survey has not asked for that."""
     facts = topology.survey.by_name(name)
-    if facts is None or facts.start.outcome is Outcome.NOT_ASKED:
+    if facts is None or facts.start.outcome is FactOutcome.NOT_ASKED:
         return StartVerdict()
     return judge_start(topology, name, facts.start)
 

@@ -12,7 +12,7 @@ from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import client_of, member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.rendered_config import joiner_list
+from zkprov.checks.gates.rendered_config import joiner_config
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, gate_result, listed
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
@@ -240,7 +240,7 @@ def _with_started_servers(servers: Servers, topology: Topology, before: Members,
         existing = _find(result, topology, line)
         if existing is not None and (existing.lists or not existing.seen):
             continue
-        rendered = ObservedConfig(joiner_list(before, line), f"the files for server {line.id}")
+        rendered = ObservedConfig(joiner_config(before, line), f"the files for server {line.id}")
         result = [server for server in result if server is not existing]
         name = _new_name(result, topology, line)
         result.append(ServerUnderProof(name, line.id, (rendered,), reconfig_enabled=True))

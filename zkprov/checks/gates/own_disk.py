@@ -9,7 +9,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import Disk, History
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 
 
@@ -102,7 +102,7 @@ def why_unread(facts: ServerFacts | None) -> str:
         return "it was not read"
     disk = facts.disk.value
     if disk is None:
-        return "" if facts.disk.outcome is Outcome.ABSENT else str(facts.disk)
+        return "" if facts.disk.outcome is FactOutcome.ABSENT else str(facts.disk)
     if disk.active is None:
         return "cannot determine whether a server runs on its files"
     return next((problem for problem in disk.problems if not problem.endswith(": missing")), "")

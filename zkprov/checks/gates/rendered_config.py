@@ -47,7 +47,7 @@ class Violation(msgspec.Struct, frozen=True):
         return f"{self.rule}: {self.place}: {self.reason}"
 
 
-def joiner_list(live: Members, server: Server) -> Members:
+def joiner_config(live: Members, server: Server) -> Members:
     """The configuration with which a joiner starts (R5)."""
     return live.with_server(server.with_role(Role.OBSERVER)).at_version(0)
 

@@ -14,7 +14,7 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.verdict import Evidence, Signs
 from zkprov.model.host.disk_facts import History
-from zkprov.model.survey.facts import LASTING, Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import LASTING, FactOutcome, ServerFacts, Survey
 
 LEDGER = LASTING[0]
 
@@ -239,7 +239,7 @@ def _lost_identity(facts: ServerFacts, before: ServerFacts) -> bool:
         return False
     now = facts.identity.value
     if now is None:
-        return facts.identity.outcome is Outcome.ABSENT
+        return facts.identity.outcome is FactOutcome.ABSENT
     return two_histories(facts, before) or (former.path == LEDGER and now.path != LEDGER)
 
 
@@ -283,4 +283,4 @@ def _ledger_gone(topology: Topology, leader: Leader) -> bool:
 
 def _shows_no_ledger(facts: ServerFacts) -> bool:
     identity = facts.identity
-    return identity.outcome is Outcome.ABSENT or (identity.value is not None and identity.value.path != LEDGER)
+    return identity.outcome is FactOutcome.ABSENT or (identity.value is not None and identity.value.path != LEDGER)

@@ -22,7 +22,7 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gates.own_disk import is_blank
 from zkprov.checks.gates.rendered_config import DYNAMIC
 from zkprov.model.cluster.members import Members
-from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.proof import prove
 from zkprov.proof.possible_configs import ObservedConfig
@@ -38,7 +38,7 @@ class AwaitedVote(msgspec.Struct, frozen=True):
     second: str
     wanted: Members
     path: str
-    laid: bool = False
+    is_written: bool = False
 
     @property
     def text(self) -> str:
@@ -73,7 +73,7 @@ def awaited_vote(topology: Topology, before: Members, after: Members, second: st
     proof = _prove_with(topology, second, ObservedConfig(wanted, f"{second}: the configuration of {voter.name}"))
     if not proof.safe:
         return f"cannot prove that only one quorum is possible with {after} on {second}: {proof.verdict} (R1)"
-    return AwaitedVote(voter.name, second, wanted=wanted, path=file.source, laid=file.members.same_list(after))
+    return AwaitedVote(voter.name, second, wanted=wanted, path=file.source, written_files=file.members.same_list(after))
 
 
 def _prove_with(topology: Topology, name: str, config: ObservedConfig) -> prove.Proof:
@@ -124,7 +124,7 @@ def _why_config_is_unread(facts: ServerFacts) -> str:
     return f"{facts.name}: its configuration could not be read ({why})"
 
 
-def _file_to_replace(joiner: ServerFacts, before: Members, after: Members) -> ListOnDisk | str:
+def _file_to_replace(joiner: ServerFacts, before: Members, after: Members) -> ConfigOnDisk | str:
     """The second voter's configuration file, or the reason why it must not be changed."""
     disk = joiner.disk.value
     if disk is None or disk.acting is None:
@@ -145,7 +145,7 @@ def _why_not_promoted_disk(disk: Disk, before: Members, after: Members) -> str:
     return ""
 
 
-def _why_not_replaceable(file: ListOnDisk, before: Members, after: Members) -> str:
+def _why_not_replaceable(file: ConfigOnDisk, before: Members, after: Members) -> str:
     if not (file.members.same_list(before) or file.members.same_list(after)):
         return f"its configuration is {file.members}, neither {before} nor {after}"
     if not posixpath.isabs(file.source) or not posixpath.basename(file.source).startswith(DYNAMIC):

@@ -17,7 +17,7 @@ import msgspec
 
 from zkprov.checks.cluster.digest_comparison import Agreement, compare_digests, logged_digests
 from zkprov.checks.cluster.grouping import group_alike
-from zkprov.checks.cluster.server_reports import epoch_of, member_at, own_list, two_histories
+from zkprov.checks.cluster.server_reports import epoch_of, member_at, own_config, two_histories
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gates.leaders import Leader, leaders_of
 from zkprov.model.cluster.members import Members
@@ -156,8 +156,8 @@ def _leaderless(topology: Topology, leaders: Sequence[Leader]) -> list[list[Serv
 
 def _has_config_of(facts: ServerFacts, group: Sequence[ServerFacts]) -> bool:
     """Servers whose configurations are unknown are one group too."""
-    own = own_list(facts)
-    theirs = own_list(group[0])
+    own = own_config(facts)
+    theirs = own_config(group[0])
     if own is None or theirs is None:
         return own is theirs
     return theirs.same_list(own)
@@ -169,7 +169,7 @@ def possible_sides(facts: ServerFacts, sides: Sequence[Side]) -> tuple[Side, ...
     A static configuration may have been edited since the server last served. Then its data may also be
     that of any other side that has it as a member.
     """
-    own = own_list(facts)
+    own = own_config(facts)
     joinable = [side for side in sides if _could_join(facts, side.members, side.epoch)]
     if not joinable or own is None or own.version:
         return tuple(joinable)
@@ -178,7 +178,7 @@ def possible_sides(facts: ServerFacts, sides: Sequence[Side]) -> tuple[Side, ...
 
 def _could_join(facts: ServerFacts, members: Members | None, epoch: int | None) -> bool:
     """Whether a server would follow a leader that has this configuration and epoch."""
-    own = own_list(facts)
+    own = own_config(facts)
     disk = facts.disk.value
     if members is None or disk is None or own is None:
         return False
@@ -211,7 +211,7 @@ def _side(name: str, leader: Leader | None, servers: Iterable[ServerFacts]) -> S
         leader=leader_name,
         leader_id=leader.id if leader else None,
         established=leader is not None and leader.established,
-        members=leaders_config or own_list(first),
+        members=leaders_config or own_config(first),
         epoch=leader.epoch if leader else max(epochs, default=None),
         zxid=max(zxids, default=0),
         identity=identities[0] if identities else None,

@@ -9,7 +9,7 @@ from zkprov.checks.cluster.server_reports import epoch_of, leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.verdict import Evidence, Signs
-from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 
 SHUT_S = 5.0
 
@@ -37,7 +37,7 @@ def stuck_leader_evidence(
     about_leader = Evidence(facts.name, what)
 
     # if other answers are late too, this machine or the leader's is slow
-    answers_promptly = Outcome.TIMEOUT not in (facts.mntr.outcome, facts.conf.outcome, facts.zabstate.outcome)
+    answers_promptly = FactOutcome.TIMEOUT not in (facts.mntr.outcome, facts.conf.outcome, facts.zabstate.outcome)
     was_stuck_before = (
         earlier is not None
         and _has_not_moved(earlier.by_name(leader.name), facts)
@@ -67,12 +67,14 @@ def _quorum_answers(topology: Topology) -> bool:
     if (live := topology.live) is None:
         return True
     outcomes = {server_id: facts.srvr.outcome for server_id in live.ids if (facts := topology.member(server_id))}
-    silent = {server_id for server_id, outcome in outcomes.items() if outcome in (Outcome.TIMEOUT, Outcome.REFUSED)}
+    silent = {
+        server_id for server_id, outcome in outcomes.items() if outcome in (FactOutcome.TIMEOUT, FactOutcome.REFUSED)
+    }
     return live.quorums.contains_quorum(live.ids - silent)
 
 
 def _opens_no_session(survey: Survey, leader: Leader) -> bool:
     """Whether no server of this leader that answers `srvr` has opened a session, each because of a timeout."""
     answering = [facts for facts in survey.servers if facts.name in leader.names and facts.srvr.value is not None]
-    all_timed_out = all({facts.config.outcome, facts.identity.outcome} == {Outcome.TIMEOUT} for facts in answering)
+    all_timed_out = all({facts.config.outcome, facts.identity.outcome} == {FactOutcome.TIMEOUT} for facts in answering)
     return all_timed_out and any(facts.name == leader.name for facts in answering)

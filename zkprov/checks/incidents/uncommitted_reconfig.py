@@ -31,7 +31,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.disk_space import stop_command
 from zkprov.checks.verdict import Evidence
 from zkprov.model.cluster.members import Members
-from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, suggestion_lines
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
@@ -53,8 +53,8 @@ class PendingReconfig(msgspec.Struct, frozen=True):
     leader: str
     before: Members
     after: Members
-    acknowledge: frozenset[int]
-    look: frozenset[int]
+    acknowledging: frozenset[int]
+    looking: frozenset[int]
     missing: frozenset[int]
     promoted: dict[int, str] = {}
     evidence: tuple[Evidence, ...] = ()
@@ -63,7 +63,7 @@ class PendingReconfig(msgspec.Struct, frozen=True):
     @property
     def elects(self) -> bool:
         """Whether the running servers could elect a leader: they are a quorum of each configuration."""
-        up = self.acknowledge | self.look | self.promoted.keys()
+        up = self.acknowledging | self.looking | self.promoted.keys()
         return self.before.quorums.contains_quorum(up) and self.after.quorums.contains_quorum(up)
 
     @property
@@ -77,10 +77,10 @@ class PendingReconfig(msgspec.Struct, frozen=True):
         return next(iter(self.promoted.values()), "") if self.elects else ""
 
     def __str__(self) -> str:
-        acknowledging = self._names_of(self.acknowledge) or "no voter"
+        acknowledging = self._names_of(self.acknowledging) or "no voter"
         text = f"{self.after.config_text} waits to be committed, acknowledged only by {acknowledging}, which is no quorum of it"
-        if self.look:
-            text += f"; still looking for a leader: {self._names_of(self.look)}"
+        if self.looking:
+            text += f"; still looking for a leader: {self._names_of(self.looking)}"
         if self.missing:
             text += f"; down, or not seen: {self._names_of(self.missing)}"
         return text
@@ -121,8 +121,8 @@ def pending_reconfig(topology: Topology, name: str) -> PendingReconfig | None:
         leader=name,
         before=before,
         after=after,
-        acknowledge=acknowledging,
-        look=looking,
+        acknowledging=acknowledging,
+        take_survey=looking,
         missing=before.voters - running,
         promoted={server_id: facts.name for server_id, facts in promoted.items() if facts.serving},
         evidence=tuple(evidence),
@@ -135,7 +135,7 @@ def _members_by_id(topology: Topology, ids: Iterable[int]) -> dict[int, ServerFa
     return {server_id: facts for server_id in ids if (facts := topology.member(server_id)) is not None}
 
 
-def _next_file(facts: ServerFacts, proposed: Members) -> ListOnDisk | None:
+def _next_file(facts: ServerFacts, proposed: Members) -> ConfigOnDisk | None:
     """The server's `.next`, if that has the proposed configuration."""
     disk = facts.disk.value
     if disk is None or disk.next is None or not disk.next.members.same_config(proposed):

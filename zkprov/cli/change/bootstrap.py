@@ -37,7 +37,7 @@ def bootstrap(args: FoundingArguments) -> None:
     It starts one server, then adds the others one at a time. If it is interrupted, run the same command again.
     """
     from zkprov.live.line import working
-    from zkprov.operations.bootstrap.request import look
+    from zkprov.operations.bootstrap.request import request_bootstrap
     from zkprov.operations.bootstrap.steps import bootstrap as carry_out
     from zkprov.operations.local_archives import check_new_hosts
     from zkprov.plan.plan import Refusal
@@ -46,11 +46,11 @@ def bootstrap(args: FoundingArguments) -> None:
         check_journal(ensemble)
         interrupted_run = _run_before_second_voter(ensemble)
         with working("checking the hosts"):
-            plan = look(ensemble, patient=interrupted_run is None)
+            plan = request_bootstrap(ensemble, patient=interrupted_run is None)
 
         if isinstance(plan, Refusal) and interrupted_run is not None:
             _confirm_and_resume(ensemble, interrupted_run, args.run)
-            plan = look(ensemble)
+            plan = request_bootstrap(ensemble)
             # the operator has confirmed the remaining servers too
             args = args._replace(run=args.run._replace(yes=True))
 
@@ -84,7 +84,7 @@ def _run_before_second_voter(ensemble: Ensemble) -> str | None:
     from zkprov.engine.resume.second_voter import adds_second_voter
 
     with open_journal() as journal:
-        in_hand = journal.step_in_hand(ensemble.inventory.ensemble)
+        in_hand = journal.current_step(ensemble.inventory.ensemble)
     if in_hand is None:
         return None
     run, step = in_hand

@@ -27,12 +27,12 @@ class RemoveNodeArguments(NamedTuple):
 
 def _make_plan(args: RemoveNodeArguments, change: ChangeInput) -> PlanningOutcome:
     """The plan. Prints which servers were removed before."""
-    from zkprov.operations.remove_node.request import members_leaving, request_remove, still_there
+    from zkprov.operations.remove_node.request import is_removal_unfinished, members_leaving, request_remove
 
     ensemble = change.ensemble
     options = change.options(drain_s=args.drain_s, backup=not args.no_backup)
     names, removed_before = members_leaving(ensemble, args.servers)
-    names += tuple(retired.host for retired in removed_before if still_there(ensemble, retired))
+    names += tuple(retired.host for retired in removed_before if is_removal_unfinished(ensemble, retired))
 
     for retired in removed_before:
         if retired.host not in names:

@@ -20,7 +20,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import original
 
 if TYPE_CHECKING:
-    from zkprov.reports.ci_account import Account
+    from zkprov.reports.ci_account import CiAccount
 
 
 JUNIT = "zkprov.junit"
@@ -72,9 +72,9 @@ class Reports:
     """The reports of one command. They are written once, when it ends, possibly by another thread."""
 
     def __init__(self, command: str, junit: Path | None) -> None:
-        from zkprov.reports.ci_account import Account
+        from zkprov.reports.ci_account import CiAccount
 
-        self.account: Account = Account(command)
+        self.account: CiAccount = CiAccount(command)
         self._junit = junit
         self._github = os.environ.get("GITHUB_ACTIONS") == "true"
         self._began = time.monotonic()
@@ -109,9 +109,9 @@ class Reports:
 
     def cut_off(self) -> None:
         """Write the reports of a command that a signal ends at once (`SignalHandler`)."""
-        from zkprov.reports.ci_account import Failure
+        from zkprov.reports.ci_account import CaseFailure
 
-        self.account.failure = Failure("interrupted", "Interrupted by a signal.", (), ("zkprov resume",))
+        self.account.failure = CaseFailure("interrupted", "Interrupted by a signal.", (), ("zkprov resume",))
         thread = threading.Thread(target=self.finish, args=(ExitCode.INTERRUPTED,), daemon=True)
         thread.start()
         thread.join(CUT_OFF_S)
@@ -138,7 +138,7 @@ def current_reports() -> Reports | None:
     return reports
 
 
-def account() -> Account | None:
+def account() -> CiAccount | None:
     """Collects what the running command has done, for its reports; None if it writes none."""
     reports = current_reports()
     return reports.account if reports is not None else None

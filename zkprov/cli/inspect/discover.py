@@ -24,8 +24,8 @@ from zkprov.model.text.shell import shell_command
 if TYPE_CHECKING:
     from zkprov.model.inventory.hosts import Inventory
     from zkprov.operations.discover.plan import Wish
-    from zkprov.operations.discover.request import Found
-    from zkprov.operations.discover.values import Given
+    from zkprov.operations.discover.request import DiscoveredEnsemble
+    from zkprov.operations.discover.values import GivenAccess
 
 GROUP = "zookeeper"
 STOPPED = "stopped"
@@ -171,7 +171,7 @@ def _check_out(out: Path, *, overwrite: bool) -> None:
     check_writable(out, "--out")
 
 
-def _is_manager_stopped(manager: str | None, discovered: Found, *, may_ask: bool) -> bool | None:
+def _is_manager_stopped(manager: str | None, discovered: DiscoveredEnsemble, *, may_ask: bool) -> bool | None:
     """Whether no other program writes zoo.cfg. Asks only on a terminal; None if it is not known."""
     if manager:
         return manager in (STOPPED, NONE)
@@ -187,20 +187,20 @@ def _is_manager_stopped(manager: str | None, discovered: Found, *, may_ask: bool
 def _wish(connect: Connect, group: str, access: dict[str, Any], stopped: bool | None) -> Wish:
     from zkprov.operations.discover.plan import Wish
     from zkprov.operations.discover.request import USUAL
-    from zkprov.operations.discover.values import Given
+    from zkprov.operations.discover.values import GivenAccess
 
     tls = connect.files
     files = {"ca": tls.ca, "cert": tls.cert, "key": tls.key} if tls else {}
     variables = {f"zkprov_{name}_file": str(Path(path).absolute()) for name, path in files.items() if path}
     if connect.sasl_user and connect.password_file:
         variables["zkprov_sasl_password_file"] = str(Path(connect.password_file).absolute())
-    credentials = Given(files.get("ca", ""), connect.sasl_user)
+    credentials = GivenAccess(files.get("ca", ""), connect.sasl_user)
     return Wish(group=group, given=credentials, access=access, files=variables, stopped=stopped, usual=dict(USUAL))
 
 
 def _check_inventory(args: DiscoverArguments) -> int:
     """Print the values of the inventory that contradict the servers. Returns the exit code."""
-    from zkprov.operations.discover.plan import merged, unread, wrong_values
+    from zkprov.operations.discover.plan import gaps_of_unread, merge_gaps, wrong_values
     from zkprov.operations.discover.request import USUAL, find_hosts
     from zkprov.reports.discover import DiscoverDocument, found_servers, show
 
@@ -212,7 +212,7 @@ def _check_inventory(args: DiscoverArguments) -> int:
     hosts_and_members = [(hosts[member.name], member) for member in members]
     contradictions = wrong_values(hosts_and_members, discovered.live, _credentials_of(inventory), USUAL)
     unlisted = _servers_without_host(discovered)
-    missing = merged(gap for member in members for gap in unread(member) if gap.blind)
+    missing = merge_gaps(gap for member in members for gap in gaps_of_unread(member) if gap.blind)
     needs_correction = bool(contradictions or unlisted)
 
     document = DiscoverDocument(
@@ -228,16 +228,16 @@ def _check_inventory(args: DiscoverArguments) -> int:
     return ExitCode.NOT_HEALTHY if needs_correction or missing else ExitCode.DONE
 
 
-def _credentials_of(inventory: Inventory) -> Given:
-    from zkprov.operations.discover.values import Given
+def _credentials_of(inventory: Inventory) -> GivenAccess:
+    from zkprov.operations.discover.values import GivenAccess
 
     first_host = inventory.hosts[0]
     ca_file = inventory.client_files.ca if inventory.client_files else ""
     sasl_user = first_host.sasl_user if first_host.client_sasl else ""
-    return Given(ca_file, sasl_user)
+    return GivenAccess(ca_file, sasl_user)
 
 
-def _servers_without_host(discovered: Found) -> tuple[str, ...]:
+def _servers_without_host(discovered: DiscoveredEnsemble) -> tuple[str, ...]:
     """A line for each server of the running configuration that the inventory lacks."""
     if not discovered.live:
         return ()

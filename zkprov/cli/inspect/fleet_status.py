@@ -15,21 +15,21 @@ from zkprov.cli.common.target_options import TargetOptions
 def show_fleet_status(target: TargetOptions, selection: FleetSelection, output: str, *, strict: bool) -> NoReturn:
     """Survey all selected ensembles, and end the command. `strict`: a degraded ensemble counts as a failure."""
     from zkprov.live.line import working
-    from zkprov.operations.fleet.status import look_at
+    from zkprov.operations.fleet.status import survey_fleet
     from zkprov.reports.documents import status_document
-    from zkprov.reports.fleet import fleet_document, seen_row, show_seen, wrong_row
+    from zkprov.reports.fleet import error_row, fleet_document, seen_row, show_seen
 
     fleet = selected_fleet(target, selection)
     began = time.monotonic()
     with working("asking the servers"):
-        answers = list(look_at(fleet.ensembles, target.timeout_s))
+        answers = list(survey_fleet(fleet.ensembles, target.timeout_s))
 
     rows = []
     for answer in answers:
         if answer.health is not None:
             rows.append(seen_row(status_document(answer.health), strict=strict))
-        elif answer.wrong is not None:
-            rows.append(wrong_row(answer.name, answer.wrong))
+        elif answer.error is not None:
+            rows.append(error_row(answer.name, answer.error))
     document = fleet_document(fleet.path, rows, fleet.left_out, time.monotonic() - began)
 
     if (ci_account := account()) is not None:

@@ -165,7 +165,7 @@ def _document(target: str, search: _Search, notes: tuple[str, ...]) -> ProofDocu
 
 def _disks(folder: Path) -> list[tuple[str, Fact[Disk]]]:
     """(name, files) of each server's folder, ordered by the numbers in their names."""
-    from zkprov.model.survey.facts import Outcome
+    from zkprov.model.survey.facts import FactOutcome
     from zkprov.observe.host.disk import read_folder
 
     remedy = "DIR must have a folder for each server, with zoo.cfg, myid and the dynamic files"
@@ -174,7 +174,7 @@ def _disks(folder: Path) -> list[tuple[str, Fact[Disk]]]:
     except OSError as error:
         raise BadInput(error.strerror or str(error), place=str(folder), remedy=remedy) from None
     disks = [(path.name, read_folder(path, path.name)) for path in sorted(subfolders, key=_in_order)]
-    servers = [(name, fact) for name, fact in disks if fact.outcome is not Outcome.ABSENT]
+    servers = [(name, fact) for name, fact in disks if fact.outcome is not FactOutcome.ABSENT]
     if not servers:
         if (folder / "zoo.cfg").exists():
             remedy = "this is one server's folder; name the folder that contains those of all servers"

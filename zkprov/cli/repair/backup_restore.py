@@ -128,7 +128,7 @@ def _plan(
     from zkprov.live.line import working
     from zkprov.model.repair.recovery import Recovery
     from zkprov.operations.restore.plan import why_name_needed
-    from zkprov.operations.restore.request import look
+    from zkprov.operations.restore.request import request_restore
     from zkprov.operations.restore.source import read_backup
     from zkprov.operations.restore.wish import OTHER_HISTORY, RestoreRequest
 
@@ -143,7 +143,7 @@ def _plan(
         replaces=replaces,
     )
     with working("checking the hosts"):
-        plan = look(ensemble, request)
+        plan = request_restore(ensemble, request)
     if isinstance(plan, Recovery) and plan.restored_from.served and _is_unnamed_yes(args):
         return why_name_needed(request.command, plan)
     return plan

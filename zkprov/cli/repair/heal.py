@@ -58,7 +58,7 @@ class HealArguments(NamedTuple):
 
 def _make_plan(args: HealArguments, change: ChangeInput) -> PlanningOutcome:
     """The plan. Ends the command if there is only one side."""
-    from zkprov.operations.heal.request import histories_known, look_at_sides, request_heal
+    from zkprov.operations.heal.request import histories_known, request_heal, survey_sides
 
     fenced = split_at_commas(args.fenced)
     reason = change.steps.reason.strip()
@@ -70,7 +70,7 @@ def _make_plan(args: HealArguments, change: ChangeInput) -> PlanningOutcome:
 
     ensemble = change.ensemble
     with open_journal() as journal:
-        survey = look_at_sides(ensemble, histories_known(journal, ensemble.inventory.ensemble))
+        survey = survey_sides(ensemble, histories_known(journal, ensemble.inventory.ensemble))
         if survey is None:
             _exit_nothing_to_heal(ensemble, change.output, journal)
     keep = args.keep.strip() or _choose_side(survey, change)

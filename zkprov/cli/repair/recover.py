@@ -75,14 +75,14 @@ def recover(args: RecoverArguments) -> None:
 def _plan_or_continue(ensemble: Ensemble, attested: Attested) -> Recovery | UnfinishedRecovery | Refusal | None:
     """The recovery that this machine has begun, otherwise a new one; None if a quorum serves."""
     from zkprov.live.line import working
-    from zkprov.operations.recover.request import look, look_again
+    from zkprov.operations.recover.request import reconsider_recovery, request_recovery
 
     begun = begun_here(ensemble)
     if begun is not None and not begun.recovery.restore:
-        return look_again(ensemble, begun, attested)
+        return reconsider_recovery(ensemble, begun, attested)
     check_journal(ensemble)
     with working("checking the hosts"):
-        return look(ensemble, attested)
+        return request_recovery(ensemble, attested)
 
 
 def _exit_nothing_to_recover(ensemble: Ensemble) -> NoReturn:

@@ -221,7 +221,7 @@ def approve(args: RunbookApproveArguments) -> None:
     """
     from zkprov.cli.runbook.run import open_records
     from zkprov.ensemble.operator import operator_name
-    from zkprov.runbooks.commands import typed
+    from zkprov.runbooks.commands import command_to_type
     from zkprov.runbooks.record import Approval
 
     step = args.step
@@ -238,7 +238,7 @@ def approve(args: RunbookApproveArguments) -> None:
             runs = records.of(book.name, inventory.ensemble, inventory.path)
             which = f"of {book.name} on {inventory.ensemble}"
         if not runs or not runs[0].awaits_approval(step):
-            remedy = typed(["runbook", "status"], records.journal.path)
+            remedy = command_to_type(["runbook", "status"], records.journal.path)
             raise BadInput(f"no run {which} waits for {step!r}", place=str(records.journal.path), remedy=remedy)
 
         newest = runs[0]
@@ -317,10 +317,10 @@ def schedule(args: RunbookScheduleArguments) -> None:
     The timer starts zkprov often, and zkprov runs the steps only while a window is open. With --cron, print a line for cron.
     """
     from zkprov.cli.runbook.timer import print_timer, timer_command
-    from zkprov.runbooks.select_run import has_window
+    from zkprov.runbooks.select_run import check_has_window
 
     book = book_of(args.runbook.file, args.runbook.values)
-    has_window(book)
+    check_has_window(book)
     inventory = inventory_for(book, args.runbook.selection)
     command = timer_command(args.runbook.file, args.runbook.values, inventory)
     print_timer(book, inventory, command, args.user or getpass.getuser(), cron=args.cron)

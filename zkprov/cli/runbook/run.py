@@ -29,10 +29,10 @@ from zkprov.reports import terminal
 from zkprov.reports.runbook_progress import following_change
 from zkprov.reports.text import show_error
 from zkprov.runbooks import timeline as timelines
-from zkprov.runbooks.commands import zkprov
+from zkprov.runbooks.commands import zkprov_command_line
 from zkprov.runbooks.document import Runbook
-from zkprov.runbooks.lock import StillRunning, is_run, locked
-from zkprov.runbooks.notify import AlreadyNotified, Scheduled
+from zkprov.runbooks.lock import StillRunning, is_running, locked
+from zkprov.runbooks.notify import AlreadyNotified, TimerCall
 from zkprov.runbooks.preview import planned_changes
 from zkprov.runbooks.record import Records, RunbookRecord, State
 from zkprov.runbooks.runner import RunbookRunner
@@ -75,7 +75,7 @@ def run_runbook(book: Runbook, file: Path, inventory: Inventory, call: RunbookCa
                     folder=folder,
                     locks=(lock,),
                     waits=options.wait,
-                    heedless=bool(options.reason),
+                    ignores_windows=bool(options.reason),
                     ask=_typed_answer if sys.stdin.isatty() and call.may_ask else None,
                     follow=following_change if can_redraw(sys.stderr) else None,
                 )
@@ -99,9 +99,9 @@ def _runbooks_folder(records: Records) -> Path:
 
 
 @contextlib.contextmanager
-def timer_call(file: Path, *, scheduled: bool) -> Iterator[Scheduled]:
+def timer_call(file: Path, *, scheduled: bool) -> Iterator[TimerCall]:
     """For a call by a timer: sends stored notifications, and notifies of errors that keep the runbook from running."""
-    call = Scheduled(file, SystemClock(), say, from_any_folder)
+    call = TimerCall(file, SystemClock(), say, from_any_folder)
     if not scheduled:
         yield call
         return
@@ -153,7 +153,7 @@ def with_killed_runs_stopped(records: Records, runs: list[RunbookRecord]) -> lis
     folder = _runbooks_folder(records)
 
     def corrected(run: RunbookRecord) -> RunbookRecord:
-        if run.state is not State.RUNNING or is_run(folder, run.runbook, run.ensemble, run.inventory):
+        if run.state is not State.RUNNING or is_running(folder, run.runbook, run.ensemble, run.inventory):
             return run
         why = "killed; its timer continues it, or zkprov runbook run"
         return msgspec.structs.replace(run, state=State.STOPPED, why=why)
@@ -171,7 +171,7 @@ def timeline_of(book: Runbook, inventory: Inventory | None) -> timelines.Timelin
     stopping = SignalHandler(give_up=False, first="nothing was changed")
 
     def run(words: list[str]) -> ProgramResult:
-        command = zkprov(words, journal_path)
+        command = zkprov_command_line(words, journal_path)
         environment = for_zkprov(os.environ)
         ended = run_child(command, stop=stopping.stop, environment=environment, show=False, zkprov_command=words[0])
         if stopping.stop.is_set():

@@ -12,7 +12,7 @@ from zkprov.cli.common.options import operator_option
 from zkprov.cli.common.run_options import plan_options, run_options
 from zkprov.cli.common.target_options import target_options
 from zkprov.cli.running.fleet_change import fleet_change_options
-from zkprov.runbooks.verbs import OWN, Kind, Option, Verb
+from zkprov.runbooks.verbs import OWN, Option, Verb, VerbKind
 
 LOOKS = {
     "check": ("check",),
@@ -38,12 +38,12 @@ def verbs() -> dict[str, Verb]:
     from zkprov.cli.change.plan import plan
 
     changes = {
-        name: _verb(name, Kind.CHANGE, ("plan", command), plan.commands[command])
+        name: _verb(name, VerbKind.CHANGE, ("plan", command), plan.commands[command])
         for command, (kind, *_) in CHANGES.items()
         for name in (command, kind)
     }
-    looks = {name: _verb(name, Kind.LOOK, words, _command(words)) for name, words in LOOKS.items()}
-    planning = Verb("plan", Kind.OWN, "Plan a change of this kind, for a later `apply`.", (), kinds=changes)
+    looks = {name: _verb(name, VerbKind.LOOK, words, _command(words)) for name, words in LOOKS.items()}
+    planning = Verb("plan", VerbKind.OWN, "Plan a change of this kind, for a later `apply`.", (), kinds=changes)
     return {**looks, **changes, "plan": planning, **OWN}
 
 
@@ -55,7 +55,7 @@ def _command(words: Sequence[str]) -> click.Command:
     return command
 
 
-def _verb(name: str, kind: Kind, words: tuple[str, ...], command: click.Command) -> Verb:
+def _verb(name: str, kind: VerbKind, words: tuple[str, ...], command: click.Command) -> Verb:
     left_out = {option.name for option in _options(_shared)} | {"alert-rules", "verbose"}
     options = tuple(option for option in _options(command) if option.name not in left_out)
     return Verb(name, kind, command.get_short_help_str(200), options, words, _parser(command))

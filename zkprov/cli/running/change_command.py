@@ -191,10 +191,10 @@ def _print_without_running(ensemble: Ensemble, plan: Plan, output: str, *, is_sa
 def _check_not_paused(ensemble: Ensemble) -> None:
     """Raises `BusyError` if changes are paused, so that the operator is not asked in vain. The run checks it too."""
     from zkprov.checks.cluster.newcomers import ledger_of
-    from zkprov.engine.admission.write_access import paused
+    from zkprov.engine.admission.write_access import paused_error
 
     if ensemble.surveys.last is None:
         return
     ledger = ledger_of(ensemble.surveys.last)
     if ledger and ledger.paused:
-        raise paused(ledger.paused)
+        raise paused_error(ledger.paused)

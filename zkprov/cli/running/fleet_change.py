@@ -218,7 +218,7 @@ class FleetChange:
 def _check_inventories(ensembles: Ensembles) -> None:
     """Raises `BadInput` if the inventory is invalid for one of the ensembles, before any of them is changed."""
     for ensemble in ensembles.ensembles:
-        if (error := ensemble.wrong) is not None:
+        if (error := ensemble.error) is not None:
             correction = error.remedy or "correct it"
             remedy = f"{correction}; or skip this ensemble: --limit '!{ensemble.name}'"
             raise BadInput(error.problem, place=error.place or ensemble.name, remedy=remedy)

@@ -9,7 +9,7 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.overall import Condition
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import ZkprovError
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.run_state import State
 from zkprov.plan.step import SPLIT_STEPS
@@ -30,7 +30,7 @@ def runs_here(health: Health) -> RunsHere:
     survey = health.topology.survey
     ledger = ledger_of(survey)
     has_open_run = ledger is not None and ledger.open_run is not None
-    may_hide_fence = any(facts.disk.outcome is Outcome.TIMEOUT for facts in survey.servers)
+    may_hide_fence = any(facts.disk.outcome is FactOutcome.TIMEOUT for facts in survey.servers)
     if has_open_run or fence_holders(survey) or may_hide_fence or health.condition is not Condition.SAFE:
         with contextlib.suppress(ZkprovError), open_journal() as journal:
             return _read(journal, survey)
@@ -50,7 +50,7 @@ def _read(journal: Journal, survey: Survey) -> RunsHere:
         has_no_plan = any(remedy_without_plan(holder, HANDLERS) for holder in fence_holders(survey).values())
         return RunsHere(fences=_remedies_of_fences(journal, survey), needs_all_hosts=has_no_plan)
 
-    in_hand = journal.step_in_hand(survey.ensemble)
+    in_hand = journal.current_step(survey.ensemble)
     if in_hand is None or in_hand[0].id != run.run:
         known = journal.get_run(run.run)
         is_aborted_heal = known is not None and known.kind == PlanKind.HEAL and known.state is State.ABORTED

@@ -51,7 +51,7 @@ def with_open_run(ensemble: Ensemble, refusal: Refusal) -> Refusal:
 
 def check_journal(ensemble: Ensemble, *, own_runs: bool = True) -> None:
     """Raises `BusyError` if this machine has an unfinished recovery, restore, or (`own_runs`) run without a quorum."""
-    from zkprov.engine.admission.open_run import find_open_run, find_own_run, unfinished
+    from zkprov.engine.admission.open_run import find_open_run, find_own_run, open_run_error
     from zkprov.model.repair.recovery import UNFINISHED
     from zkprov.operations.recover.steps import unfinished_recovery
     from zkprov.operations.registry import HANDLERS
@@ -70,7 +70,7 @@ def check_journal(ensemble: Ensemble, *, own_runs: bool = True) -> None:
     if is_recovering:
         raise _busy_recovering(name, recovery)
     if own_run is not None:
-        raise unfinished(own_run)
+        raise open_run_error(own_run)
 
 
 def _busy_recovering(ensemble_name: str, begun: UnfinishedRecovery | None) -> BusyError:
@@ -91,7 +91,7 @@ def check_no_open_run(ensemble: Ensemble, plan: Plan | None, *, needs_lock_now: 
     `needs_lock_now`: whether the plan will be run without waiting for another run
     """
     from zkprov.checks.cluster.newcomers import ledger_of
-    from zkprov.engine.admission.open_run import begins_without_quorum, unfinished
+    from zkprov.engine.admission.open_run import begins_without_quorum, open_run_error
     from zkprov.ensemble.ledger.store import LOCK
     from zkprov.ensemble.lock import busy_with
     from zkprov.ensemble.write.endpoints import endpoints_of
@@ -108,13 +108,13 @@ def check_no_open_run(ensemble: Ensemble, plan: Plan | None, *, needs_lock_now: 
     if plan is not None and begins_without_quorum(plan.kind, HANDLERS):
         # that run may be unable to end before this repair, so only its fences count
         if _has_fenced(ensemble, run, plan):
-            raise unfinished(run)
+            raise open_run_error(run)
         say(f"note: {run}; resume or abort it afterwards", err=True)
     elif ledger is None and endpoints_of(survey):
         # only the journal has it, perhaps from another ensemble of the same name
         say(f"note: {run}, according to this machine's journal", err=True)
     elif ledger is None or not run.running:
-        raise unfinished(run)
+        raise open_run_error(run)
     elif needs_lock_now:
         raise busy_with(ledger.lock_holder, LOCK)
     else:

@@ -16,7 +16,7 @@ from zkprov.connect.ssh.errors import unreachable
 from zkprov.limited_read import check_file, read_bytes
 from zkprov.model.errors import UnreachableError
 from zkprov.model.limits import KEY_FILE, TooLarge
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
@@ -64,10 +64,12 @@ def _try_keys(transport: paramiko.Transport, target: SshTarget, deadline: Deadli
             raise _denied(target, f"its sshd accepts no keys, only {kinds}", remedy) from None
         except (paramiko.SSHException, EOFError, OSError) as error:
             if deadline.is_over:
-                raise unreachable(target, Outcome.TIMEOUT, "the login took too long") from None
+                raise unreachable(target, FactOutcome.TIMEOUT, "the login took too long") from None
             if not transport.is_active():
                 if not tried:
-                    raise unreachable(target, Outcome.TRUNCATED, "the connection was lost during the login") from None
+                    raise unreachable(
+                        target, FactOutcome.TRUNCATED, "the connection was lost during the login"
+                    ) from None
                 raise _denied(
                     target,
                     f"its sshd closed the connection after {len(tried) + 1} keys ({', '.join([*tried, label])})",
@@ -188,4 +190,4 @@ def _agent_keys(target: SshTarget, deadline: Deadline) -> Iterator[Sequence[para
 
 
 def _denied(target: SshTarget, problem: str, remedy: str = "") -> UnreachableError:
-    return unreachable(target, Outcome.DENIED, problem, remedy)
+    return unreachable(target, FactOutcome.DENIED, problem, remedy)

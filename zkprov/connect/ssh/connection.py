@@ -20,7 +20,7 @@ from zkprov.connect.ssh.known_hosts import known_host
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
 from zkprov.model.limits import TooLarge
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.environment import for_others
 from zkprov.system.waiting import Deadline
 
@@ -195,7 +195,7 @@ def _connect_directly(target: SshTarget, deadline: Deadline) -> Carrier:
         why = error.strerror if isinstance(error, socket.gaierror) else error
         raise unreachable(
             target,
-            Outcome.REFUSED,
+            FactOutcome.REFUSED,
             f"the name {target.host} does not resolve: {why}",
             "correct ansible_host, or HostName in ~/.ssh/config",
         ) from None
@@ -215,7 +215,7 @@ def _connect_directly(target: SshTarget, deadline: Deadline) -> Carrier:
             sock.close()
             timed_out = unreachable(
                 target,
-                Outcome.TIMEOUT,
+                FactOutcome.TIMEOUT,
                 f"no answer from {address[0]} port {target.port}",
                 "check that the host is up, and that its port is open",
             )
@@ -223,9 +223,9 @@ def _connect_directly(target: SshTarget, deadline: Deadline) -> Carrier:
             sock.close()
             remedy = "check that sshd runs there, on that port"
             refused = unreachable(
-                target, Outcome.REFUSED, f"{address[0]} port {target.port}: {error.strerror or error}", remedy
+                target, FactOutcome.REFUSED, f"{address[0]} port {target.port}: {error.strerror or error}", remedy
             )
-    raise timed_out or refused or unreachable(target, Outcome.REFUSED, f"{target.host} has no address")
+    raise timed_out or refused or unreachable(target, FactOutcome.REFUSED, f"{target.host} has no address")
 
 
 def _connect_through(target: SshTarget, via: SshConnection, deadline: Deadline) -> Carrier:
@@ -241,18 +241,20 @@ def _connect_through(target: SshTarget, via: SshConnection, deadline: Deadline) 
         if error.code == OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED:
             raise unreachable(
                 target,
-                Outcome.REFUSED,
+                FactOutcome.REFUSED,
                 f"{jump} does not allow connections to it",
                 "allow them with AllowTcpForwarding and PermitOpen in the jump host's sshd_config",
             ) from None
-        raise unreachable(target, Outcome.REFUSED, f"{jump} does not reach it: {printable(error.text)}") from None
+        raise unreachable(target, FactOutcome.REFUSED, f"{jump} does not reach it: {printable(error.text)}") from None
     except (paramiko.SSHException, EOFError, OSError) as error:
         if deadline.is_over:
-            raise unreachable(target, Outcome.TIMEOUT, f"{jump} did not reach it in time") from None
+            raise unreachable(target, FactOutcome.TIMEOUT, f"{jump} did not reach it in time") from None
         if isinstance(error, paramiko.SSHException) and via.transport.is_active():
             # if two channels fail at once, paramiko gives only one of them the reason
-            raise unreachable(target, Outcome.REFUSED, f"{jump} does not reach it") from None
-        raise unreachable(target, Outcome.TRUNCATED, f"{jump} was lost: {printable(str(error)) or 'closed'}") from None
+            raise unreachable(target, FactOutcome.REFUSED, f"{jump} does not reach it") from None
+        raise unreachable(
+            target, FactOutcome.TRUNCATED, f"{jump} was lost: {printable(str(error)) or 'closed'}"
+        ) from None
     return Carrier(channel)
 
 
@@ -273,7 +275,7 @@ def _connect_by_command(target: SshTarget) -> Carrier:
     except OSError as error:
         ours.close()
         stderr.close()
-        raise unreachable(target, Outcome.REFUSED, f"ProxyCommand: {shell}: {error.strerror}") from None
+        raise unreachable(target, FactOutcome.REFUSED, f"ProxyCommand: {shell}: {error.strerror}") from None
     finally:
         theirs.close()
     return Carrier(ours, command, stderr)
@@ -283,7 +285,7 @@ def _check_host_key(target: SshTarget, carrier: Carrier, transport: paramiko.Tra
     try:
         known = known_host(target.alias or target.host, target.port, target.known_hosts, alias=bool(target.alias))
     except TooLarge as error:
-        raise unreachable(target, Outcome.DENIED, str(error), error.remedy) from None
+        raise unreachable(target, FactOutcome.DENIED, str(error), error.remedy) from None
     _prefer_key_types(transport, {key.kind for key in known.keys})
 
     left_s = max(0.01, deadline.left_s)
@@ -297,7 +299,7 @@ def _check_host_key(target: SshTarget, carrier: Carrier, transport: paramiko.Tra
     key = transport.host_key
     refusal = known.refusal(key.get_name(), key.asbytes(), str(target))
     if refusal is not None:
-        raise unreachable(target, Outcome.DENIED, refusal.problem, refusal.remedy)
+        raise unreachable(target, FactOutcome.DENIED, refusal.problem, refusal.remedy)
 
 
 def _prefer_key_types(transport: paramiko.Transport, kinds: set[str]) -> None:
@@ -322,17 +324,17 @@ def _greeting_failed(
 
     if deadline.is_over:
         problem = f"it accepted the connection, but sent no SSH greeting in time{proxy_note}"
-        return unreachable(target, Outcome.TIMEOUT, problem)
+        return unreachable(target, FactOutcome.TIMEOUT, problem)
     if isinstance(error, IncompatiblePeer):
-        return unreachable(target, Outcome.JUNK, f"no common algorithm: {printable(str(error))}", "update its sshd")
+        return unreachable(target, FactOutcome.JUNK, f"no common algorithm: {printable(str(error))}", "update its sshd")
     if transport.remote_version or "Indecipherable" in str(error):
         problem = printable(str(error)) if error and not isinstance(error, EOFError) else "the connection was closed"
         if "Indecipherable" in problem:  # paramiko has no exception class for this
-            return unreachable(target, Outcome.JUNK, f"not an SSH server: {problem}{proxy_note}")
-        return unreachable(target, Outcome.TRUNCATED, f"{problem}{proxy_note}")
+            return unreachable(target, FactOutcome.JUNK, f"not an SSH server: {problem}{proxy_note}")
+        return unreachable(target, FactOutcome.TRUNCATED, f"{problem}{proxy_note}")
     if target.proxy_command:
         program = shlex.split(target.proxy_command)[0]
         problem = f"`{program}` of ProxyCommand ended{proxy_note}"
-        return unreachable(target, Outcome.REFUSED, problem, "run the command manually")
+        return unreachable(target, FactOutcome.REFUSED, problem, "run the command manually")
     remedy = "check that it is an sshd, and that MaxStartups allows more connections"
-    return unreachable(target, Outcome.TRUNCATED, "it closed the connection without an SSH greeting", remedy)
+    return unreachable(target, FactOutcome.TRUNCATED, "it closed the connection without an SSH greeting", remedy)

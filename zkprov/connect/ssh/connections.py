@@ -19,7 +19,7 @@ from zkprov.connect.ssh.connection import SshConnection, import_paramiko, open_c
 from zkprov.connect.ssh.errors import changed, printable, unreachable
 from zkprov.connect.ssh.forward import as_socket, host_unreachable, not_forwarded
 from zkprov.connect.ssh.run_program import (
-    Answer,
+    CommandOutput,
     ReadySign,
     command_of,
     document_of,
@@ -33,7 +33,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.inventory.hosts import Access, InventoryHost
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.resources import program_name
 from zkprov.system.waiting import Deadline
 
@@ -127,7 +127,7 @@ class Connections:
 
     def _run_script(
         self, host: InventoryHost, script: bytes, marker: str, deadline: Deadline, ready: ReadySign | None
-    ) -> Answer:
+    ) -> CommandOutput:
         """Run the script. If sudo refuses it, run it again with the password, if there is one."""
         answer = self._answer(host, script, deadline, ready, self._sudo.accepted(host))
         if not sudo_refused(host, answer, marker):
@@ -142,7 +142,7 @@ class Connections:
         login_s = time.monotonic() - began
         return self._answer(host, script, Deadline.at(deadline.instant + login_s), ready, password)
 
-    def _try_password(self, host: InventoryHost, password: str) -> Answer:
+    def _try_password(self, host: InventoryHost, password: str) -> CommandOutput:
         with Exchange(host.name, "log in to sudo") as logged:
             answer = self._answer(host, b"", Deadline(self.timeout_s), ready=None, password=password)
             logged.answer("refused" if answer.is_refused_by_sudo else "accepted")
@@ -151,13 +151,13 @@ class Connections:
 
     def _answer(
         self, host: InventoryHost, script: bytes, deadline: Deadline, ready: ReadySign | None, password: str | None
-    ) -> Answer:
+    ) -> CommandOutput:
         command = command_of(host, search=host.access in self._without_python3, with_password=password is not None)
         connection, channel = self._session(self._target(host), deadline)
         try:
-            return Answer(channel, host.name, deadline, ready).collect(command, script, password)
+            return CommandOutput(channel, host.name, deadline, ready).collect(command, script, password)
         except UnreachableError as problem:
-            if problem.outcome != Outcome.DENIED:
+            if problem.outcome != FactOutcome.DENIED:
                 # either the host or the network may be slow, so the next question uses a new connection
                 self._give_up(connection)
             raise
@@ -188,7 +188,7 @@ class Connections:
     def _target(self, host: InventoryHost) -> SshTarget:
         if host.access is None or connection_kind(host.connection) is not ConnectionKind.SSH:
             raise unreachable(
-                host.name, Outcome.NOT_ASKED, f"ansible_connection {host.connection} is not ssh", "use ssh or local"
+                host.name, FactOutcome.NOT_ASKED, f"ansible_connection {host.connection} is not ssh", "use ssh or local"
             )
         with self._lock:
             target = self._targets.get(host.access)
@@ -196,7 +196,7 @@ class Connections:
             try:
                 target = target_of_access(host.access, self._config)
             except ConfigRefused as error:
-                raise unreachable(host.name, Outcome.REFUSED, printable(str(error)), error.remedy) from None
+                raise unreachable(host.name, FactOutcome.REFUSED, printable(str(error)), error.remedy) from None
             with self._lock:
                 self._targets[host.access] = target
         return target
@@ -214,7 +214,7 @@ class Connections:
             return self._channel(target, deadline)
         except paramiko.ChannelException as error:
             what = f"its sshd opens no session: {printable(error.text)}"
-            raise unreachable(target, Outcome.REFUSED, what, "raise MaxSessions in its sshd_config") from None
+            raise unreachable(target, FactOutcome.REFUSED, what, "raise MaxSessions in its sshd_config") from None
 
     def _channel(
         self, target: SshTarget, deadline: Deadline, to: HostPort | None = None
@@ -238,10 +238,10 @@ class Connections:
                 self._give_up(connection)
                 self._release(connection)
                 if deadline.is_over:
-                    raise unreachable(target, Outcome.TIMEOUT, "no answer in time") from None
+                    raise unreachable(target, FactOutcome.TIMEOUT, "no answer in time") from None
                 if is_new:
                     raise unreachable(
-                        target, Outcome.TRUNCATED, "the connection was lost right after the login", "try again"
+                        target, FactOutcome.TRUNCATED, "the connection was lost right after the login", "try again"
                     ) from None
 
     def _acquire(self, target: SshTarget, deadline: Deadline) -> tuple[SshConnection, bool]:
@@ -251,13 +251,13 @@ class Connections:
             slot = self._slots.setdefault(target, _Slot())
         began = time.monotonic()
         if not slot.opening.acquire(timeout=max(0.01, deadline.left_s)):
-            raise unreachable(target, Outcome.TIMEOUT, "the connection was not ready in time")
+            raise unreachable(target, FactOutcome.TIMEOUT, "the connection was not ready in time")
         try:
             if slot.failed is not None and slot.failed_at >= began:
                 raise changed(slot.failed)  # it failed while this thread waited
             with self._lock:
                 if self._closed:
-                    raise unreachable(target, Outcome.REFUSED, "the connections were closed")
+                    raise unreachable(target, FactOutcome.REFUSED, "the connections were closed")
                 connection = slot.connection
                 if connection is not None and connection.alive:
                     connection.users += 1
@@ -302,13 +302,13 @@ class Connections:
                 return open_connection(target, via, self._connect_deadline(target, deadline), self._greeting)
             except BaseException as problem:
                 outcome = problem.outcome if isinstance(problem, UnreachableError) else None
-                gone = outcome in (Outcome.TIMEOUT, Outcome.TRUNCATED) and not is_new and not via.answers()
+                gone = outcome in (FactOutcome.TIMEOUT, FactOutcome.TRUNCATED) and not is_new and not via.answers()
                 if gone:
                     # the jump host's connection was lost without a sign
                     self._give_up(via)
                 self._release(via)
                 # a kept connection that ended between two questions is opened again, like the host's own
-                try_again = gone and outcome == Outcome.TRUNCATED and not deadline.is_over
+                try_again = gone and outcome == FactOutcome.TRUNCATED and not deadline.is_over
                 if not try_again:
                     raise
 

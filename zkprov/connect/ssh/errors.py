@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from zkprov.connect.ssh.config import SshTarget
 from zkprov.model.errors import UnreachableError
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 
-def unreachable(place: SshTarget | str, outcome: Outcome, problem: str, remedy: str = "") -> UnreachableError:
+def unreachable(place: SshTarget | str, outcome: FactOutcome, problem: str, remedy: str = "") -> UnreachableError:
     """`place`: the host's name in the inventory, or the sshd where the login was tried."""
     where = place if isinstance(place, str) else f"{place.user}@{place}"
     return UnreachableError(problem, outcome=outcome.value, place=where, remedy=remedy)
 
 
 def changed(
-    problem: UnreachableError, *, text: str = "", outcome: Outcome | None = None, place: str | None = None
+    problem: UnreachableError, *, text: str = "", outcome: FactOutcome | None = None, place: str | None = None
 ) -> UnreachableError:
     """A copy of the problem, in which some parts may differ."""
     where = problem.place if place is None else place

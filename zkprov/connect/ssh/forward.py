@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from zkprov.connect.ssh.errors import changed, printable, unreachable
 from zkprov.model.errors import UnreachableError
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 if TYPE_CHECKING:
     import paramiko
@@ -57,12 +57,12 @@ def not_forwarded(place: str, error: paramiko.ChannelException) -> UnreachableEr
     """Why an sshd opened no connection to a port. REFUSED means only that nothing listens there."""
     if error.code == _FORBIDDEN:
         remedy = "allow it with AllowTcpForwarding and PermitOpen in its sshd_config"
-        return unreachable(place, Outcome.DENIED, "its sshd does not allow connections to this port", remedy)
+        return unreachable(place, FactOutcome.DENIED, "its sshd does not allow connections to this port", remedy)
     if error.code == _NOT_CONNECTED:
-        return unreachable(place, Outcome.REFUSED, "connection refused")
-    return unreachable(place, Outcome.TRUNCATED, f"not forwarded: {printable(error.text)}", "try again")
+        return unreachable(place, FactOutcome.REFUSED, "connection refused")
+    return unreachable(place, FactOutcome.TRUNCATED, f"not forwarded: {printable(error.text)}", "try again")
 
 
 def host_unreachable(problem: UnreachableError) -> UnreachableError:
     """The problem of the host itself. It is never REFUSED, because the port may have a listener."""
-    return changed(problem, outcome=Outcome.TRUNCATED) if problem.outcome == Outcome.REFUSED else problem
+    return changed(problem, outcome=FactOutcome.TRUNCATED) if problem.outcome == FactOutcome.REFUSED else problem

@@ -11,7 +11,7 @@ from zkprov.connect.answer_size import MAX_ANSWER
 from zkprov.connect.ssh.errors import printable, unreachable
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import PYTHON, InventoryHost
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.waiting import Deadline
 
 if TYPE_CHECKING:
@@ -38,9 +38,9 @@ def script_of(program: str, arguments: Mapping[str, Any], marker: str) -> str:
 
 
 _UNANSWERED = {
-    Outcome.TIMEOUT: ("no answer in time", "check whether the host or one of its disks is overloaded"),
-    Outcome.TRUNCATED: ("the connection was lost", "try again"),
-    Outcome.DENIED: ("its sshd does not run commands for this user", ""),
+    FactOutcome.TIMEOUT: ("no answer in time", "check whether the host or one of its disks is overloaded"),
+    FactOutcome.TRUNCATED: ("the connection was lost", "try again"),
+    FactOutcome.DENIED: ("its sshd does not run commands for this user", ""),
 }
 
 
@@ -68,7 +68,7 @@ class ReadySign(NamedTuple):
     event: threading.Event
 
 
-class Answer:
+class CommandOutput:
     """The output and the exit status of one command, once `collect` has run it.
 
     `status`: −1 if a signal ended the command. `out`: longer than `MAX_ANSWER` if that was too much.
@@ -95,7 +95,7 @@ class Answer:
         """Whether a command with sudo ended as it does when sudo runs nothing. Only valid if the program did not start."""
         return self.status == 1
 
-    def collect(self, command: str, script: bytes, password: str | None = None) -> Answer:
+    def collect(self, command: str, script: bytes, password: str | None = None) -> CommandOutput:
         """Run `command` with `script` as its stdin. Raises `UnreachableError`, with DENIED if it was not run.
 
         `password`: is sent before the script, and only if sudo asks for it.
@@ -111,16 +111,16 @@ class Answer:
             self._read()
             return self
         except TimeoutError:
-            outcome = Outcome.TIMEOUT
+            outcome = FactOutcome.TIMEOUT
         except (paramiko.SSHException, EOFError, OSError):
             outcome = self._outcome_of_failure()
         problem, remedy = _UNANSWERED[outcome]
         raise unreachable(self._place, outcome, problem, remedy)
 
-    def _outcome_of_failure(self) -> Outcome:
+    def _outcome_of_failure(self) -> FactOutcome:
         if self._deadline.is_over:
-            return Outcome.TIMEOUT
-        return Outcome.TRUNCATED if self._is_connection_lost() else Outcome.DENIED
+            return FactOutcome.TIMEOUT
+        return FactOutcome.TRUNCATED if self._is_connection_lost() else FactOutcome.DENIED
 
     def _start(self, command: str) -> None:
         channel = self._channel
@@ -216,23 +216,23 @@ def command_of(host: InventoryHost, *, search: bool = False, with_password: bool
     return f"env LC_ALL=C {sudo}sh -c '{start}'"
 
 
-def sudo_refused(host: InventoryHost, answer: Answer, marker: str) -> bool:
+def sudo_refused(host: InventoryHost, answer: CommandOutput, marker: str) -> bool:
     """Whether nothing ran because sudo needs a password, or does not allow the command."""
     ran = marker.encode() in answer.out
     return host.access is not None and host.access.sudo and answer.is_refused_by_sudo and not ran
 
 
-def lacks_python3(host: InventoryHost, answer: Answer, marker: str) -> bool:
+def lacks_python3(host: InventoryHost, answer: CommandOutput, marker: str) -> bool:
     """Whether nothing ran because `python3` is missing, and the inventory names no other Python."""
     ran = marker.encode() in answer.out
     return answer.status == 127 and not ran and host.access is not None and host.access.python == PYTHON
 
 
-def document_of(host: InventoryHost, answer: Answer, marker: str) -> Any:
+def document_of(host: InventoryHost, answer: CommandOutput, marker: str) -> Any:
     """The JSON document in the answer. Raises `UnreachableError`."""
     if len(answer.out) > MAX_ANSWER:
         what = f"the answer is larger than {MAX_ANSWER // 1024**2} MB"
-        raise unreachable(host.name, Outcome.TOO_LARGE, what, "look for very many files in the server's folders")
+        raise unreachable(host.name, FactOutcome.TOO_LARGE, what, "look for very many files in the server's folders")
     # start-up files of the shell may print text before the marker
     before, ran, document = bytes(answer.out).partition(f"{marker}\n".encode())
     message = last_line(answer.error.replace(PROMPT.encode(), b""))
@@ -241,11 +241,11 @@ def document_of(host: InventoryHost, answer: Answer, marker: str) -> Any:
     if answer.status != 0:
         how = "was ended by a signal" if answer.status < 0 else f"ended with exit code {answer.status}"
         why = f": {message}" if message else ""
-        raise unreachable(host.name, Outcome.JUNK, f"zkprov's program on the host {how}{why}")
+        raise unreachable(host.name, FactOutcome.JUNK, f"zkprov's program on the host {how}{why}")
     try:
         return json.loads(document)
     except (ValueError, RecursionError):
-        raise unreachable(host.name, Outcome.JUNK, "the answer is not JSON") from None
+        raise unreachable(host.name, FactOutcome.JUNK, "the answer is not JSON") from None
 
 
 def _not_run(host: InventoryHost, status: int, message: str) -> UnreachableError:
@@ -258,15 +258,17 @@ def _not_run(host: InventoryHost, status: int, message: str) -> UnreachableError
             "add -K, or set ansible_become_password; or add this line to sudoers there with visudo: "
             f"{line} (for status and plans; for changes see docs/security.md)"
         )
-        return unreachable(host.name, Outcome.DENIED, f"sudo requires a password, or refuses{why}", remedy)
+        return unreachable(host.name, FactOutcome.DENIED, f"sudo requires a password, or refuses{why}", remedy)
     if status == 127 or "not found" in message or "No such file" in message:
         python = access.python if access else "python3"
         if "sudo" in message:
-            return unreachable(host.name, Outcome.JUNK, f"the host has no sudo{why}", "install sudo there")
+            return unreachable(host.name, FactOutcome.JUNK, f"the host has no sudo{why}", "install sudo there")
         remedy = "install python3 there, or name one with ansible_python_interpreter"
-        return unreachable(host.name, Outcome.JUNK, f"the host has no {python}{why}", remedy)
+        return unreachable(host.name, FactOutcome.JUNK, f"the host has no {python}{why}", remedy)
     remedy = "name Python 3.6 or later with ansible_python_interpreter, and give the user a shell"
-    return unreachable(host.name, Outcome.JUNK, f"Python did not start on the host (exit code {status}){why}", remedy)
+    return unreachable(
+        host.name, FactOutcome.JUNK, f"Python did not start on the host (exit code {status}){why}", remedy
+    )
 
 
 def last_line(text: bytes | bytearray) -> str:

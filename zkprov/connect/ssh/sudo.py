@@ -10,10 +10,10 @@ import threading
 from collections.abc import Callable
 
 from zkprov.connect.ssh.errors import changed, unreachable
-from zkprov.connect.ssh.run_program import PROMPT, Answer, last_line
+from zkprov.connect.ssh.run_program import PROMPT, CommandOutput, last_line
 from zkprov.model.errors import BadInput, UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost, SudoPassword
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 FindPassword = Callable[[InventoryHost], SudoPassword | None]
 """Returns the password for a host, or None if the operator gave none. Raises `BadInput`."""
@@ -48,7 +48,7 @@ class SudoLogins:
         """The next program starts without a password, because sudo may no longer ask for one."""
         self._accepted.pop(host.name, None)
 
-    def log_in(self, host: InventoryHost, attempt: Callable[[str], Answer]) -> str | None:
+    def log_in(self, host: InventoryHost, attempt: Callable[[str], CommandOutput]) -> str | None:
         """The password, once sudo has accepted it; None if there is none. Raises `UnreachableError`.
 
         `attempt`: runs an empty program with a password.
@@ -73,13 +73,13 @@ class SudoLogins:
             return self._find(host) if self._find else None
         except BadInput as error:
             problem = f"sudo requires a password, which cannot be read: {error.problem}"
-            raise unreachable(host.name, Outcome.DENIED, problem, error.remedy) from None
+            raise unreachable(host.name, FactOutcome.DENIED, problem, error.remedy) from None
 
 
-def _refusal(host: InventoryHost, answer: Answer, password: SudoPassword) -> UnreachableError:
+def _refusal(host: InventoryHost, answer: CommandOutput, password: SudoPassword) -> UnreachableError:
     if answer.prompts > 1:
         problem = f"sudo rejects the password from {password.source}"
-        return unreachable(host.name, Outcome.DENIED, problem, "correct the password")
+        return unreachable(host.name, FactOutcome.DENIED, problem, "correct the password")
     message = last_line(answer.error.replace(PROMPT.encode(), b""))
     remedy = "check the password, and allow the user in sudoers there; see docs/security.md"
-    return unreachable(host.name, Outcome.DENIED, f"sudo refuses: {message or 'it gave no reason'}", remedy)
+    return unreachable(host.name, FactOutcome.DENIED, f"sudo refuses: {message or 'it gave no reason'}", remedy)

@@ -50,9 +50,9 @@ def find_own_run(journal: Journal, ensemble: str, handlers: Mapping[str, Handler
     return record
 
 
-def unfinished(run: OpenRun, place: str = "") -> BusyError:
+def open_run_error(run: OpenRun, place: str = "") -> BusyError:
     """The error for a command that must wait until `run` has ended."""
-    return BusyError(str(run), place=place, remedy=run.ways)
+    return BusyError(str(run), place=place, remedy=run.suggestions)
 
 
 def not_aborted_error(record: Run, only: str) -> ZkprovError:

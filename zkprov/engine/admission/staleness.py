@@ -17,7 +17,7 @@ from zkprov.model.errors import NotHealthyError, StaleError, Unsafe
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
-from zkprov.plan.already_done import FinalList, find_final_list, other_releases, why_other_history
+from zkprov.plan.already_done import FinalState, find_final_state, other_releases, why_other_history
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import StepKind
@@ -113,18 +113,18 @@ def already_applied(ensemble: Ensemble, plan: Plan, survey: Survey, last_run: Ru
         state=State.DONE,
         exit_code=ExitCode.DONE,
         headline=f"nothing to do: plan {plan.id} has already been applied",
-        evidence=final.said,
+        evidence=final.messages,
         stands=f"members {plan.final}",
     )
 
 
 def _await_final_state(
     ensemble: Ensemble, plan: Plan, survey: Survey, done_run: str
-) -> tuple[FinalList | None, Survey]:
+) -> tuple[FinalState | None, Survey]:
     """Surveys again while the plan's last configuration is there, but weak. Returns the last judgement, and its survey."""
     deadline = Deadline(patience_s(survey, REST_S), ensemble.clock)
     while True:
-        final = find_final_list(plan, check_health(survey, Purpose.LOOK), done_run)
+        final = find_final_state(plan, check_health(survey, Purpose.LOOK), done_run)
         is_decided = final is None or final.done or final.danger or final.lacks
         if is_decided or deadline.is_over:
             return final, survey

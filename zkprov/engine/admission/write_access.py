@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.gates.configuration import unchangeable_list
+from zkprov.checks.gates.configuration import unchangeable_config
 from zkprov.engine.journal.event_kinds import Fixing, WaitingForLock
 from zkprov.engine.journal.events import Events
 from zkprov.engine.run.active_run import RunContext
@@ -55,7 +55,7 @@ class WriteAccess(NamedTuple):
 def acting_on(context: RunContext, survey: Survey) -> Iterator[WriteAccess]:
     """Opens a session for this block. Raises `NotHealthyError` if no member serves."""
     with acting_session(context.ensemble, survey, context.stop) as client:
-        static_config = unchangeable_list(topology_of(survey))
+        static_config = unchangeable_config(topology_of(survey))
         ledger = Ledger.of(context.ensemble, client, context.stop, static_config)
         # after a change of leader, no write succeeds until a quorum has the data
         with ledger.patient_for(PATIENCE_S + time_for_data_s(context.ensemble.surveys.data_size())):
@@ -81,7 +81,7 @@ def locked(
 
     def while_waiting(holder: str, left_s: float) -> None:
         if not ignore_pause:
-            not_paused(ledger)
+            check_not_paused(ledger)
         if begins and not runner.lock_timeout_s:
             last_run = ledger.read_run()
             if last_run is not None and last_run.state in OPEN_STATES:
@@ -114,14 +114,14 @@ def _killed_runs_lock_s(survey: Survey | None) -> float:
     return min(max(WAIT_S, 2 * session_s), LONGEST_WAIT_S)
 
 
-def not_paused(ledger: Ledger) -> None:
+def check_not_paused(ledger: Ledger) -> None:
     """Raises `BusyError` while the ensemble is paused."""
     reason = ledger.paused()
     if reason is not None:
-        raise paused(reason)
+        raise paused_error(reason)
 
 
-def paused(reason: str) -> BusyError:
+def paused_error(reason: str) -> BusyError:
     """The error for a change of an ensemble that is paused."""
     unpause = NarrowSuggestion("zkprov unpause", "when the reason no longer applies")
     return BusyError(paused_text(reason), remedy=unpause)

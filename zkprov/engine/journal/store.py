@@ -342,7 +342,7 @@ class Journal:
         """The runs that `resume` can continue, as far as this machine knows; newest first."""
         return tuple(run for run in self.runs(ensemble, OPEN_STATES) if run.plan.steps)
 
-    def step_in_hand(self, ensemble: str) -> tuple[Run, Step] | None:
+    def current_step(self, ensemble: str) -> tuple[Run, Step] | None:
         """The newest unfinished run, and the step that it was at."""
         run = next(iter(self.unfinished(ensemble)), None)
         if run is None or not 0 < run.head <= len(run.plan.steps):

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
 
 
-def already_unfinished(run: RunDocument) -> BusyError:
+def unfinished_run_error(run: RunDocument) -> BusyError:
     """The error for a command that must wait until this run of the ledger has ended."""
     problem = f"run {run.run} by {run.who} is unfinished (step {run.head})"
     return BusyError(problem, place=RUN, remedy=(RESUME, Suggestion("zkprov abort", "ends it instead")))
@@ -57,7 +57,7 @@ class Acceptance:
         else:
             command = shell_command("zkprov abort --ledger-only {}", document.run)
         abort = Suggestion(command, "ends that run first")
-        return BusyError(already_unfinished(document).problem, place=RUN, remedy=abort)
+        return BusyError(unfinished_run_error(document).problem, place=RUN, remedy=abort)
 
     def accept(self, document: RunDocument, ledger: Ledger, only: str) -> RunDocument:
         """The run as it may be continued.
@@ -65,7 +65,7 @@ class Acceptance:
         Raises `BusyError` if `only` names another run, and `BadInput` if the run is forged, or needs a confirmation and gets none.
         """
         if only not in ("", document.run):
-            raise already_unfinished(document)
+            raise unfinished_run_error(document)
         if self._is_protected(ledger):
             self._check_bounds(document)
             return document

@@ -15,7 +15,7 @@ from zkprov.engine.resume.stopped_server import can_start, start_stopped
 from zkprov.engine.run.active_run import PlanRun, RunContext
 from zkprov.engine.run.time_limit import NewLimits
 from zkprov.engine.steps.uncommitted_reconfig import commit_pending, start_joiner
-from zkprov.ensemble.surveys.moved_members import look_where_they_are
+from zkprov.ensemble.surveys.moved_members import survey_at_present_ports
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.suggestion import RESUME
@@ -72,8 +72,8 @@ def repair_leftovers(runner: _Runner, only: str = "", *, aborts: bool = False, t
     """
     ensemble = runner.ensemble
     # the inventory may have the new address of a member that is still at the old one
-    survey = look_where_they_are(ensemble, ensemble.survey())
-    interrupted = runner.journal.step_in_hand(ensemble.inventory.ensemble)
+    survey = survey_at_present_ports(ensemble, ensemble.survey())
+    interrupted = runner.journal.current_step(ensemble.inventory.ensemble)
     if interrupted is None or not touches_hosts:
         return survey
     record, step = interrupted

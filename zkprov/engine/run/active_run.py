@@ -32,7 +32,7 @@ from zkprov.system.tasks import at_once
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
-LOOK_S = 0.3
+SURVEY_EVERY_S = 0.3
 """Time between two surveys while a run waits for the ensemble."""
 
 
@@ -207,7 +207,7 @@ class PlanRun(BaseRun):
             meter.report("waiting for the servers")
             if limit.is_over:
                 return None
-            self.pause(LOOK_S)
+            self.pause(SURVEY_EVERY_S)
 
 
 class ActiveRun(PlanRun):
@@ -228,7 +228,7 @@ class ActiveRun(PlanRun):
         """The servers that this run made voters, and when by the monotonic clock."""
         self.stands = ""
         """The state of the server that is being changed, in words; empty once that server is complete."""
-        self.keeps_what_was_written: list[str] = []
+        self.hosts_to_restart: list[str] = []
         """Hosts that got their former files back after another client had started the server with the new ones."""
 
     def checkpoint(self) -> None:

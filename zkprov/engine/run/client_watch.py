@@ -17,7 +17,7 @@ from zkprov.ensemble.surveys.dependents import look_at_clients
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.inventory.dependents import VARIABLE, Dependent, Watch
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.client_look import ClientLook
+from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.watching import unchecked_clients
 
@@ -47,7 +47,7 @@ class ClientWatch:
     def __init__(self, run: ActiveRun) -> None:
         self._run = run
         self.systems: tuple[Dependent, ...] = ()
-        self.accepted = ClientLook()
+        self.accepted = ClientSurvey()
         self.warnings: list[str] = []
         self.unchecked: list[str] = []
         self.evidence: list[str] = []
@@ -154,7 +154,7 @@ class ClientWatch:
         self._interval = self._interval.until(look_at_clients(self._run.ensemble, self.systems))
         return self._interval
 
-    def _accept(self, reading: ClientLook) -> None:
+    def _accept(self, reading: ClientSurvey) -> None:
         self.accepted = reading
         self._accepted_at = self._run.clock.monotonic()
         self._interval = Interval(reading, reading)

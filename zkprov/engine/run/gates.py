@@ -102,7 +102,7 @@ class GateWaiter:
 
     # One survey
 
-    def look(self, names: Sequence[str] | None = None) -> Survey:
+    def take_survey(self, names: Sequence[str] | None = None) -> Survey:
         """Takes a survey of these servers, or of all, and does not judge it."""
         return self._ensemble.survey(names, clients=False)
 
@@ -148,7 +148,7 @@ class GateWaiter:
         self._kept = None
         if kept is not None and now - kept.ended_at <= KEPT_S:
             return kept.survey, kept.ended_at - kept.survey.took
-        return self.look(), now
+        return self.take_survey(), now
 
     def _note_leaders(self, health: Health) -> None:
         our_leaders = [leader for leader in health.leaders if not leader.stranger]
@@ -168,7 +168,7 @@ class GateWaiter:
         last = self._last_survey
         names = None if last is None else [facts.name for facts in last.servers if facts.up]
         self._survey_began_at = self._clock.monotonic()
-        survey = self.look(names)
+        survey = self.take_survey(names)
         self.allowed_s = allowed_age_s(survey)
         return check_health(survey, Purpose.CHANGE, earlier=last, excused=self.leaving, releases=self.releases)
 

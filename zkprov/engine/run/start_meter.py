@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from zkprov.checks.changes.start_progress import Backlog, Phase, StartProgress
 from zkprov.engine.journal.progress import ProgressMeter
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.text.durations import short_duration
 
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ class StartMeter:
         """The summary for a server that does not serve when the time is over."""
         waited = short_duration(round(self._limit.elapsed_s))
         summary = f"{self._name} does not serve after {waited}"
-        if facts.srvr.outcome in (Outcome.NOT_SERVING, Outcome.TIMEOUT):
+        if facts.srvr.outcome in (FactOutcome.NOT_SERVING, FactOutcome.TIMEOUT):
             return f"{summary}: it is still {self._progress.phase}"
         return f"{summary}: {facts.srvr}"
 

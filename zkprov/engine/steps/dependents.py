@@ -162,7 +162,7 @@ def _ask_command(run: ActiveRun, dependent: Dependent) -> None:
     if ended.late:
         why = f"not finished within {COMMAND_S:g} s"
     elif ended.exit_code:
-        output = ended.said or ended.output
+        output = ended.messages or ended.output
         last_line = output.strip().split("\n")[-1]
         why = f"exit code {ended.exit_code}: {last_line[:MOST_OUTPUT]}"
     else:

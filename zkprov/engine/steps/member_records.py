@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.checks.cluster.newcomers import is_another_disk, ledger_of
-from zkprov.checks.cluster.server_reports import has_list_on_disk
+from zkprov.checks.cluster.server_reports import has_config_on_disk
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import ZkprovError
@@ -69,6 +69,6 @@ def confirm_on_disks(run: ActiveRun, health: Health, live: Members, new: Set[int
         entry = entries.get(server_id)
         if entry is None or server_id in new or entry.confirmed >= live.version:
             continue
-        if facts.disk.value is not None and has_list_on_disk(facts, live):
+        if facts.disk.value is not None and has_config_on_disk(facts, live):
             updates[server_id] = msgspec.structs.replace(entry, confirmed=live.version)
     run.ledger.update_members(updates)

@@ -49,20 +49,20 @@ def send_reconfig(run: ActiveRun, step: Step, want: Server, live: Members) -> No
     await_reconfig(run, step, outcome)
 
 
-def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.Outcome) -> None:
+def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.ReconfigReply) -> None:
     """Waits until the outcome of a reconfig is final. Raises `GateFailed` if ZooKeeper refused it."""
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
         raise signal_error()
     if outcome.answer is reconfig.Answer.UNKNOWN:
-        commit_pending(run, step, run.gates.look())
+        commit_pending(run, step, run.gates.take_survey())
         # ZooKeeper keeps the order of one session: after this write, the lost request is done, or never will be
         run.record_intent(step)
     if outcome.answer is reconfig.Answer.REFUSED:
         raise GateFailed(failed_gate(Gate.RECONFIG, outcome.why, remedy=STATUS))
 
 
-def agreement(live: Members, absent: int = 0) -> str:
+def agreement_text(live: Members, absent: int = 0) -> str:
     """`3 servers agree on config 100000074`. `absent`: how many members do not serve now."""
     count = len(live.servers) - absent
     if count > 1:

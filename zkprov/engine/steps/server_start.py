@@ -20,7 +20,7 @@ from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import manual_step
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.step import Step
 
@@ -77,7 +77,7 @@ def await_follower(run: ActiveRun, host: Host, step: Step, since: float | None =
     """Like `await_serving`, but waits until the joiner follows the leader. Returns the gate's summary."""
 
     def follows() -> GateResult:
-        survey = run.gates.look()
+        survey = run.gates.take_survey()
         gate = joiner_follows(topology_of(survey), step.host, step.server)
         if gate.verdict is Verdict.PASS:
             run.gates.keep(survey)
@@ -97,12 +97,12 @@ def _await_gate(run: ActiveRun, name: str, watch: StartWatch, ask_gate: Callable
             gate = ask_gate()
             if gate.verdict is Verdict.PASS:
                 return gate
-        elif facts.srvr.outcome is Outcome.NOT_SERVING and not is_admin_server_awake:
+        elif facts.srvr.outcome is FactOutcome.NOT_SERVING and not is_admin_server_awake:
             run.ensemble.probes.wake_admin_server(name)
             is_admin_server_awake = True
 
         watch.check(facts, gate)
-        shortest_s = REFUSED_S if facts.srvr.outcome is Outcome.REFUSED else GLANCE_S
+        shortest_s = REFUSED_S if facts.srvr.outcome is FactOutcome.REFUSED else GLANCE_S
         run.pause(watch.limit.pause_s(shortest_s))
 
 
@@ -192,7 +192,7 @@ class StartWatch:
         """The result of `gate`, or of this watch's own, as a failure with this summary and with the cause from the log."""
         host = self._run.ensemble.inventory_host(self._name)
         if gate is None:
-            failed = failed_gate(self.gate, summary, remedy=log_of(host))
+            failed = failed_gate(self.gate, summary, remedy=log_advice(host))
         else:
             failed = msgspec.structs.replace(gate, verdict=Verdict.FAIL, summary=summary)
         if cause is None:
@@ -241,7 +241,7 @@ class ProcessWatch:
             self._next_check = next_question_at(self._clock, began, ALIVE_S)
 
 
-def log_of(host: InventoryHost) -> str:
+def log_advice(host: InventoryHost) -> str:
     """Where to find the log of a server that does not start."""
     if host.has_unit:
         journalctl = shell_command("journalctl -u {}", host.unit)

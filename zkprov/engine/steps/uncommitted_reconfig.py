@@ -16,7 +16,7 @@ from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.incidents.stuck_leader import SHUT_S
 from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig
 from zkprov.engine.journal.event_kinds import Fixing
-from zkprov.engine.run.active_run import LOOK_S, PlanRun
+from zkprov.engine.run.active_run import SURVEY_EVERY_S, PlanRun
 from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.hosts.parts.service import STOP_S
@@ -72,7 +72,7 @@ def commit_pending(run: PlanRun, step: Step, survey: Survey) -> Survey:
 
         if now > limit.deadline:
             raise NotHealthyError(str(pending), place=pending.leader, remedy=SHOW_INCIDENT)
-        run.pause(LOOK_S)
+        run.pause(SURVEY_EVERY_S)
         survey = run.ensemble.survey(clients=False)
 
 
@@ -177,7 +177,7 @@ def _state_of(leader: ServerFacts, pending: PendingReconfig) -> _LeaderState | N
         leader=leader.name,
         epoch=epoch_of(leader),
         zxid=leader.srvr.value.zxid,
-        acknowledging=pending.acknowledge,
-        looking=pending.look,
+        acknowledging=pending.acknowledging,
+        looking=pending.take_survey,
         missing=pending.missing,
     )

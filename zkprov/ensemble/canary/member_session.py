@@ -11,7 +11,7 @@ from kazoo.security import READ_ACL_UNSAFE
 
 from zkprov.connect.dial import Unanswered
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.session import NO_NODE, Session, ZooKeeperError
 
 NODE_EXISTS = -110  # KeeperException.Code
@@ -65,7 +65,7 @@ class MemberSession(Session):
         """
         stat = await self._ask(wire.SetData(folder, data, -1))
         if stat is None:
-            raise Unanswered(Outcome.ABSENT, f"{folder} was deleted")
+            raise Unanswered(FactOutcome.ABSENT, f"{folder} was deleted")
         return int(stat.mzxid)
 
     async def wait_for_mark(self, folder: str, zxid: int) -> None:
@@ -128,7 +128,7 @@ class Member:
     def drop(self, why: Exception) -> None:
         """Close the session after a failure: it cannot be known what became of its requests."""
         self.why = str(why) or "does not answer"
-        if self.only_read and isinstance(why, Unanswered) and why.outcome is Outcome.DENIED:
+        if self.only_read and isinstance(why, Unanswered) and why.outcome is FactOutcome.DENIED:
             self.why += "; it gets the password only if the inventory or --connect lists it"
         if self.session is not None:
             self.session.cut()

@@ -37,7 +37,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.sources import joined_sources
-from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.model.survey.server_settings import leads_without_clients
 from zkprov.observe.session import NO_NODE, ZooKeeperError
 from zkprov.observe.sessions import Loop
@@ -252,7 +252,7 @@ class NumberedWrites:
             async with asyncio.timeout(self._answer_s):
                 await self._create_fence(session)
         except BaseException as error:
-            if isinstance(error, ZooKeeperError) and error.outcome is Outcome.DENIED:
+            if isinstance(error, ZooKeeperError) and error.outcome is FactOutcome.DENIED:
                 self.problem = f"{CANARY}: zkprov may not write there; use -i, or set ZKPROV_SUPER_PASSWORD"
             session.cut()
             raise

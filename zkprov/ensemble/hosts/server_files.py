@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.gates.rendered_config import Violation, check_rendered_files, joiner_list
+from zkprov.checks.gates.rendered_config import Violation, check_rendered_files, joiner_config
 from zkprov.inventory.sasl_users import jaas_of
 from zkprov.inventory.super_user import super_settings
 from zkprov.model.cluster.members import Members
@@ -35,7 +35,7 @@ class _Wanted(NamedTuple):
 
 def render_joiner(ensemble: Ensemble, name: str, server: Server, live: Members, release: str) -> dict[str, str]:
     """The joiner's files (R1, R5, R10). Raises `BadInput` if a template breaks a rule."""
-    return _render(ensemble, name, _Wanted(server, joiner_list(live, server), release, is_joiner=True))
+    return _render(ensemble, name, _Wanted(server, joiner_config(live, server), release, is_joiner=True))
 
 
 def render_first_server(ensemble: Ensemble, name: str, server: Server, release: str) -> dict[str, str]:

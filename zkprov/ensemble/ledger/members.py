@@ -7,7 +7,7 @@ import contextlib
 import msgspec
 
 from zkprov.checks.cluster.newcomers import disks_of, is_another_disk, ledger_of, newcomers_in
-from zkprov.checks.cluster.server_reports import has_list_on_disk
+from zkprov.checks.cluster.server_reports import has_config_on_disk
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
@@ -80,7 +80,7 @@ def _update_entries(ledger: Ledger, topology: Topology, live: Members, season_s:
         new_entry = LedgerMember(
             since_ms=0,
             disk=disk or "",
-            confirmed=live.version if has_list_on_disk(facts, live) else 0,
+            confirmed=live.version if has_config_on_disk(facts, live) else 0,
             seasoned=entry is None and voter in seasoned,
             season_s=season_s,
         )
@@ -89,7 +89,7 @@ def _update_entries(ledger: Ledger, topology: Topology, live: Members, season_s:
 
 def _has_configuration_on_disk(topology: Topology, server_id: int, live: Members) -> bool:
     facts = topology.member(server_id)
-    return facts is not None and has_list_on_disk(facts, live)
+    return facts is not None and has_config_on_disk(facts, live)
 
 
 def has_unrecorded_voter(topology: Topology) -> bool:

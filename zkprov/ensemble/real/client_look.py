@@ -13,8 +13,8 @@ from zkprov.ensemble.servers import MARGIN_S
 from zkprov.ensemble.view import EnsembleView
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import Dependent, DependentState
-from zkprov.model.survey.client_look import ClientLook, Connected
-from zkprov.model.survey.facts import IN_WORDS, ClientSession, Fact, Mode, Outcome, ServerFacts
+from zkprov.model.survey.client_look import ClientSurvey, Connected
+from zkprov.model.survey.facts import IN_WORDS, ClientSession, Fact, FactOutcome, Mode, ServerFacts
 from zkprov.observe.connections import is_of_all_ports, list_sessions
 from zkprov.observe.dependents import MOST_IN_RUN, read_state
 from zkprov.observe.four_letter_words import parse_mntr
@@ -22,7 +22,7 @@ from zkprov.observe.four_letter_words import parse_mntr
 EXPIRED = "zk_stale_sessions_expired"
 """In `mntr`: how many sessions the server has expired since its start."""
 LOCAL = "zk_local_sessions"
-WITHOUT_CLIENTS = (Outcome.REFUSED, Outcome.NOT_SERVING)
+WITHOUT_CLIENTS = (FactOutcome.REFUSED, FactOutcome.NOT_SERVING)
 ALLOW_CONS = "add cons to 4lw.commands.whitelist, or enable the AdminServer"
 SERVERS_TRIED = 2
 """If a system cannot be read on one member, zkprov tries another one."""
@@ -33,7 +33,7 @@ TIMES = 5
 def reading_order(topology: Topology) -> list[HostPort]:
     """The members that opened a session in the survey. The leader comes last, because it has the most work."""
     # 3.4 has no znode with the configuration
-    readable = [facts for facts in topology.members if facts.config.outcome in (Outcome.OK, Outcome.ABSENT)]
+    readable = [facts for facts in topology.members if facts.config.outcome in (FactOutcome.OK, FactOutcome.ABSENT)]
     readable.sort(key=_reports_leader)
     return [facts.client for facts in readable if facts.client is not None]
 
@@ -42,14 +42,16 @@ def _reports_leader(server: ServerFacts) -> bool:
     return server.srvr.value is not None and server.srvr.value.mode is Mode.LEADER
 
 
-def look_over_network(ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+def read_clients_over_network(
+    ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]
+) -> ClientSurvey:
     """See `Servers.look_at_clients`."""
     rounds = SERVERS_TRIED * len(dependents) + 2
     limit_s = rounds * (TIMES * ensemble.timeout_s + MORE_S) + MARGIN_S
     return ensemble.sessions.run(_read_clients(ensemble, topology, dependents), limit_s)
 
 
-async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]) -> ClientLook:
+async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]) -> ClientSurvey:
     # znodes first: a member that registers in between then has a listed session
     places = reading_order(topology)
     systems = tuple([(dependent, await _read_system(ensemble, places, dependent)) for dependent in dependents])
@@ -70,7 +72,7 @@ async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: 
     serving = [facts for facts in topology.members if facts.serving]
     # If there are local sessions, zkprov's own sessions for reading are among them.
     has_local_sessions = any(_number(values, LOCAL) for values in metrics.values())
-    return ClientLook(
+    return ClientSurvey(
         sessions=_connected_clients(answers, own_ids=ensemble.clients.own_session_ids()),
         unlisted={name: why for name, answer in answers.items() if (why := _why_unlisted(answer))},
         one_port=frozenset(server.name for server in servers if _lacks_a_port(server, answers[server.name])),
@@ -98,7 +100,7 @@ def _connected_clients(
 
 def _may_have_clients(topology: Topology) -> list[ServerFacts]:
     """A member that refused connections in the survey may have started since. A silent one would delay each read."""
-    members = [facts for facts in topology.members if facts.serving or facts.srvr.outcome is not Outcome.TIMEOUT]
+    members = [facts for facts in topology.members if facts.serving or facts.srvr.outcome is not FactOutcome.TIMEOUT]
     others = topology.with_standing(ServerStanding.JOINER, ServerStanding.ROGUE)
     return [*members, *(facts for facts in others if facts.serving)]
 
@@ -107,7 +109,7 @@ def _why_unlisted(answer: Fact[tuple[ClientSession, ...]]) -> str:
     """Empty if the server has listed its sessions, or has none."""
     if answer.value is not None or answer.outcome in WITHOUT_CLIENTS:
         return ""
-    return ALLOW_CONS if answer.outcome is Outcome.CLOSED else f"cons: {IN_WORDS[answer.outcome]}"
+    return ALLOW_CONS if answer.outcome is FactOutcome.CLOSED else f"cons: {IN_WORDS[answer.outcome]}"
 
 
 def _lacks_a_port(server: ServerFacts, answer: Fact[tuple[ClientSession, ...]]) -> bool:

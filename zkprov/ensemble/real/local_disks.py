@@ -45,8 +45,8 @@ class LocalDisks:
         self._established: set[tuple[str, int, str, int]] = set()
         self._read_at = float("-inf")
 
-    def of_look(self) -> LocalLook:
-        return LocalLook(self)
+    def new_reader(self) -> LocalDiskReader:
+        return LocalDiskReader(self)
 
     def peers(self, host: InventoryHost) -> tuple[Peer, ...]:
         """The servers that are connected to this one, or were `AGAIN_S` ago."""
@@ -60,7 +60,7 @@ class LocalDisks:
         return tuple(Peer(*peer) for peer in connected(own, self._established))
 
 
-class LocalLook:
+class LocalDiskReader:
     """Reads disks for one survey. All its reads share one list of processes."""
 
     def __init__(self, disks: LocalDisks) -> None:
@@ -129,9 +129,9 @@ def _is_zoo_cfg_newer(host: InventoryHost, process: ServerProcess | None) -> boo
 
 
 def _last_failed_write(host: InventoryHost) -> FailedWrite | None:
-    from zkprov.remote.files.disk_space import unwritten
+    from zkprov.remote.files.disk_space import last_failed_write
 
-    failure = unwritten(host.log_dir, time.time())
+    failure = last_failed_write(host.log_dir, time.time())
     return FailedWrite(*failure) if failure else None
 
 
@@ -150,14 +150,14 @@ def _facts_of(server: ServerProcess) -> ProcessFacts:
 
 def _read_disk_space(host: InventoryHost, disk: Disk) -> tuple[DiskSpace, ...]:
     """The disk space for dataDir and dataLogDir, as its zoo.cfg names them."""
-    from zkprov.remote.files.disk_space import room_at
+    from zkprov.remote.files.disk_space import disk_space_at
 
     data = disk.settings.get("dataDir") or host.data_dir
     # The inventory counts only if zoo.cfg names no dataDir.
     default_logs = data if disk.settings.get("dataDir") else host.data_log_dir
     logs = disk.settings.get("dataLogDir") or default_logs or data
     folders = dict.fromkeys(str(Path(host.zoo_cfg_dir) / folder) for folder in (data, logs))
-    return tuple(DiskSpace(path, *space) for path in folders if (space := room_at(path)) is not None)
+    return tuple(DiskSpace(path, *space) for path in folders if (space := disk_space_at(path)) is not None)
 
 
 def _is_written_by_server(host: InventoryHost, disk: Disk) -> bool:

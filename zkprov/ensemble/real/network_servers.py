@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from zkprov.model.cluster.server import HostPort
     from zkprov.model.inventory.dependents import Dependent
     from zkprov.model.inventory.kafka import BrokerAccess, KafkaCluster
-    from zkprov.model.survey.client_look import ClientLook
+    from zkprov.model.survey.client_look import ClientSurvey
     from zkprov.model.survey.facts import Fact, Survey
     from zkprov.observe.dependents import Found
     from zkprov.observe.session import Session
@@ -123,10 +123,10 @@ class NetworkServers:
 
     def look_at_clients(
         self, ensemble: EnsembleView, topology: Topology, dependents: Sequence[Dependent]
-    ) -> ClientLook:
-        from zkprov.ensemble.real.client_look import look_over_network
+    ) -> ClientSurvey:
+        from zkprov.ensemble.real.client_look import read_clients_over_network
 
-        return look_over_network(ensemble, topology, dependents)
+        return read_clients_over_network(ensemble, topology, dependents)
 
     def ask_kafka(
         self, ensemble: EnsembleView, dependent: Dependent, access: BrokerAccess, hosts: Set[str]

@@ -10,7 +10,7 @@ from zkprov.hosts.local import releases as local_releases
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.start_facts import Obstacle, StartChange, StartFacts, StartPart
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.next_start import SOURCE, read_next_start
 
 if TYPE_CHECKING:
@@ -29,9 +29,9 @@ def read_start(
     try:
         software = _local_software(host, change.release)
     except NotHealthyError as error:
-        return Fact(SOURCE, Outcome.OK, StartFacts((Obstacle(StartPart.JARS, error.problem),)))
+        return Fact(SOURCE, FactOutcome.OK, StartFacts((Obstacle(StartPart.JARS, error.problem),)))
     except OSError as error:
-        return Fact(SOURCE, Outcome.DENIED, detail=f"{error.filename}: {error.strerror}")
+        return Fact(SOURCE, FactOutcome.DENIED, detail=f"{error.filename}: {error.strerror}")
     return read_next_start(host, connections, change, software=software)
 
 

@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, TypeVar
 from zkprov.connect.names import addresses_of, resolve
 from zkprov.debug_log import Exchange
 from zkprov.ensemble.machines import DiskReader, PlaySettings, PortsToTry, over_ssh, why_inaccessible
-from zkprov.ensemble.real.local_disks import LocalDisks, LocalLook
+from zkprov.ensemble.real.local_disks import LocalDiskReader, LocalDisks
 from zkprov.hosts.own_files import own_files_digest
 from zkprov.limited_read import open_file
 from zkprov.model.errors import UnreachableError
-from zkprov.model.survey.facts import Fact, Outcome, Reach
+from zkprov.model.survey.facts import Fact, FactOutcome, Reach
 from zkprov.system.state_folder import default_path
 from zkprov.system.tasks import THREADS, at_once
 
@@ -125,13 +125,13 @@ class RealMachines:
     # -- files and processes of hosts
 
     def disk_reader(self) -> DiskReader:
-        return partial(self._read_disk, self._local_disks.of_look())
+        return partial(self._read_disk, self._local_disks.new_reader())
 
-    def _read_disk(self, local: LocalLook, host: InventoryHost) -> Fact[Disk]:
+    def _read_disk(self, local: LocalDiskReader, host: InventoryHost) -> Fact[Disk]:
         if host.is_local:
             return local.read(host)
         if not over_ssh(host):
-            return Fact("disk", Outcome.NOT_ASKED, detail=why_inaccessible(host))
+            return Fact("disk", FactOutcome.NOT_ASKED, detail=why_inaccessible(host))
         from zkprov.observe.host.remote import read_remote
 
         return read_remote(self.connections, host)
@@ -142,13 +142,13 @@ class RealMachines:
         return read_start(host, lambda: self.connections, playbooks, change)
 
     def stores(self, host: InventoryHost) -> Stores:
-        from zkprov.observe.host.key_stores import wished_stores
+        from zkprov.observe.host.key_stores import inventory_stores
 
         if host.is_local:
-            return wished_stores(host)
-        from zkprov.observe.host.remote import look_remote
+            return inventory_stores(host)
+        from zkprov.observe.host.remote import read_remote_host
 
-        return look_remote(self.connections, host).stores
+        return read_remote_host(self.connections, host).stores
 
     def installed(self, hosts: Sequence[InventoryHost], seal: Seal) -> dict[str, Fact[Installed]]:
         return _on_all(hosts, partial(self._read_installed, seal=seal))

@@ -11,7 +11,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.real.client_look import TIMES, reading_order
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import PRESETS, VARIABLE, Dependent, Watch
-from zkprov.model.survey.client_look import ClientLook
+from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Fact, Survey
 from zkprov.observe.dependents import Found
 
@@ -48,7 +48,7 @@ def _search_tree(ensemble: Ensemble) -> Found:
     return Found(gaps=(f"systems such as Kafka were not looked for: {why}",))
 
 
-def look_at_clients(ensemble: Ensemble, dependents: Sequence[Dependent]) -> ClientLook:
+def look_at_clients(ensemble: Ensemble, dependents: Sequence[Dependent]) -> ClientSurvey:
     """Asks the servers that the last survey has shown. Never raises for what a server does."""
     topology = topology_of(ensemble.surveys.last or ensemble.survey(clients=False))
     return ensemble.servers.look_at_clients(ensemble, topology, dependents)

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
 
 
-def look_where_it_is(ensemble: Ensemble, plan: Plan, live: Members) -> None:
+def locate_moved_members(ensemble: Ensemble, plan: Plan, live: Members) -> None:
     """Survey each moved member at its address in `live`. The inventory already has the new address."""
     for moved in plan.moved:
         present = live.get(moved.server.id)
@@ -21,7 +21,7 @@ def look_where_it_is(ensemble: Ensemble, plan: Plan, live: Members) -> None:
         ensemble.hosts.places[moved.host] = moved.server if is_at_former_address else moved.to
 
 
-def look_where_they_are(ensemble: Ensemble, survey: Survey) -> Survey:
+def survey_at_present_ports(ensemble: Ensemble, survey: Survey) -> Survey:
     """Survey each member at the client port on which it still serves, if the inventory already has another one.
 
     This happens while a group of members is moved, one at a time. Returns `survey` itself if there is no such member.

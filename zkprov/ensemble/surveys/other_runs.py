@@ -13,7 +13,7 @@ from zkprov.system.waiting import Deadline
 T = TypeVar("T")
 
 EVERY_S = 1.0
-LOOKS = 3
+MOST_RETRIES = 3
 """How often a plan is made again although no other run is seen: one may have ended just now, or be electing."""
 
 
@@ -31,7 +31,7 @@ def plan_between_runs(
     wait()
     attempt = plan()
     retries = 0
-    while refused(attempt) and retries < LOOKS:
+    while refused(attempt) and retries < MOST_RETRIES:
         retries = 0 if wait() else retries + 1
         sleep(clock, EVERY_S)
         attempt = plan()

@@ -12,7 +12,7 @@ from zkprov.checks.verdict import Purpose, Verdict, first_stop
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.logged_gates import log_gates
 from zkprov.ensemble.surveys.next_digest import cause_digest
-from zkprov.ensemble.write.write_session import writer
+from zkprov.ensemble.write.write_session import open_ledger
 from zkprov.model.errors import NotAllowed
 from zkprov.model.survey.facts import Survey
 from zkprov.system.clock import sleep
@@ -55,7 +55,7 @@ def _survey_with_present_time(ensemble: Ensemble) -> Survey:
     if recorded is None or all(member.seasoned for member in recorded.members.values()):
         return survey
 
-    with contextlib.suppress(NotAllowed), writer(ensemble) as ledger:
+    with contextlib.suppress(NotAllowed), open_ledger(ensemble) as ledger:
         ledger.now_ms()
     return ensemble.survey()
 

@@ -67,7 +67,7 @@ REJECTION_BY_ERROR_NAME = {
 }
 
 
-class Outcome(msgspec.Struct, frozen=True):
+class ReconfigReply(msgspec.Struct, frozen=True):
     """What became of a reconfig. `why` is for the operator. `rejection` is set if ZooKeeper refused."""
 
     answer: Answer
@@ -119,19 +119,21 @@ class Reconfigurer:
 
     def join(
         self, server: Server, live: Members, *, seat: Seat | None = None, patience_s: float = PATIENCE_S
-    ) -> Outcome:
+    ) -> ReconfigReply:
         """Add `server` to the configuration `live`, or change its role, address or `seat` there."""
         if live.hierarchical or server.client is None:
             return self.replace(live, live.with_server(server, seat), server.id, patience_s=patience_s)
         return self._send_and_log(_Request(live.version, joining=server.line), patience_s)
 
-    def leave(self, server_id: int, live: Members) -> Outcome:
+    def leave(self, server_id: int, live: Members) -> ReconfigReply:
         """Remove a server from the configuration `live`."""
         if live.hierarchical:
             return self.replace(live, live.without(server_id), server_id)
         return self._send_and_log(_Request(live.version, leaving=str(server_id)), PATIENCE_S)
 
-    def replace(self, before: Members, after: Members, server_id: int, *, patience_s: float = PATIENCE_S) -> Outcome:
+    def replace(
+        self, before: Members, after: Members, server_id: int, *, patience_s: float = PATIENCE_S
+    ) -> ReconfigReply:
         """Send a complete configuration, in which only one server, its group and its weight differ (R3).
 
         ZooKeeper refuses incremental changes of a configuration with groups, and of a server without a client part
@@ -156,7 +158,7 @@ class Reconfigurer:
             return ReconfigBlocker(reply.why, reply.rejection)
         return find_acl_blocker(self._client)
 
-    def _send_and_log(self, request: _Request, patience_s: float) -> Outcome:
+    def _send_and_log(self, request: _Request, patience_s: float) -> ReconfigReply:
         shown = Shown.ALWAYS if request.is_rights_test else Shown.TWICE
         with Exchange("leader", request.describe(), shown) as logged:
             reply = _send(self._client, request, patience_s, self._stop, self._clock)
@@ -192,7 +194,7 @@ def _check_changes_only(server_id: int, before: Members, after: Members) -> None
 
 def _send(
     client: KazooClient, request: _Request, patience_s: float, stop: threading.Event | None, clock: Clock
-) -> Outcome:
+) -> ReconfigReply:
     from kazoo.exceptions import KazooException
 
     if request.from_config <= 0:
@@ -202,26 +204,26 @@ def _send(
         pending = client.reconfig_async(request.joining, request.leaving, request.complete, request.from_config)
         deadline = Deadline(patience_s, clock)
         if not wait_until(pending.ready, deadline, every_s=POLL_S, pause=pending.wait, stop=stop):
-            return Outcome(Answer.UNKNOWN, "no answer yet")
+            return ReconfigReply(Answer.UNKNOWN, "no answer yet")
         pending.get(block=False)
     except lost_connection_errors() as error:
-        return Outcome(Answer.UNKNOWN, type(error).__name__)
+        return ReconfigReply(Answer.UNKNOWN, type(error).__name__)
     except KazooException as error:
         return _refused_with(type(error).__name__)
     except RuntimeError as error:
         return _refused_with_unknown_code(error)
-    return Outcome(Answer.APPLIED)
+    return ReconfigReply(Answer.APPLIED)
 
 
-def _refused_with(error_name: str) -> Outcome:
+def _refused_with(error_name: str) -> ReconfigReply:
     rejection = REJECTION_BY_ERROR_NAME.get(error_name, Rejection.OTHER)
-    return Outcome(Answer.REFUSED, f"{rejection.value} ({error_name})", rejection)
+    return ReconfigReply(Answer.REFUSED, f"{rejection.value} ({error_name})", rejection)
 
 
-def _refused_with_unknown_code(error: RuntimeError) -> Outcome:
+def _refused_with_unknown_code(error: RuntimeError) -> ReconfigReply:
     if str(RECONFIG_DISABLED_CODE) in str(error):
-        return Outcome(Answer.REFUSED, Rejection.DISABLED.value, Rejection.DISABLED)
-    return Outcome(Answer.REFUSED, f"{Rejection.OTHER.value}: {error}", Rejection.OTHER)
+        return ReconfigReply(Answer.REFUSED, Rejection.DISABLED.value, Rejection.DISABLED)
+    return ReconfigReply(Answer.REFUSED, f"{Rejection.OTHER.value}: {error}", Rejection.OTHER)
 
 
 # TRANSITION: everything from here to the end of the file. Use `Reconfigurer`, `find_acl_blocker` and `Rejection`.
@@ -240,7 +242,7 @@ def join(
     patience_s: float = PATIENCE_S,
     stop: threading.Event | None = None,
     clock: Clock = SYSTEM_CLOCK,
-) -> Outcome:
+) -> ReconfigReply:
     return Reconfigurer(client, stop, clock).join(want, live, seat=seat, patience_s=patience_s)
 
 
@@ -251,11 +253,11 @@ def leave(
     *,
     stop: threading.Event | None = None,
     clock: Clock = SYSTEM_CLOCK,
-) -> Outcome:
+) -> ReconfigReply:
     return Reconfigurer(client, stop, clock).leave(server_id, live)
 
 
-def replace(client: KazooClient, before: Members, after: Members, about: int) -> Outcome:
+def replace(client: KazooClient, before: Members, after: Members, about: int) -> ReconfigReply:
     return Reconfigurer(client).replace(before, after, about)
 
 

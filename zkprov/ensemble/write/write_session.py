@@ -38,7 +38,7 @@ def acting_session(
 
 
 @contextlib.contextmanager
-def writer(ensemble: Ensemble) -> Iterator[Ledger]:
+def open_ledger(ensemble: Ensemble) -> Iterator[Ledger]:
     """The ledger, over a session of its own. Its ACLs stay as they are."""
     with acting_session(ensemble) as client:
         yield Ledger.of(ensemble, client)
@@ -47,6 +47,6 @@ def writer(ensemble: Ensemble) -> Iterator[Ledger]:
 @contextlib.contextmanager
 def ledger_writer(ensemble: Ensemble) -> Iterator[Ledger]:
     """The ledger, for commands that write one entry. Its ACLs are corrected first."""
-    with writer(ensemble) as ledger:
+    with open_ledger(ensemble) as ledger:
         ledger.close_to_others(ensemble.credentials.identities)
         yield ledger

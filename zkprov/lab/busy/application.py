@@ -28,8 +28,8 @@ from zkprov.lab.busy.record import (
     LOCK,
     SHORTEST_PAUSE_S,
     Acknowledged,
-    Found,
     Loss,
+    ObservedZnode,
     Pause,
     Record,
     lost_writes,
@@ -83,15 +83,15 @@ def path_of_client(number: int) -> str:
     return f"{app_path(number)}/clients/client-{number:04}"
 
 
-async def read_znode(client: Client, path: str) -> Found:
+async def read_znode(client: Client, path: str) -> ObservedZnode:
     """What the server of `client` has at `path`."""
     try:
         children, stat = await client.ask(wire.GetChildren2(path, None))
     except Rejected as error:
         if error.code == NO_NODE:
-            return Found()
+            return ObservedZnode()
         raise
-    return Found(stat.version, stat.cversion, children)
+    return ObservedZnode(stat.version, stat.cversion, children)
 
 
 class Application:
@@ -189,7 +189,7 @@ class Application:
         ours.deleting = ""
         if self._lock not in znode.children:
             self._lock = ""
-        if znode == Found():
+        if znode == ObservedZnode():
             await client.ensure(ours.path)
 
     async def _write(self, client: Client, request: Any) -> Any:

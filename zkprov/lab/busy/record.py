@@ -33,7 +33,7 @@ class Acknowledged(msgspec.Struct):
     deleting: str = ""
 
 
-class Found(msgspec.Struct, frozen=True):
+class ObservedZnode(msgspec.Struct, frozen=True):
     """What a server has of a client's znode. The defaults stand for a znode that does not exist."""
 
     version: int = 0
@@ -96,7 +96,7 @@ def sequence_of(name: str) -> int:
     return int(name[-_SEQUENCE_DIGITS:])
 
 
-def lost_writes(acknowledged: Acknowledged, znode: Found, *, still_writing: bool = False) -> int:
+def lost_writes(acknowledged: Acknowledged, znode: ObservedZnode, *, still_writing: bool = False) -> int:
     """How many acknowledged writes are missing in `znode`.
 
     `still_writing`: the client may have written after `acknowledged`. Then only the counters can be compared.

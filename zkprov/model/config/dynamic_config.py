@@ -44,7 +44,7 @@ class _InvalidValue(ValueError):
         super().__init__(public_text(why))
 
 
-def is_list_key(key: str) -> bool:
+def is_member_key(key: str) -> bool:
     """Whether `key` starts a `server`, `group` or `weight` line, in a dynamic file or in zoo.cfg."""
     return key.startswith(("server.", "group", "weight"))
 
@@ -85,7 +85,7 @@ def parse_members(text: str, place: str, version: int | None = None) -> Members:
 
     Raises BadInput (with place:line) for what ZooKeeper refuses, for a configuration without
     servers, and for a repeated key. Java uses the last of two equal keys, so a running server may
-    have an edited file with repeated keys: `read_list` accepts it.
+    have an edited file with repeated keys: `read_members` accepts it.
     """
     lines = scan(text, place)
     for earlier, later in given_twice(lines):
@@ -94,13 +94,13 @@ def parse_members(text: str, place: str, version: int | None = None) -> Members:
             place=f"{place}:{later.number}",
             remedy="Keep the correct line; ZooKeeper uses the last one.",
         )
-    members = read_list(lines, place, version)
+    members = read_members(lines, place, version)
     if not members.servers:
         raise BadInput("no server line", place=place, remedy="A member list has at least one `server.N=` line.")
     return members
 
 
-def read_list(
+def read_members(
     lines: Sequence[PropertyLine], place: str, version: int | None = None, *, others: bool = False
 ) -> Members:
     """Like `parse_members`, for lines that are already scanned.
@@ -109,7 +109,7 @@ def read_list(
     whether other keys may stand between, as in a static zoo.cfg.
     """
     by_key = last_wins(lines)
-    SERVER_LINES.check(sum(map(is_list_key, by_key)), place)
+    SERVER_LINES.check(sum(map(is_member_key, by_key)), place)
 
     servers: list[Server] = []
     server_lines: _Lines = {}

@@ -114,7 +114,7 @@ def masked(text: str, mask: Callable[[str], str], place: str = NAME) -> str:
     return printed({name: tuple(map(hidden, entries)) for name, entries in sections_of(text, place).items()})
 
 
-def unfit(password: str) -> str:
+def why_unusable(password: str) -> str:
     """Why a password cannot be used in this file or with DIGEST-MD5; empty if it can.
 
     Never repeats it.

@@ -13,7 +13,7 @@ from collections.abc import Callable
 import msgspec
 
 from zkprov.model.cluster.members import Members
-from zkprov.model.config.dynamic_config import is_list_key, read_list
+from zkprov.model.config.dynamic_config import is_member_key, read_members
 from zkprov.model.config.java_properties import (
     PropertyLine,
     entry,
@@ -85,7 +85,7 @@ class ZooCfg(msgspec.Struct, frozen=True):
     @property
     def settings(self) -> dict[str, str]:
         """Key → value as ZooKeeper reads them, without `server`, `group` and `weight` lines."""
-        return {key: trimmed(line.value) for key, line in last_wins(self.lines).items() if not is_list_key(key)}
+        return {key: trimmed(line.value) for key, line in last_wins(self.lines).items() if not is_member_key(key)}
 
     @property
     def public_settings(self) -> dict[str, str]:
@@ -100,12 +100,12 @@ class ZooCfg(msgspec.Struct, frozen=True):
     @property
     def list_line(self) -> int | None:
         """Line number of the first `server`, `group` or `weight` line in the file."""
-        return next((line.number for line in self.lines if line.key and is_list_key(line.key)), None)
+        return next((line.number for line in self.lines if line.key and is_member_key(line.key)), None)
 
     @property
     def twice(self) -> tuple[str, ...]:
         """Notes on repeated `server`, `group` and `weight` lines, of which ZooKeeper uses the last."""
-        return notes_of_twice([line for line in self.lines if line.key and is_list_key(line.key)], self.place)
+        return notes_of_twice([line for line in self.lines if line.key and is_member_key(line.key)], self.place)
 
     def line_of(self, key: str) -> int | None:
         """Number of the line that counts for `key`."""
@@ -162,7 +162,7 @@ def parse_zoo_cfg(text: str, place: str) -> ZooCfg:
             place=f"{place}:{cfg.list_line}",
             remedy="Remove the server, group and weight lines here: a running server keeps the dynamic file.",
         )
-    return msgspec.structs.replace(cfg, static=read_list(cfg.lines, place, others=True))
+    return msgspec.structs.replace(cfg, static=read_members(cfg.lines, place, others=True))
 
 
 def scan_zoo_cfg(text: str, place: str) -> ZooCfg:
@@ -180,7 +180,7 @@ def why_not_settable(key: str, value: str = "") -> str:
     """
     if value and RULES.get(key) == value.strip().lower():
         return ""
-    if is_list_key(key) or key in ("version", "dynamicConfigFile"):
+    if is_member_key(key) or key in ("version", "dynamicConfigFile"):
         return "R10: the members are never a setting"
     return _RULED.get(key, "")
 

@@ -22,7 +22,7 @@ def run_in_fence(text: str) -> str:
     return match[1] if match else ""
 
 
-class ListOnDisk(msgspec.Struct, frozen=True):
+class ConfigOnDisk(msgspec.Struct, frozen=True):
     """A configuration found in a file. `source` names file and line, such as `zk1/zoo.cfg:9`.
 
     `written`: the configuration as the file has it, if `members` has a corrected address for the
@@ -163,8 +163,8 @@ class Disk(msgspec.Struct, frozen=True):
 
     my_id: int | None
     settings: dict[str, str]
-    acting: ListOnDisk | None = None
-    next: ListOnDisk | None = None
+    acting: ConfigOnDisk | None = None
+    next: ConfigOnDisk | None = None
     has_data: bool = False
     initialize: bool = False
     active: bool | None = None

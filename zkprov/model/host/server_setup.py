@@ -6,7 +6,7 @@ import msgspec
 
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.disclosure import Withheld
-from zkprov.model.host.disk_facts import ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk
 
 
 class Supervised(msgspec.Struct, frozen=True):
@@ -52,7 +52,7 @@ class ServerSetup(msgspec.Struct, frozen=True):
     same: tuple[str, ...] = ()
     settings: dict[str, str] = {}
     flags: dict[str, str] = {}
-    acting: ListOnDisk | None = None
+    acting: ConfigOnDisk | None = None
     problem: str = ""
     contained: bool = False
     my_id: int | None = None

@@ -171,7 +171,7 @@ def name_of(made_at: float, run: str) -> str:
     return f"{datetime.fromtimestamp(made_at, UTC):%Y%m%dT%H%M%SZ}-{run}"
 
 
-def readable(format_number: int, place: str) -> None:
+def check_format(format_number: int, place: str) -> None:
     """Raises BadInput if this zkprov is too old to read a backup in this format."""
     if format_number > 1:
         what = f"its format is {format_number}, but this version of zkprov reads only 1"

@@ -95,7 +95,7 @@ class DeadLetter(msgspec.Struct, frozen=True, gc=False):
     last: bytes | None
 
 
-class Outcome(msgspec.Struct, frozen=True, gc=False):
+class ReplayOutcome(msgspec.Struct, frozen=True, gc=False):
     """What became of a stranded write.
 
     `said`: the reason of a conflict

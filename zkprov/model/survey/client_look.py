@@ -20,7 +20,7 @@ class Connected(msgspec.Struct, frozen=True):
         return self.host, self.timeout_s
 
 
-class ClientLook(msgspec.Struct, frozen=True):
+class ClientSurvey(msgspec.Struct, frozen=True):
     """`sessions`: id → connection, without zkprov's own sessions.
 
     `unlisted`: server → why its sessions are unknown

@@ -28,7 +28,7 @@ CONNECTED = "connected to "
 """Begins an entry of `known_as` for a server that was found by its connection to the server named there."""
 
 
-class Outcome(StrEnum):
+class FactOutcome(StrEnum):
     """The outcome of a question."""
 
     OK = "ok"
@@ -46,18 +46,18 @@ class Outcome(StrEnum):
 
 
 IN_WORDS = {
-    Outcome.OK: "answered",
-    Outcome.NOT_ASKED: "not asked",
-    Outcome.REFUSED: "connection refused",
-    Outcome.TIMEOUT: "no answer in time",
-    Outcome.CLOSED: "not enabled on the server",
-    Outcome.NOT_SERVING: "not serving",
-    Outcome.DENIED: "access denied",
-    Outcome.ABSENT: "does not exist",
-    Outcome.JUNK: "not an answer of ZooKeeper",
-    Outcome.ANOTHERS: "another server's answer",
-    Outcome.TRUNCATED: "incomplete answer",
-    Outcome.TOO_LARGE: "answer too large",
+    FactOutcome.OK: "answered",
+    FactOutcome.NOT_ASKED: "not asked",
+    FactOutcome.REFUSED: "connection refused",
+    FactOutcome.TIMEOUT: "no answer in time",
+    FactOutcome.CLOSED: "not enabled on the server",
+    FactOutcome.NOT_SERVING: "not serving",
+    FactOutcome.DENIED: "access denied",
+    FactOutcome.ABSENT: "does not exist",
+    FactOutcome.JUNK: "not an answer of ZooKeeper",
+    FactOutcome.ANOTHERS: "another server's answer",
+    FactOutcome.TRUNCATED: "incomplete answer",
+    FactOutcome.TOO_LARGE: "answer too large",
 }
 """Why a fact has no value, if it has no detail."""
 
@@ -70,14 +70,14 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
     """
 
     source: str
-    outcome: Outcome = Outcome.NOT_ASKED
+    outcome: FactOutcome = FactOutcome.NOT_ASKED
     value: T | None = None
     at: float = 0.0
     detail: str = ""
     asked: float = 0.0
 
     def __post_init__(self) -> None:
-        if (self.outcome is Outcome.OK) != (self.value is not None):
+        if (self.outcome is FactOutcome.OK) != (self.value is not None):
             raise ValueError(f"fact {self.source}: a value goes with outcome ok, and only with it ({self.outcome})")
 
     @property
@@ -92,18 +92,18 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
 
     def __str__(self) -> str:
         """The source, and why there is no value, such as `connection refused at 10.0.0.1:2181`."""
-        if self.outcome is Outcome.OK:
+        if self.outcome is FactOutcome.OK:
             return self.source
         question = self.question
         at = self.place
         why = self.detail or IN_WORDS[self.outcome]
-        if question == "disk" and why == IN_WORDS[Outcome.NOT_ASKED]:
+        if question == "disk" and why == IN_WORDS[FactOutcome.NOT_ASKED]:
             return "disk: not read"
         if question == "srvr":
             host = at.rpartition(":")[0]
             if not at or host in why:  # the address is not repeated
                 return why
-            return f"{why} ({at})" if self.outcome is Outcome.NOT_SERVING else f"{why} at {at}"
+            return f"{why} ({at})" if self.outcome is FactOutcome.NOT_SERVING else f"{why} at {at}"
         # a disk is named by its host, which the message names already
         return f"{question} at {at}: {why}" if ":" in at else f"{question}: {why}"
 
@@ -309,13 +309,13 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         return (
             self.srvr.value is not None
             or self.config.value is not None
-            or self.identity.outcome in (Outcome.OK, Outcome.ABSENT)
+            or self.identity.outcome in (FactOutcome.OK, FactOutcome.ABSENT)
         )
 
     @cached_property
     def up(self) -> bool:
         """Whether a ZooKeeper server runs there, serving clients or not."""
-        answered = {Outcome.OK, Outcome.NOT_SERVING, Outcome.CLOSED}
+        answered = {FactOutcome.OK, FactOutcome.NOT_SERVING, FactOutcome.CLOSED}
         return self.serving or self.srvr.outcome in answered or self.zabstate.value is not None
 
 

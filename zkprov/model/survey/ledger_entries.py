@@ -157,7 +157,7 @@ class OpenRun(msgspec.Struct, frozen=True):
         return f"run {self.run}{by} is unfinished"
 
     @property
-    def ways(self) -> Suggestions:
+    def suggestions(self) -> Suggestions:
         """The commands that end it."""
         if self.running:
             return (

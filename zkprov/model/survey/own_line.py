@@ -16,7 +16,7 @@ import msgspec
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, ServerAddress, loopback
 from zkprov.model.host.certificates import ip_in
-from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
 from zkprov.model.survey.facts import Fact, ServerFacts
 
 T = TypeVar("T")
@@ -61,11 +61,11 @@ class _SeenConfigs:
             changed["disk"] = _with_value(facts.disk, self._disk(facts, facts.disk.value, facts.disk.value.acting))
         return msgspec.structs.replace(facts, **changed)
 
-    def _disk(self, facts: ServerFacts, disk: Disk, acting: ListOnDisk) -> Disk:
+    def _disk(self, facts: ServerFacts, disk: Disk, acting: ConfigOnDisk) -> Disk:
         members = self._members(facts, acting.members)
         if members == acting.members:
             return disk
-        return msgspec.structs.replace(disk, acting=ListOnDisk(members, acting.source, acting.members))
+        return msgspec.structs.replace(disk, acting=ConfigOnDisk(members, acting.source, acting.members))
 
     def _members(self, holder: ServerFacts, members: Members) -> Members:
         """The configuration as the other members would write it."""

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 
 UPGRADING = "localSessionsUpgradingEnabled"
 OBSERVER_DELAYS = ("observer.reconnectDelayMs", "observer.election.DelayMs")
-_ADMIN_ANSWERED = frozenset({Outcome.OK, Outcome.NOT_SERVING})
+_ADMIN_ANSWERED = frozenset({FactOutcome.OK, FactOutcome.NOT_SERVING})
 
 
 def forbids_ephemeral_znodes(facts: ServerFacts) -> bool:
@@ -25,7 +25,7 @@ def leads_without_clients(facts: ServerFacts) -> bool:
 
 def may_lead_unseen(facts: ServerFacts) -> bool:
     """Whether the server may be the leader although it does not serve. Only its AdminServer could tell."""
-    is_silent = facts.srvr.outcome is Outcome.NOT_SERVING and facts.zabstate.outcome not in _ADMIN_ANSWERED
+    is_silent = facts.srvr.outcome is FactOutcome.NOT_SERVING and facts.zabstate.outcome not in _ADMIN_ANSWERED
     return is_silent and serves_no_clients_as_leader(facts)
 
 

@@ -254,7 +254,7 @@ class Cover(msgspec.Struct, frozen=True):
         return last >= upto and (first <= snapshot or not gap_between(snapshot, first))
 
 
-def goes_on(files: DataFiles, cover: Cover, snapshot: int, upto: int) -> bool:
+def logs_continue_snapshot(files: DataFiles, cover: Cover, snapshot: int, upto: int) -> bool:
     """Like `Cover.reaches`, but False if there is another snapshot between the first one and the logs.
 
     The server may have received that snapshot from a leader. The zxids do not show whether

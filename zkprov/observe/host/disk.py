@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server_ids import id_in
-from zkprov.model.config.dynamic_config import read_list, version_from_file_name
+from zkprov.model.config.dynamic_config import read_members, version_from_file_name
 from zkprov.model.config.java_properties import ignored_by_mark, notes_of_twice, scan
 from zkprov.model.config.jvm_flags import Flags
 from zkprov.model.config.starting import StartProblem, start_problems
@@ -21,9 +21,9 @@ from zkprov.model.disclosure import Withheld, public_value
 from zkprov.model.errors import BadInput
 from zkprov.model.host import disk_mark
 from zkprov.model.host.certificates import Stores
-from zkprov.model.host.disk_facts import Disk, History, ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk, History
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.cache import cached
 from zkprov.observe.host.files import Files, LocalFiles, NotRead
 from zkprov.observe.host.key_stores import stores_of
@@ -127,10 +127,10 @@ class _DiskReading:
         """`data`: the folders known in advance; for a host, dataDir and dataLogDir of the inventory."""
         try:
             if not any(self._filled(d) for d in dict.fromkeys([self.config, *data])):
-                return Fact(self.label, Outcome.ABSENT, detail=f"nothing in {self.config}")
+                return Fact(self.label, FactOutcome.ABSENT, detail=f"nothing in {self.config}")
             return self._disk(data)
         except OSError as error:
-            outcome = Outcome.DENIED if isinstance(error, PermissionError) else Outcome.JUNK
+            outcome = FactOutcome.DENIED if isinstance(error, PermissionError) else FactOutcome.JUNK
             return Fact(self.label, outcome, detail=f"{error.filename or self.label}: {error.strerror or error}")
 
     def _disk(self, data: list[Path]) -> Fact[Disk]:
@@ -151,7 +151,7 @@ class _DiskReading:
         if cfg is None and not self._has_problem_with_zoo_cfg:
             is_empty = my_id is None and (self.flat or not has_data) and not initialize
             if is_empty and not self.problems:
-                return Fact(self.label, Outcome.ABSENT, detail=f"no {ZOO_CFG}, no myid and no data")
+                return Fact(self.label, FactOutcome.ABSENT, detail=f"no {ZOO_CFG}, no myid and no data")
             self.problems.append(f"{self._place(self.zoo_cfg)}: missing")
 
         marks = self._marks(folders, has_data=has_data)
@@ -178,7 +178,7 @@ class _DiskReading:
             wiped=marks.wiped,
             start_problems=(*starting, *damaged),
         )
-        return Fact(self.label, Outcome.OK, value)
+        return Fact(self.label, FactOutcome.OK, value)
 
     @property
     def _has_problem_with_zoo_cfg(self) -> bool:
@@ -239,7 +239,7 @@ class _DiskReading:
         except BadInput:
             return None
 
-    def _configurations(self, cfg: ZooCfg | None) -> tuple[ListOnDisk | None, ListOnDisk | None]:
+    def _configurations(self, cfg: ZooCfg | None) -> tuple[ConfigOnDisk | None, ConfigOnDisk | None]:
         """The acting configuration, and the one in the `.next` file."""
         if cfg is None:
             return None, None
@@ -253,9 +253,9 @@ class _DiskReading:
 
         if cfg.dynamic_config_file is None:
             if cfg.list_line is None:
-                return ListOnDisk(Members(()), cfg.place), None
+                return ConfigOnDisk(Members(()), cfg.place), None
             self.problems += cfg.twice
-            static = ListOnDisk(cfg.static, f"{cfg.place}:{cfg.list_line}") if cfg.static else None
+            static = ConfigOnDisk(cfg.static, f"{cfg.place}:{cfg.list_line}") if cfg.static else None
             return static, None
 
         uncommitted = self._configuration(self.config / self.next, self._place(self.next), version=None)
@@ -263,7 +263,7 @@ class _DiskReading:
             return None, uncommitted
         return self._dynamic_configuration(cfg, cfg.dynamic_config_file), uncommitted
 
-    def _dynamic_configuration(self, cfg: ZooCfg, file_name: str) -> ListOnDisk | None:
+    def _dynamic_configuration(self, cfg: ZooCfg, file_name: str) -> ConfigOnDisk | None:
         path, place = self._dynamic_file(file_name)
         try:
             version = version_from_file_name(path.name)
@@ -291,7 +291,7 @@ class _DiskReading:
 
     def _configuration(
         self, path: Path, place: str, version: int | None, named_by: Path | None = None
-    ) -> ListOnDisk | None:
+    ) -> ConfigOnDisk | None:
         text = self._read_text(path, place, named_by)
         if text is None:
             return None
@@ -301,7 +301,7 @@ class _DiskReading:
             self.problems.append(str(error))
             return None
         self.problems += notes
-        return ListOnDisk(members, place)
+        return ConfigOnDisk(members, place)
 
     def _my_id(self, folders: list[Path]) -> int | None:
         for folder in dict.fromkeys(folders):
@@ -388,4 +388,4 @@ _zoo_cfg_of = cached(parse_zoo_cfg)
 @cached
 def _parse_configuration(text: str, place: str, version: int | None) -> tuple[tuple[str, ...], Members]:
     lines = scan(text, place)
-    return notes_of_twice(lines, place), read_list(lines, place, version)
+    return notes_of_twice(lines, place), read_members(lines, place, version)

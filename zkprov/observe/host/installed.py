@@ -18,7 +18,7 @@ from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import BadInput, UnreachableError
 from zkprov.model.host.installed import Installed, InstalledUnit
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.files import MAX_BYTES
 from zkprov.resources import program
 
@@ -66,12 +66,12 @@ def read_remote_installed(connections: Connections, host: InventoryHost, seal: S
             "java": host.java,
         }
         answer = msgspec.convert(connections.run(host, program("installed"), arguments), _Answer)
-        return Fact(source, Outcome.OK, _seal_files(answer, seal))
+        return Fact(source, FactOutcome.OK, _seal_files(answer, seal))
     except UnreachableError as problem:
         detail = f"{problem.problem} ({problem.remedy})" if problem.remedy else problem.problem
-        return Fact(source, Outcome(problem.outcome), detail=detail)
+        return Fact(source, FactOutcome(problem.outcome), detail=detail)
     except (msgspec.ValidationError, ValueError):
-        return Fact(source, Outcome.JUNK, detail="invalid answer")
+        return Fact(source, FactOutcome.JUNK, detail="invalid answer")
 
 
 def read_local_installed(host: InventoryHost, seal: Seal, command_line: Sequence[str] | None = None) -> Fact[Installed]:
@@ -87,7 +87,9 @@ def read_local_installed(host: InventoryHost, seal: Seal, command_line: Sequence
 
     answer = _Answer(files=files, unit=None, current="", releases=(), java="", memory_kb=0)
     value = _seal_files(answer, seal)
-    return Fact(f"installed@{host.name}", Outcome.OK, msgspec.structs.replace(value, flags_of_process=flags_of_process))
+    return Fact(
+        f"installed@{host.name}", FactOutcome.OK, msgspec.structs.replace(value, flags_of_process=flags_of_process)
+    )
 
 
 def _flags_of(command_line: Sequence[str] | None) -> list[str] | None:

@@ -30,7 +30,7 @@ def stores_of(settings: Mapping[str, str], folder: Path, files: Files) -> Stores
     return Stores(**stores)  # type: ignore[arg-type]
 
 
-def wished_stores(host: InventoryHost, files: Files | None = None) -> Stores:
+def inventory_stores(host: InventoryHost, files: Files | None = None) -> Stores:
     """The stores that the inventory names for a future server."""
     return stores_of(tls_settings(host), Path(host.config_dir), files or LocalFiles())
 

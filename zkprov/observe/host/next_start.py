@@ -10,7 +10,7 @@ import msgspec
 from zkprov.model.errors import ZkprovError
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.programs import HostProgram, starts_by_unit
 from zkprov.remote.shell.trace import SERVER_CLASS
 from zkprov.remote.start.next_start import next_start_facts
@@ -37,11 +37,11 @@ def read_next_start(
     arguments = _arguments(host, change, software, own_playbook=own_playbook)
     try:
         answer = HostProgram("next_start", next_start_facts).run(host, connections, arguments)
-        return Fact(SOURCE, Outcome.OK, msgspec.convert(answer, StartFacts))
+        return Fact(SOURCE, FactOutcome.OK, msgspec.convert(answer, StartFacts))
     except ZkprovError as problem:
-        return Fact(SOURCE, Outcome.JUNK, detail=problem.problem)
+        return Fact(SOURCE, FactOutcome.JUNK, detail=problem.problem)
     except (OSError, ValueError, msgspec.ValidationError) as error:
-        return Fact(SOURCE, Outcome.JUNK, detail=str(error))
+        return Fact(SOURCE, FactOutcome.JUNK, detail=str(error))
 
 
 def _arguments(

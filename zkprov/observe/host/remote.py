@@ -32,10 +32,10 @@ from zkprov.model.host.disk_facts import (
     run_in_fence,
 )
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.disk import NEXT, read_host
 from zkprov.observe.host.files import MAX_BYTES, NOT_THERE, DataDirFacts, Errno, NotRead, StoreFile, too_large
-from zkprov.observe.host.key_stores import unread_stores, wished_stores
+from zkprov.observe.host.key_stores import inventory_stores, unread_stores
 from zkprov.remote.files.safe_files import Refused
 from zkprov.resources import program
 
@@ -88,7 +88,7 @@ class RunningServer(msgspec.Struct, frozen=True):
         return f"a ZooKeeper server runs there on {self.zoo_cfg} ({self.unit or f'process {self.pid}'})"
 
 
-class RemoteLook(msgspec.Struct, frozen=True):
+class RemoteHostFacts(msgspec.Struct, frozen=True):
     """What was read on a host.
 
     If `disk` says that the host was not reached, `remedy` says what to do. `unit`: None if the
@@ -113,10 +113,10 @@ def read_remote(connections: Connections, host: InventoryHost) -> Fact[Disk]:
     Outcomes: those of `read_host`; or TIMEOUT, REFUSED, DENIED, TRUNCATED, TOO_LARGE, JUNK or
     NOT_ASKED if the host could not be read.
     """
-    return look_remote(connections, host).disk
+    return read_remote_host(connections, host).disk
 
 
-def look_remote(connections: Connections, host: InventoryHost) -> RemoteLook:
+def read_remote_host(connections: Connections, host: InventoryHost) -> RemoteHostFacts:
     """The files, the unit and the running servers of a host. Never raises for what the host does."""
     more: dict[str, list[str]] = {}
     source = f"disk@{host.name}"
@@ -126,9 +126,9 @@ def look_remote(connections: Connections, host: InventoryHost) -> RemoteLook:
             answer = msgspec.convert(connections.run(host, program("host_facts"), arguments), _Answer)
             if host.config_file and answer.paths.get(host.config_file, _Path()).errno == errno.ENOENT:
                 # as in `remote.zoo_cfg.zoo_cfg_in_use`
-                return look_remote(connections, msgspec.structs.replace(host, config_file=""))
+                return read_remote_host(connections, msgspec.structs.replace(host, config_file=""))
             try:
-                return look_of(host, answer)
+                return interpret_answer(host, answer)
             except _NotFetched as missing:
                 # zoo.cfg names a file in a way that the program does not understand, so ask for it by its path
                 more.setdefault(missing.among, []).append(str(missing))
@@ -137,9 +137,9 @@ def look_remote(connections: Connections, host: InventoryHost) -> RemoteLook:
         detail = f"invalid answer: {error}"
     except UnreachableError as problem:
         detail = f"{problem.problem} ({problem.remedy})" if problem.remedy else problem.problem
-        fact = Fact[Disk](source, Outcome(problem.outcome), detail=detail)
-        return RemoteLook(fact, remedy=problem.remedy, stores=unread_stores(host, detail))
-    return RemoteLook(Fact(source, Outcome.JUNK, detail=detail), stores=unread_stores(host, detail))
+        fact = Fact[Disk](source, FactOutcome(problem.outcome), detail=detail)
+        return RemoteHostFacts(fact, remedy=problem.remedy, stores=unread_stores(host, detail))
+    return RemoteHostFacts(Fact(source, FactOutcome.JUNK, detail=detail), stores=unread_stores(host, detail))
 
 
 def arguments_of(host: InventoryHost, more: Mapping[str, list[str]] | None = None) -> dict[str, Any]:
@@ -221,20 +221,20 @@ class _Answer(msgspec.Struct, frozen=True):
         return self.paths.get(path, _Path()).mtime
 
 
-def look_of(host: InventoryHost, answer: _Answer) -> RemoteLook:
+def interpret_answer(host: InventoryHost, answer: _Answer) -> RemoteHostFacts:
     """Interpret the program's answer. Raises `_NotFetched` for a file that must be requested."""
     active = _active(host, answer)
     files = FetchedFiles(answer.paths, answer.stores, answer.history)
     server = answer.own_server
     flags = flags_of(server.flags) if server else None
     disk = _with_servers(read_host(host, files, flags), host, answer, active)
-    return RemoteLook(
+    return RemoteHostFacts(
         disk=disk,
         unit=answer.unit,
         servers=answer.servers,
         hidden=answer.hidden,
         active=active,
-        stores=wished_stores(host, files),
+        stores=inventory_stores(host, files),
     )
 
 
@@ -246,10 +246,10 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
     others = [other for other in answer.servers if not other.here and not other.known]
     server = answer.own_server
     if disk.value is None:
-        if disk.outcome is not Outcome.ABSENT or not others or server is not None:
+        if disk.outcome is not FactOutcome.ABSENT or not others or server is not None:
             return disk
         detail = f"{disk.detail}, and {others[0]}"
-        return msgspec.structs.replace(disk, outcome=Outcome.ANOTHERS, detail=detail)
+        return msgspec.structs.replace(disk, outcome=FactOutcome.ANOTHERS, detail=detail)
 
     zoo_cfg_mtime = answer.mtime_of(host.zoo_cfg)
     dynamic_mtime = answer.mtime_of(disk.value.acting.source if disk.value.acting else "")

@@ -10,16 +10,16 @@ import msgspec
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.cluster.server_ids import id_in
-from zkprov.model.config.dynamic_config import read_list, version_from_file_name
+from zkprov.model.config.dynamic_config import read_members, version_from_file_name
 from zkprov.model.config.java_properties import scan
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.config.zoo_cfg import ZooCfg, parse_zoo_cfg, scan_zoo_cfg
 from zkprov.model.disclosure import Withheld
 from zkprov.model.errors import BadInput, UnreachableError
-from zkprov.model.host.disk_facts import ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk
 from zkprov.model.host.server_setup import HostSetup, OtherServer, ServerSetup, Supervised
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.resources import program
 
 PROGRAM = "server_setup"
@@ -101,7 +101,7 @@ def read_remote_setup(connections: Connections, host: InventoryHost, wanted: Wan
     except UnreachableError as refused:
         # with a password, the operator has asked for sudo, and an inventory without it would be wrong
         access = host.access
-        is_denied_by_sudo = refused.outcome == Outcome.DENIED and "sudo" in str(refused)
+        is_denied_by_sudo = refused.outcome == FactOutcome.DENIED and "sudo" in str(refused)
         if access is None or not access.sudo or not is_denied_by_sudo or connections.has_refused_password(host):
             return HostSetup(problem=refused.problem, remedy=refused.remedy)
 
@@ -172,14 +172,14 @@ def _zoo_cfg(server: _Server) -> tuple[ZooCfg | None, str]:
         return scan_zoo_cfg(text, server.zoo_cfg), str(error)
 
 
-def _acting(server: _Server, cfg: ZooCfg) -> ListOnDisk | None:
+def _acting(server: _Server, cfg: ZooCfg) -> ConfigOnDisk | None:
     if cfg.dynamic_config_file is None:
-        return ListOnDisk(cfg.static, server.zoo_cfg) if cfg.static else None
+        return ConfigOnDisk(cfg.static, server.zoo_cfg) if cfg.static else None
     if server.members is None:
         return None
     place = cfg.dynamic_config_file
     version = version_from_file_name(place.rpartition("/")[2])
-    return ListOnDisk(read_list(scan(_decoded(server.members), place), place, version), place)
+    return ConfigOnDisk(read_members(scan(_decoded(server.members), place), place, version), place)
 
 
 def _decoded(text: str) -> str:

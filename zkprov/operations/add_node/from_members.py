@@ -15,7 +15,12 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import MULTI_ADDRESS_FLAG, InventoryHost
 from zkprov.observe.host.disk import ZOO_CFG
-from zkprov.operations.add_node.member_defaults import EQUAL, starts_by_own_command, unequal, with_defaults
+from zkprov.operations.add_node.member_defaults import (
+    EQUAL,
+    describe_unequal_settings,
+    starts_by_own_command,
+    with_defaults,
+)
 from zkprov.operations.add_node.members_release import replace_host, take_members_release
 from zkprov.plan.server_lines import with_several_addresses
 
@@ -49,7 +54,7 @@ def take_from_members(
 
     zoo_cfg = _zoo_cfg_in(render())  # now with what the host has taken
     notes.append(_note_on_lacking(host, zoo_cfg, disks))
-    notes += unequal(host, zoo_cfg, member_settings, member_jvms, own_jvm)
+    notes += describe_unequal_settings(host, zoo_cfg, member_settings, member_jvms, own_jvm)
     # `unequal` has reported these settings already
     reported = {key: value for key, value in common_settings(member_settings).items() if key in EQUAL}
     notes.append(settings_unlike_members(topology, name, {**zoo_cfg, **reported}))

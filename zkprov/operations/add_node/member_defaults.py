@@ -75,7 +75,7 @@ def with_defaults(
 def _should_take(key: str, value: str, host: InventoryHost, zoo_cfg: Mapping[str, str]) -> bool:
     """Whether neither a rule nor the inventory decides this setting, and the new server would have another value."""
     is_in_inventory = key in host.settings or key in host.posture_settings
-    if is_in_inventory or plain(zoo_cfg.get(key)) == plain(value):
+    if is_in_inventory or comparable_value(zoo_cfg.get(key)) == comparable_value(value):
         return False
     names_file = value.startswith("/") and key != COMMAND_URL
     if names_password(key) or HIDDEN in value or names_file:
@@ -85,7 +85,7 @@ def _should_take(key: str, value: str, host: InventoryHost, zoo_cfg: Mapping[str
     return not _NEVER_TAKEN.fullmatch(key) and not why_not_settable(key)
 
 
-def plain(value: str | None) -> str:
+def comparable_value(value: str | None) -> str:
     """A setting's value for a comparison: ZooKeeper ignores blanks after commas, and mostly upper case."""
     parts = (value or "").split(",")
     return ",".join(part.strip() for part in parts).lower()
@@ -134,7 +134,7 @@ def _heap_to_take(host: InventoryHost, offered: Sequence[str], own_jvm: Jvm) -> 
     return heaps[0] if fits else ""
 
 
-def unequal(
+def describe_unequal_settings(
     host: InventoryHost,
     zoo_cfg: Mapping[str, str],
     member_settings: Sequence[Mapping[str, str]],
@@ -144,7 +144,7 @@ def unequal(
     """A sentence for each setting that must be the same on all servers, but is not. The arguments are as for `with_defaults`."""
     common = common_settings(member_settings)
     for key in EQUAL:
-        if key in common and plain(zoo_cfg.get(key)) != plain(common[key]):
+        if key in common and comparable_value(zoo_cfg.get(key)) != comparable_value(common[key]):
             own = public_value(key, zoo_cfg.get(key, "not set"))
             theirs = public_value(key, common[key])
             yield _describe_difference(host, key, own=own, theirs=theirs, variable="zkprov_settings")

@@ -29,7 +29,7 @@ from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, promoted_recently, record_newcomer
-from zkprov.engine.steps.reconfiguration import agreement, check_one_quorum, live_of, send_reconfig
+from zkprov.engine.steps.reconfiguration import agreement_text, check_one_quorum, live_of, send_reconfig
 from zkprov.engine.steps.server_start import GLANCE_S, await_follower, start_server
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.ensemble.hosts.preflight import run_preflight
@@ -151,7 +151,7 @@ def admit(run: ActiveRun, step: Step) -> str:
     excused = frozenset({step.server}) if _is_promotion_next(run.plan, step) else frozenset()
     health = _await_agreement(run, step, excused)
     confirm_on_disks(run, health, live_of(health))
-    return agreement(live_of(health), absent=len(excused))
+    return agreement_text(live_of(health), absent=len(excused))
 
 
 def promote(run: ActiveRun, step: Step) -> str:
@@ -162,7 +162,7 @@ def promote(run: ActiveRun, step: Step) -> str:
     live = live_of(health)
     recorded = record_newcomer(run, health, live, step.server, step.host)
     confirm_on_disks(run, health, live, recorded)
-    return agreement(live)
+    return agreement_text(live)
 
 
 def _change_role(run: ActiveRun, step: Step, role: Role) -> None:

@@ -23,7 +23,7 @@ from zkprov.model.config.java_properties import entry
 from zkprov.model.config.starting import start_problems
 from zkprov.model.config.zoo_cfg import POINTER, RULES, scan_zoo_cfg
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
 from zkprov.model.host.layout import Layout
 from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
@@ -31,7 +31,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Conf, Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import Conf, FactOutcome, ServerFacts, Survey
 from zkprov.operations.adopt.findings import AdoptionGaps, find_gaps
 from zkprov.operations.adopt.layout_plan import LayoutChange, plan_layout
 from zkprov.operations.adopt.obstacles import COMMAND, MAKE_READABLE, common_obstacles, join_obstacles
@@ -159,7 +159,7 @@ def _as_member(survey: Survey, facts: ServerFacts, disk: Disk, host: InventoryHo
     converted = msgspec.structs.replace(
         disk,
         my_id=server.id,
-        acting=ListOnDisk(live, host.zoo_cfg),
+        acting=ConfigOnDisk(live, host.zoo_cfg),
         # their line numbers are not those of the file
         start_problems=tuple(msgspec.structs.replace(problem, place=host.zoo_cfg) for problem in problems),
     )
@@ -209,7 +209,7 @@ def _unsuited_release(host: InventoryHost, running: Release | None, change: Layo
 def _maybe_another_ensemble(survey: Survey, facts: ServerFacts, inventory: Inventory) -> Iterator[Refusal]:
     """R1: if the server has belonged to an ensemble whose other members still exist, there would be two."""
     others = [other for other in survey.servers if other is not facts and inventory.host(other.name) is not None]
-    unread = [other for other in others if other.disk.value is None and other.disk.outcome is not Outcome.ABSENT]
+    unread = [other for other in others if other.disk.value is None and other.disk.outcome is not FactOutcome.ABSENT]
     if unread:
         evidence = tuple(f"{other.name}: {other.disk}" for other in unread)
         suggestions = (manual_step(f"let zkprov read these hosts, or remove them from {inventory.path} for now"),)

@@ -22,7 +22,7 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
 from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.server_start import GLANCE_S, StartWatch, log_of
+from zkprov.engine.steps.server_start import GLANCE_S, StartWatch, log_advice
 from zkprov.hosts import backups
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
@@ -222,7 +222,7 @@ class ConversionSteps(QuorumlessRun):
         watch = StartWatch(self, self.host, time_limit(self), since)
         while not is_back(facts := self.ensemble.probes.ask(self.name)):
             summary = f"{self.name} does not {verb}"
-            watch.check(facts, failed_gate(Gate.RESTART, summary, remedy=log_of(self.host.host)))
+            watch.check(facts, failed_gate(Gate.RESTART, summary, remedy=log_advice(self.host.host)))
             self.pause(watch.limit.pause_s(GLANCE_S))
 
     def _run_hook(self, when: str, kind: StepKind) -> None:

@@ -13,7 +13,7 @@ from zkprov.checks.gates.configuration import reverted
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS
-from zkprov.model.config.dynamic_config import is_list_key
+from zkprov.model.config.dynamic_config import is_member_key
 from zkprov.model.config.zoo_cfg import POINTER, RULES, SUPER_DIGEST
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.host.disk_facts import Disk
@@ -21,7 +21,7 @@ from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED, LISTEN_ON_ALL, OPENED, WHITELIST
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
-from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.own_line import means_itself
 from zkprov.operations.adopt.host_texts import group_by_text
 
@@ -66,7 +66,7 @@ class MemberGaps(msgspec.Struct, frozen=True):
 def _setting_text(key: str, value: str) -> str:
     if key == ADMIN_ENABLED and value == "false":
         reason = STAYS_CLOSED
-    elif is_list_key(key):
+    elif is_member_key(key):
         reason = OWN_LINE
     else:
         reason = REASONS.get(key, "")
@@ -345,7 +345,7 @@ def _needed_whitelist(facts: ServerFacts, disk: Disk) -> dict[str, str]:
 
 def closed_words(facts: ServerFacts) -> list[str]:
     """The four-letter words of a survey that the running server does not allow."""
-    return [word for word in WORDS if getattr(facts, word).outcome is Outcome.CLOSED]
+    return [word for word in WORDS if getattr(facts, word).outcome is FactOutcome.CLOSED]
 
 
 def _has_admin(disk: Disk, release: Release | None) -> bool:

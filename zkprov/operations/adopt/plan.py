@@ -27,7 +27,7 @@ from zkprov.checks.gates.one_quorum import state_within_step
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
-from zkprov.model.config.dynamic_config import is_list_key
+from zkprov.model.config.dynamic_config import is_member_key
 from zkprov.model.disclosure import names_password
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.layout import Layout
@@ -218,7 +218,7 @@ def _write_settings_first(template: Step, gaps: AdoptionGaps, change: LayoutChan
         return []
 
     keys = [key for member in members for key in member.settings]
-    shown_keys = dict.fromkeys("server.N" if is_list_key(key) else key for key in keys)
+    shown_keys = dict.fromkeys("server.N" if is_member_key(key) else key for key in keys)
     step = msgspec.structs.replace(
         template,
         kind=StepKind.FLAG,

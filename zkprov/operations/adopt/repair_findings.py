@@ -18,10 +18,10 @@ from zkprov.checks.cluster.overwritten import (
     started_with_file,
 )
 from zkprov.checks.cluster.releases import running_releases
-from zkprov.checks.cluster.server_reports import leads, list_on_disk, names_us, reported_list, reported_release
+from zkprov.checks.cluster.server_reports import config_on_disk, leads, our_ids_in, reported_config, reported_release
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
-from zkprov.model.config.dynamic_config import is_list_key
+from zkprov.model.config.dynamic_config import is_member_key
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.host.disk_facts import Disk
@@ -104,7 +104,7 @@ def is_unconfirmed(topology: Topology, config: Members) -> bool:
     """Whether only a leftover file has this configuration, and it does not suit the ensemble. It may belong to another one."""
     if config.version <= confirmed_version(topology) or any(map(config.same_config, configs_seen(topology))):
         return False
-    if topology.live is not None and not names_us(config, topology.live):
+    if topology.live is not None and not our_ids_in(config, topology.live):
         return True
     ledger = ledger_in(topology)
     if ledger is None or not ledger.members:
@@ -137,7 +137,7 @@ def has_dynamic_leader(topology: Topology) -> bool:
 def static_configs(topology: Topology) -> Iterator[Members]:
     """The static configurations under which the members run, or would start."""
     for facts in topology.members:
-        for config in (reported_list(facts), list_on_disk(facts)):
+        for config in (reported_config(facts), config_on_disk(facts)):
             if config is not None and not config.version:
                 yield config
 
@@ -225,7 +225,7 @@ def find_damage(topology: Topology, inventory: Inventory, rights: Rights, *, sta
         if static or started_static(facts) or has_lost_flag:
             settings = missing_settings(server_id, host, disk, reported_release(facts), missing_whitelist(disk))
         if not stays_static:
-            settings = {key: value for key, value in settings.items() if not is_list_key(key)}
+            settings = {key: value for key, value in settings.items() if not is_member_key(key)}
         is_incomplete = static or bool(settings)
         if _lacks_digest(facts, disk, rights):
             settings[SUPER_DIGEST] = HIDDEN

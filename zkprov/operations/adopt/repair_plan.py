@@ -25,7 +25,7 @@ from zkprov.checks.cluster.overwritten import (
     overwritten,
     second_side,
 )
-from zkprov.checks.cluster.server_reports import list_on_disk, member_at, own_list
+from zkprov.checks.cluster.server_reports import config_on_disk, member_at, own_config
 from zkprov.checks.cluster.topology import ServerStanding, Topology, topology_of
 from zkprov.checks.cluster.zoo_cfg_digests import digests
 from zkprov.checks.health import Health
@@ -166,7 +166,7 @@ def _common_static_config(topology: Topology) -> Members | None:
     serving = [facts for facts in topology.members if facts.serving]
     if not has_static_leader(topology) or not serving:
         return None
-    static = list_on_disk(serving[0])
+    static = config_on_disk(serving[0])
     if static is None or static.version:
         return None
     return static if all(other.same_servers(static) for other in static_configs(topology)) else None
@@ -278,7 +278,7 @@ def _refuse_outsiders(topology: Topology, config: Members) -> Refusal | None:
     """A server that only a static configuration has would keep running while all members restart."""
     static = list(static_configs(topology))
     others = topology.with_standing(ServerStanding.JOINER, ServerStanding.ROGUE, ServerStanding.DOWN)
-    running = [facts for facts in others if facts.up and own_list(facts) is not None]
+    running = [facts for facts in others if facts.up and own_config(facts) is not None]
     outsiders = [facts.name for facts in running if any(member_at(one, facts) for one in static)]
     if not outsiders:
         return None

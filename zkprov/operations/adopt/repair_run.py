@@ -10,7 +10,7 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.cluster.zoo_cfg_digests import renewed
 from zkprov.checks.health import Condition, check_health
-from zkprov.engine.admission.write_access import paused
+from zkprov.engine.admission.write_access import paused_error
 from zkprov.engine.journal.event_kinds import StepFailed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
@@ -41,7 +41,7 @@ class RepairRun(RepairSteps):
 
         survey = self.ensemble.surveys.take_patiently()
         if (ledger := ledger_of(survey)) is not None and ledger.paused:
-            raise paused(ledger.paused)
+            raise paused_error(ledger.paused)
         provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
         fresh = request_repair(self.ensemble, survey, provenance, plan.options)
         if fresh is None:

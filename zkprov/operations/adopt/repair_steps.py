@@ -11,7 +11,7 @@ from functools import cached_property
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.cluster.overwritten import other_danger, second_side, started_static
-from zkprov.checks.cluster.server_reports import has_list_on_disk, leads
+from zkprov.checks.cluster.server_reports import has_config_on_disk, leads
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
@@ -19,14 +19,14 @@ from zkprov.checks.health import check_health
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.quorumless_run import QuorumlessRun
-from zkprov.engine.run.active_run import LOOK_S, StepReport
+from zkprov.engine.run.active_run import SURVEY_EVERY_S, StepReport
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import NarrowSuggestion, each_once
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.other_release import report_other_release
-from zkprov.engine.steps.reconfiguration import agreement
+from zkprov.engine.steps.reconfiguration import agreement_text
 from zkprov.engine.steps.server_start import START_S, StartWatch
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
@@ -213,7 +213,7 @@ class RepairSteps(QuorumlessRun):
         for name in step.hosts:
             self._hosts[name].service.enable_after_repair()
         topology = topology_of(survey)
-        return agreement(topology.live or self.plan.base, len(not_serving(topology)))
+        return agreement_text(topology.live or self.plan.base, len(not_serving(topology)))
 
     def _check_will_start(self, survey: Survey, names: Sequence[str]) -> None:
         """Raises `GateFailed` if one of these servers would not start again, or not as planned. Reports another release."""
@@ -278,7 +278,7 @@ class RepairSteps(QuorumlessRun):
                 return
             for facts in silent:
                 watches[facts.name].check(facts)
-            self.pause(limit.pause_s(LOOK_S))
+            self.pause(limit.pause_s(SURVEY_EVERY_S))
 
     def _await(self, why_not: Callable[[Survey], GateResult | None]) -> Survey:
         """The last of `samples` surveys in a row without a failed gate. Raises `GateFailed` when time runs out, or for a danger."""
@@ -321,7 +321,7 @@ def _why_not_repaired(survey: Survey, names: Sequence[str]) -> GateResult | None
         elif started_static(facts):
             problems.append(f"{name} runs with a static configuration")
             suggestions += plan_again
-        elif not has_list_on_disk(facts, live) or not live.version:
+        elif not has_config_on_disk(facts, live) or not live.version:
             problems.append(f"the zoo.cfg of {name} does not name {live.config_text}")
             suggestions = [manual_step("stop what else writes zoo.cfg (R10)"), *plan_again, *suggestions]
 

@@ -24,8 +24,8 @@ from zkprov.engine.run.suggestions import from_lines
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
-from zkprov.engine.steps.reconfiguration import agreement, live_of
-from zkprov.engine.steps.server_start import log_of
+from zkprov.engine.steps.reconfiguration import agreement_text, live_of
+from zkprov.engine.steps.server_start import log_advice
 from zkprov.ensemble.write import reconfig
 from zkprov.ensemble.write.reconfig_rights import rights_remedy
 from zkprov.hosts.host import Host
@@ -153,7 +153,7 @@ def stuck_members_first(run: ActiveRun, step: Step) -> Step:
         if other.kind is StepKind.RESTART and not other.begun
     }
     known_down = {member.server.id for member in run.plan.restarted if not member.up}
-    behind = members_behind(topology_of(run.gates.look()))
+    behind = members_behind(topology_of(run.gates.take_survey()))
     stuck = behind & (waiting - known_down)
     if not stuck:
         return step
@@ -183,7 +183,7 @@ def adopt(run: ActiveRun, step: Step) -> str:
     run.record_intent(step)
     confirm_on_disks(run, health, live)
     _hide_secrets_again(run)
-    return f"{agreement(live)}; zkprov can change the members"
+    return f"{agreement_text(live)}; zkprov can change the members"
 
 
 def _hide_secrets_again(run: ActiveRun) -> None:
@@ -271,8 +271,8 @@ class AdoptHandler(RollingHandler):
         serves = not step.host or run.ensemble.probes.ask(step.host).serving
         needs = []
         if not serves:
-            needs.append(manual_step(log_of(run.ensemble.inventory_host(step.host))))
-        if restarted_with_new_settings := run.keeps_what_was_written:
+            needs.append(manual_step(log_advice(run.ensemble.inventory_host(step.host))))
+        if restarted_with_new_settings := run.hosts_to_restart:
             needs.append(Suggestion(f"zkprov restart --only {','.join(restarted_with_new_settings)}"))
         afterwards = (Suggestion("zkprov adopt"),) if unfinished else ()
         result = aborted_result(run, abort, ServerState(unfinished, needs=tuple(needs), more=afterwards))

@@ -62,13 +62,13 @@ def _put_back(run: ActiveRun, members: Sequence[Restarted]) -> str | None:
             continue
         host.fence.take(run.holder)
         if member.host in restarted_hosts and host.files.has_replaced(run.plan.id):
-            run.keeps_what_was_written.append(member.host)
+            run.hosts_to_restart.append(member.host)
         if host.files.put_back(run.holder, running=True):
             run.events.emit(Undoing(what=f"{member.host} has its former zoo.cfg again"))
             restored.append(member.host)
     if not restored:
         return NOTHING_CHANGED
-    return _restored_text(restored, restarted=run.keeps_what_was_written)
+    return _restored_text(restored, restarted=run.hosts_to_restart)
 
 
 def _restored_text(restored: Sequence[str], restarted: Sequence[str]) -> str:

@@ -26,8 +26,8 @@ class MadeBackup(msgspec.Struct, frozen=True):
         hosts = ", ".join(part.host for part in self.backups)
         data = f", data of {self.data.host} up to {self.data.zxid:#x}" if self.data else ""
         missing = "".join(f"; no backup of {member}: {why}" for member, why in self.missing)
-        return f"{self.name}: configs and epochs of {hosts}{data} ({mb(self.size)}){missing}"
+        return f"{self.name}: configs and epochs of {hosts}{data} ({size_text(self.size)}){missing}"
 
 
-def mb(size: int) -> str:
+def size_text(size: int) -> str:
     return f"{size / 1_000_000:.1f} MB" if size >= 100_000 else f"{size / 1000:.1f} kB"

@@ -21,7 +21,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.admission import folders_text, why_not_empty
 from zkprov.plan.plan import Refusal
 
@@ -82,7 +82,7 @@ def founder_of(inventory: Inventory) -> InventoryHost:
     return founder
 
 
-def plan_founding(health: Health, inventory: Inventory, holder: str | None) -> BootstrapPlan | Refusal | None:
+def plan_bootstrap(health: Health, inventory: Inventory, holder: str | None) -> BootstrapPlan | Refusal | None:
     """What a bootstrap has to do; None if every host is a member already.
 
     Refused if a host of the group has a server or data that is not from an earlier attempt.
@@ -174,7 +174,7 @@ def _after_earlier_attempt(host: InventoryHost, plan: BootstrapPlan, health: Hea
     if facts is None:
         return _refuse_unread(host, "the survey does not contain it")
     disk = facts.disk.value
-    if disk is None and facts.disk.outcome is not Outcome.ABSENT:
+    if disk is None and facts.disk.outcome is not FactOutcome.ABSENT:
         return _refuse_unread(host, str(facts.disk))
 
     has_run = facts.up or (disk is not None and (disk.has_data or disk.active))
@@ -254,7 +254,7 @@ def _refuse_existing(live: Members, missing: Sequence[InventoryHost]) -> Refusal
 def _why_not_bare(host: InventoryHost, health: Health) -> Refusal | None:
     facts = health.topology.survey.by_name(host.name)
     refusal = why_not_empty(host, facts, health)
-    if refusal is None and facts is not None and facts.disk.outcome not in (Outcome.OK, Outcome.ABSENT):
+    if refusal is None and facts is not None and facts.disk.outcome not in (FactOutcome.OK, FactOutcome.ABSENT):
         return _refuse_unread(host, str(facts.disk))
     return refusal
 

@@ -14,7 +14,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, parse_suggestion
 from zkprov.operations.bootstrap.first_server import FOUNDER_S
-from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_founding, starting_members
+from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_bootstrap, starting_members
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 from zkprov.system.clock import sleep
@@ -24,8 +24,8 @@ SURVEY_EVERY_S = 0.5
 """Seconds between two surveys of servers that run, but do not serve yet."""
 
 
-def look(ensemble: Ensemble, *, patient: bool = True) -> BootstrapPlan | Refusal | None:
-    """What a bootstrap has to do (`plan_founding`).
+def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> BootstrapPlan | Refusal | None:
+    """What a bootstrap has to do (`plan_bootstrap`).
 
     `patient`: whether to wait for servers that run, but do not serve yet, such as after a reboot
 
@@ -36,7 +36,7 @@ def look(ensemble: Ensemble, *, patient: bool = True) -> BootstrapPlan | Refusal
     while True:
         holder = ensemble.host(founder.name).fence.held_by()
         health = check_health(ensemble.survey())
-        planned = plan_founding(health, ensemble.inventory, holder)
+        planned = plan_bootstrap(health, ensemble.inventory, holder)
         if not isinstance(planned, Refusal):
             break
         if deadline.is_over:

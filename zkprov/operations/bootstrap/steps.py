@@ -25,7 +25,7 @@ from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.suggestion import RESUME, STATUS, Suggestion, manual_step, parse_suggestion
 from zkprov.operations.add_node.request import hosts_to_add, request_add
 from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
-from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_founding
+from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_bootstrap
 from zkprov.plan.plan import Options, Refusal
 
 CONTINUE = NarrowSuggestion("zkprov bootstrap", "continues from here")
@@ -77,7 +77,7 @@ class BootstrapRun(FirstServerRun):
     def _plan_again(self) -> BootstrapPlan:
         """Check again what has to be done. The hosts are fenced now, so no other run can begin here."""
         health = check_health(self.ensemble.survey())
-        planned = plan_founding(health, self.ensemble.inventory, self.plan.run)
+        planned = plan_bootstrap(health, self.ensemble.inventory, self.plan.run)
         if planned is None:
             raise NotHealthyError("every host is a member already", place=self.plan.ensemble, remedy=CHECK_AGAIN)
         if isinstance(planned, Refusal):

@@ -122,7 +122,7 @@ class WantedFiles(msgspec.Struct, frozen=True):
     files: dict[str, str]
     unit: str | None = None
     release: str = ""
-    stands_in: frozenset[str] = frozenset()
+    optional: frozenset[str] = frozenset()
 
 
 def drift_of(wanted: WantedFiles, there: Installed, *, running: str = "") -> tuple[FileDrift, ...]:
@@ -152,7 +152,7 @@ def _drifts(wanted: WantedFiles, there: Installed, running: str) -> Iterator[Fil
 
 
 def _must_exist(name: str, wanted: WantedFiles) -> bool:
-    if name in wanted.stands_in:
+    if name in wanted.optional:
         return False
     return name != FLAGS or bool(flags_in(wanted.files[name]))
 

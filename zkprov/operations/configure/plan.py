@@ -97,7 +97,7 @@ class HostDrift(msgspec.Struct, frozen=True):
         return self.order is not None
 
     @property
-    def laid(self) -> tuple[str, ...]:
+    def written_files(self) -> tuple[str, ...]:
         """The files that a restart writes."""
         return tuple(drift.file for drift in self.files if drift.file not in NEVER_WRITTEN)
 
@@ -153,7 +153,7 @@ def files_to_write(drift: Drift) -> dict[str, tuple[str, ...]] | Refusal:
     """Host → the files that its restart must write, or none if a restart is enough; or a refusal."""
     if refusal := _breaks_rule(drift) or _has_unread_files(drift) or _loses_super_user(drift):
         return refusal
-    files = {host.host: host.laid for host in drift.restarts if host.helped}
+    files = {host.host: host.written_files for host in drift.restarts if host.helped}
     if drift.restarts and not files:
         return _restart_does_not_help(drift)
     return files
@@ -189,7 +189,7 @@ def _has_unread_files(drift: Drift) -> Refusal | None:
 
 
 def _loses_super_user(drift: Drift) -> Refusal | None:
-    names = [host.host for host in drift.restarts if host.digest_unknown and ZOO_CFG in host.laid]
+    names = [host.host for host in drift.restarts if host.digest_unknown and ZOO_CFG in host.written_files]
     if not names:
         return None
     return Refusal(

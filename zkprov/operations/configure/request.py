@@ -10,7 +10,7 @@ import msgspec
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.gates.own_disk import how_to_find_server
-from zkprov.checks.gates.rendered_config import Violation, joiner_list
+from zkprov.checks.gates.rendered_config import Violation, joiner_config
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_installed
@@ -26,7 +26,7 @@ from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.adopted_settings import WHITELIST, adopted_whitelist, words_in
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
-from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
+from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.operations.configure.assumed import listed_release
 from zkprov.operations.configure.diff import OF_START, UNIT, WantedFiles
 from zkprov.operations.configure.plan import ComparedHost, Drift, configure_plan, member_on
@@ -66,7 +66,7 @@ def _compare_host(
         files.pop("myid", None)
     # zkprov starts a server on this machine with its own logging and the inventory's flags
     stands_in = OF_START if host.is_child_process else frozenset[str]()
-    wanted = WantedFiles(files, release=_wanted_release(host, release_of(health.topology)), stands_in=stands_in)
+    wanted = WantedFiles(files, release=_wanted_release(host, release_of(health.topology)), optional=stands_in)
     if fact.value is None:
         return msgspec.structs.replace(seen, wanted=wanted)
     return _with_unit_and_release(ensemble, seen, wanted, fact.value, seal)
@@ -91,10 +91,10 @@ def _if_misplaced(seen: ComparedHost) -> ComparedHost | None:
         return None
     disk = seen.facts.disk
     server_elsewhere = disk.value.server_elsewhere if disk.value else ""
-    if disk.outcome is Outcome.ANOTHERS or server_elsewhere:
+    if disk.outcome is FactOutcome.ANOTHERS or server_elsewhere:
         remedy = how_to_find_server(disk.value, "correct zkprov_config_dir")
         detail = f"{server_elsewhere or disk.detail}: {remedy}"
-        return msgspec.structs.replace(seen, there=Fact(seen.there.source, Outcome.ANOTHERS, detail=detail))
+        return msgspec.structs.replace(seen, there=Fact(seen.there.source, FactOutcome.ANOTHERS, detail=detail))
     if disk.value and disk.value.data_elsewhere:
         remedy = "correct zkprov_data_dir and zkprov_data_log_dir; zkprov does not move the data of a member"
         return msgspec.structs.replace(seen, refused=(f"R5: {disk.value.data_elsewhere}: {remedy}",))
@@ -181,7 +181,7 @@ def render_files(ensemble: Ensemble, health: Health, host: InventoryHost) -> Hos
     member = member_on(topology, host)
     if member is None:
         server = _line_of_joiner(ensemble.inventory, topology, live, host)
-        configuration = joiner_list(live, server)
+        configuration = joiner_config(live, server)
         disk = None
     else:
         server = member

@@ -40,7 +40,7 @@ class LastRun(msgspec.Struct, frozen=True):
         return self.state in OPEN_STATES
 
 
-class Wanted(msgspec.Struct, frozen=True):
+class WantedServers(msgspec.Struct, frozen=True):
     """What the user asked for.
 
     `tls`: whether clients must use TLS; otherwise they do only where there is no other way
@@ -93,7 +93,7 @@ def why_no_string(health: Health) -> ZkprovError | None:
     return None
 
 
-def choose_servers(health: Health, run: LastRun | None, wanted: Wanted) -> Servers:
+def choose_servers(health: Health, run: LastRun | None, wanted: WantedServers) -> Servers:
     """The servers for clients. `run`: the last run, read before the survey in `health`.
 
     Raises `NotHealthyError` if no member serves remote clients.
@@ -159,7 +159,7 @@ def _name(topology: Topology, member: Server, run: LastRun | None) -> str:
     return topology.name_of(member.id)
 
 
-def _why_left_out(health: Health, member: Server, run: LastRun | None, wanted: Wanted) -> str:
+def _why_left_out(health: Health, member: Server, run: LastRun | None, wanted: WantedServers) -> str:
     """Why clients should not know this member, in words; empty if they should."""
     reason = _why_gone(health.topology, member)
     if not reason and run is not None and run.is_open:
@@ -212,7 +212,7 @@ def _is_in_sync(health: Health, server_id: int) -> bool:
 # -- addresses
 
 
-def _needs_tls(member: Server, topology: Topology, wanted: Wanted) -> bool:
+def _needs_tls(member: Server, topology: Topology, wanted: WantedServers) -> bool:
     """Whether remote clients reach this member only with TLS."""
     facts = topology.member(member.id)
     return _plain_address(member, facts) is None and _secure_address(member, facts, wanted) is not None
@@ -238,7 +238,7 @@ def _plain_address(member: Server, facts: ServerFacts | None) -> HostPort | None
     return None
 
 
-def _secure_address(member: Server, facts: ServerFacts | None, wanted: Wanted) -> HostPort | None:
+def _secure_address(member: Server, facts: ServerFacts | None, wanted: WantedServers) -> HostPort | None:
     """Where remote clients are served with TLS."""
     if member.secure is not None:
         return _remote_address(member, facts, member.secure.host, member.secure.port)

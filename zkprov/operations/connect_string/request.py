@@ -13,8 +13,8 @@ from zkprov.ensemble.ledger.store import RUN, RunDocument
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import Unsafe
-from zkprov.model.survey.facts import Fact, Outcome
-from zkprov.operations.connect_string.plan import LastRun, Servers, Wanted, choose_servers, why_no_string
+from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.operations.connect_string.plan import LastRun, Servers, WantedServers, choose_servers, why_no_string
 from zkprov.plan.plan import FORMAT
 from zkprov.system.clock import sleep
 from zkprov.system.waiting import Deadline
@@ -24,7 +24,7 @@ ELECTION_S = 10.0
 AGAIN_S = 0.5
 
 
-class Found(msgspec.Struct, frozen=True):
+class ConnectTarget(msgspec.Struct, frozen=True):
     """The servers, and whether the chroot exists (None if unknown, or if there is none)."""
 
     ensemble: str
@@ -32,7 +32,9 @@ class Found(msgspec.Struct, frozen=True):
     chroot_exists: bool | None = None
 
 
-def find_servers(ensemble: Ensemble, *, chroot: str = "", tls: bool = False, voters_only: bool = False) -> Found:
+def find_servers(
+    ensemble: Ensemble, *, chroot: str = "", tls: bool = False, voters_only: bool = False
+) -> ConnectTarget:
     """The servers for a connect string.
 
     Raises `Unsafe` or `NotHealthyError` if no string is certain to lead to this ensemble.
@@ -47,12 +49,12 @@ def find_servers(ensemble: Ensemble, *, chroot: str = "", tls: bool = False, vot
         servers = choose_servers(health, run, wanted_by(ensemble, health, tls=tls, voters_only=voters_only))
         if warning:
             servers = msgspec.structs.replace(servers, warnings=(*servers.warnings, warning))
-        chroot_outcome = _read_znode(ensemble, health, chroot).outcome if chroot else Outcome.NOT_ASKED
-    exists = {Outcome.OK: True, Outcome.DENIED: True, Outcome.ABSENT: False}.get(chroot_outcome)
-    return Found(health.topology.survey.ensemble, servers, exists)
+        chroot_outcome = _read_znode(ensemble, health, chroot).outcome if chroot else FactOutcome.NOT_ASKED
+    exists = {FactOutcome.OK: True, FactOutcome.DENIED: True, FactOutcome.ABSENT: False}.get(chroot_outcome)
+    return ConnectTarget(health.topology.survey.ensemble, servers, exists)
 
 
-def wanted_by(ensemble: Ensemble, health: Health, *, tls: bool = False, voters_only: bool = False) -> Wanted:
+def wanted_by(ensemble: Ensemble, health: Health, *, tls: bool = False, voters_only: bool = False) -> WantedServers:
     """What the user asked for, with what the inventory and the connection say about TLS."""
     hosts = ensemble.inventory.hosts
     secure_at = {
@@ -62,7 +64,7 @@ def wanted_by(ensemble: Ensemble, health: Health, *, tls: bool = False, voters_o
         named = (facts for facts in health.topology.survey.servers if "connect" in facts.known_as)
         secure_at |= {facts.name: facts.client for facts in named if facts.client is not None}
     needs_tls = tls or ensemble.credentials.uses_tls or any(host.posture.clients for host in hosts)
-    return Wanted(tls=needs_tls, voters_only=voters_only, secure_at=secure_at)
+    return WantedServers(tls=needs_tls, voters_only=voters_only, secure_at=secure_at)
 
 
 def _wait_for_one_leader(watcher: Watcher) -> Health:
@@ -89,7 +91,7 @@ def _last_run(ensemble: Ensemble, health: Health) -> _RunReading:
     if ledger_in(health.topology) is None:
         return _RunReading()
     fact = _read_znode(ensemble, health, RUN)
-    if fact.outcome is Outcome.ABSENT or fact.value == b"":
+    if fact.outcome is FactOutcome.ABSENT or fact.value == b"":
         return _RunReading()
     if fact.value is None:
         return _unreadable_run(str(fact))
@@ -117,6 +119,6 @@ def _read_znode(ensemble: Ensemble, health: Health, path: str) -> Fact[bytes]:
         if not member.serving or member.client is None:
             continue
         fact = ensemble.servers.read_znode(member.client, path, ensemble.timeout_s)
-        if fact.outcome in (Outcome.OK, Outcome.ABSENT, Outcome.DENIED):
+        if fact.outcome in (FactOutcome.OK, FactOutcome.ABSENT, FactOutcome.DENIED):
             break
     return fact

@@ -16,13 +16,13 @@ from zkprov.model.disclosure import HIDDEN, public_value, without_passwords
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL, adopted_settings
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.operations.add_node.member_defaults import plain
+from zkprov.operations.add_node.member_defaults import comparable_value
 from zkprov.operations.discover.releases import missing_checksum, needed_releases, release_entries
 from zkprov.operations.discover.start_commands import COMMANDS, commands_of, why_no_commands
 from zkprov.operations.discover.values import (
     DEFAULTS,
     Gap,
-    Given,
+    GivenAccess,
     Member,
     Secret,
     Security,
@@ -68,7 +68,7 @@ class Wish(msgspec.Struct, frozen=True):
     """
 
     group: str
-    given: Given = Given()
+    given: GivenAccess = GivenAccess()
     access: dict[str, Any] = {}
     files: dict[str, str] = {}
     stopped: bool | None = None
@@ -120,7 +120,7 @@ def draft_of(
         group=wish.group,
         hosts={member.name: _host_variables(member, members, hosts[member.name]) for member in members},
         shared=group_variables,
-        gaps=merged(gaps),
+        gaps=merge_gaps(gaps),
         secrets=_needed_secrets(members, security),
     )
 
@@ -144,7 +144,7 @@ def _with_known_folders(members: Sequence[Member], gaps: list[Gap]) -> Sequence[
     servers_on = Counter(member.reach for member in members)
     left_out = [member for member in members if servers_on[member.reach] > 1 and not member.settings]
     for member in left_out:
-        gaps += unread(member)
+        gaps += gaps_of_unread(member)
         what = "it is not in the inventory, because it shares a machine and its folders are unknown"
         gaps.append(Gap((member.name,), what, "repeat this when it runs"))
     return [member for member in members if member not in left_out]
@@ -161,7 +161,7 @@ def _member_values(member: Member, live: Members | None, security: Security, unf
         if why:
             del values[field]
             gaps.append(Gap((member.name,), f"zkprov_{field}: {why}", "zkprov cannot use this value"))
-    gaps += unread(member)
+    gaps += gaps_of_unread(member)
     return _ordered(values)
 
 
@@ -213,7 +213,7 @@ def _group_access(members: Sequence[Member], wish: Wish) -> dict[str, Any]:
     return wish.access
 
 
-def merged(gaps: Iterable[Gap]) -> tuple[Gap, ...]:
+def merge_gaps(gaps: Iterable[Gap]) -> tuple[Gap, ...]:
     """The same gaps, with servers that lack the same thing in one of them."""
     servers_with: dict[Gap, list[str]] = {}
     for gap in gaps:
@@ -247,7 +247,7 @@ def _add_start_values(member: Member, values: Values, unfit: Unfit) -> Iterator[
         yield Gap((member.name,), why_no_commands(setup), how)
 
 
-def unread(member: Member) -> Iterator[Gap]:
+def gaps_of_unread(member: Member) -> Iterator[Gap]:
     """What is missing because the host, or the server's files, could not be read."""
     host = member.host
     setup = member.setup
@@ -397,7 +397,7 @@ def _yaml_setting(setting: str | dict[str, str]) -> Any:
 
 
 def wrong_values(
-    hosts: Sequence[tuple[InventoryHost, Member]], live: Members | None, given: Given, usual: Mapping[str, str]
+    hosts: Sequence[tuple[InventoryHost, Member]], live: Members | None, given: GivenAccess, usual: Mapping[str, str]
 ) -> tuple[WrongValue, ...]:
     """The variables that contradict the running servers, in the order of the hosts."""
     members = [member for _, member in hosts]
@@ -440,7 +440,7 @@ def _wrong_settings(host: InventoryHost, running: dict[str, str], usual: Mapping
     written = {**usual, **host.posture_settings, **host.settings, **adopted_settings(host, running, [LISTEN_ON_ALL])}
     for key, value in running.items():
         is_kept = key in host.kept_settings and key not in written
-        if HIDDEN in value or is_kept or plain(written.get(key, "")) == plain(value):
+        if HIDDEN in value or is_kept or comparable_value(written.get(key, "")) == comparable_value(value):
             continue
         listed = public_value(key, written[key]) if key in written else "not set"
         yield WrongValue(host.name, f"zkprov_settings: {key}", inventory=listed, running=public_value(key, value))

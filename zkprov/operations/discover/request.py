@@ -39,7 +39,7 @@ from zkprov.operations.discover.values import (
     line_by_others,
     line_of,
     members_on_disks,
-    named,
+    with_names,
 )
 from zkprov.system.tasks import THREADS
 
@@ -48,7 +48,7 @@ USUAL = {**DEFAULTS, **OF_VOTERS}
 MOST_OTHERS = 5
 
 
-class Found(NamedTuple):
+class DiscoveredEnsemble(NamedTuple):
     """`live`: the configuration; None if none could be read. `gaps`: servers that were named, but are no members."""
 
     members: tuple[Member, ...]
@@ -56,7 +56,7 @@ class Found(NamedTuple):
     gaps: tuple[Gap, ...] = ()
 
 
-def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> Found:
+def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> DiscoveredEnsemble:
     """The members of an ensemble that is known by `--connect`, each with what its host shows.
 
     `access`: Ansible's variables for SSH; if it is empty, only servers on this machine are read. Raises `NotHealthyError` if no server
@@ -84,7 +84,7 @@ def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> Found:
 
     _check_login(members, access)
     _check_any_server(members, asked)
-    return Found(_ask_silent_members(ensemble, named(members)), live, gaps)
+    return DiscoveredEnsemble(_ask_silent_members(ensemble, with_names(members)), live, gaps)
 
 
 def _reported_configuration(topology: Topology) -> Members | None:
@@ -171,7 +171,7 @@ def _other_servers(hosts: Hosts) -> str:
     return "; ".join(servers)
 
 
-def find_hosts(ensemble: Ensemble) -> tuple[Found, dict[str, InventoryHost]]:
+def find_hosts(ensemble: Ensemble) -> tuple[DiscoveredEnsemble, dict[str, InventoryHost]]:
     """The members on the hosts of an existing inventory, even where its values are wrong, and the host for each name.
 
     Hosts without a server have no member. Raises `NotHealthyError` if no configuration can be read.
@@ -196,7 +196,7 @@ def find_hosts(ensemble: Ensemble) -> tuple[Found, dict[str, InventoryHost]]:
     setups |= read_hosts(ensemble, misplaced)
 
     members = tuple(_member_on(host, line, topology, setups[host.name]) for host, line in lines)
-    return Found(members, live), {host.name: host for host in hosts}
+    return DiscoveredEnsemble(members, live), {host.name: host for host in hosts}
 
 
 def _no_configuration_error(setups: Hosts) -> NotHealthyError:

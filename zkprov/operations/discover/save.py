@@ -10,14 +10,14 @@ from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.operations.discover.plan import Draft, Wish, WrongValue, wrong_values
-from zkprov.operations.discover.request import Found
+from zkprov.operations.discover.request import DiscoveredEnsemble
 
 BESIDE = ("group_vars", "host_vars")
 """Folders whose values replace those of an inventory beside them."""
 
 
 def write_inventory(
-    text: str, found: Found, wish: Wish, out: Path | None, *, overwrite: bool
+    text: str, found: DiscoveredEnsemble, wish: Wish, out: Path | None, *, overwrite: bool
 ) -> tuple[WrongValue, ...]:
     """Write the file, readable only by its owner. Returns the values that other files replace by wrong ones.
 
@@ -53,7 +53,7 @@ def write_inventory(
 
 # TRANSITION: use write_inventory
 def save_inventory(  # noqa: PLR0913
-    text: str, _draft: Draft, found: Found, wish: Wish, out: Path | None, *, overwrite: bool
+    text: str, _draft: Draft, found: DiscoveredEnsemble, wish: Wish, out: Path | None, *, overwrite: bool
 ) -> tuple[WrongValue, ...]:
     return write_inventory(text, found, wish, out, overwrite=overwrite)
 
@@ -72,7 +72,7 @@ def _read(path: Path, group: str, out: Path | None) -> Inventory:
         raise BadInput(f"these servers do not make a valid inventory: {problem}", remedy=error.remedy) from None
 
 
-def _wrong_values_in(inventory: Inventory, found: Found, wish: Wish) -> tuple[WrongValue, ...]:
+def _wrong_values_in(inventory: Inventory, found: DiscoveredEnsemble, wish: Wish) -> tuple[WrongValue, ...]:
     listed = []
     for member in found.members:
         host = inventory.host(member.name)

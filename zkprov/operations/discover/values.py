@@ -20,7 +20,7 @@ from zkprov.model.security import sasl
 from zkprov.model.security.tls_mode import SUPER_DN, TlsMode
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.own_line import means_itself
-from zkprov.operations.add_node.member_defaults import plain
+from zkprov.operations.add_node.member_defaults import comparable_value
 from zkprov.operations.discover.matching import own_line_of
 
 Values = dict[str, Any]
@@ -69,7 +69,7 @@ class Member(msgspec.Struct, frozen=True):
         return self.facts.conf.value.settings if self.facts and self.facts.conf.value else None
 
 
-class Given(msgspec.Struct, frozen=True):
+class GivenAccess(msgspec.Struct, frozen=True):
     """What the operator said about access to the servers' ports: files on this machine, and a SASL user."""
 
     ca: str = ""
@@ -297,7 +297,7 @@ def new_server_settings(common: Mapping[str, str], usual: Mapping[str, str], sec
 
     def is_written_anyway(key: str, value: str) -> bool:
         is_own_provider = key.startswith("authProvider.") and value in by_security.values()
-        return is_own_provider or plain(written.get(key, "")) == plain(value)
+        return is_own_provider or comparable_value(written.get(key, "")) == comparable_value(value)
 
     return {
         key: value for key, value in common.items() if _is_for_group(key, value) and not is_written_anyway(key, value)
@@ -311,7 +311,7 @@ def _is_for_group(key: str, value: str) -> bool:
     return not why_not_settable(key, value)
 
 
-def security_of(members: Sequence[Member], given: Given) -> Security:
+def security_of(members: Sequence[Member], given: GivenAccess) -> Security:
     """How the members use TLS and SASL. It must be the same for all."""
     common = common_settings(members)
     setups = _setups_with_settings(members)
@@ -335,7 +335,7 @@ def security_of(members: Sequence[Member], given: Given) -> Security:
     return security
 
 
-def _add_tls(security: Security, members: Sequence[Member], common: Mapping[str, str], given: Given) -> None:
+def _add_tls(security: Security, members: Sequence[Member], common: Mapping[str, str], given: GivenAccess) -> None:
     stores = {
         "key_store": common.get("ssl.quorum.keyStore.location", ""),
         "trust_store": common.get("ssl.quorum.trustStore.location", ""),
@@ -364,7 +364,7 @@ def _add_tls(security: Security, members: Sequence[Member], common: Mapping[str,
         security.values["super_dn"] = common[SUPER_DN]
 
 
-def _add_sasl(security: Security, setups: Sequence[ServerSetup], common: Mapping[str, str], given: Given) -> None:
+def _add_sasl(security: Security, setups: Sequence[ServerSetup], common: Mapping[str, str], given: GivenAccess) -> None:
     if any(setup.kerberos for setup in setups):
         how = "zkprov has no Kerberos: it reads the ensemble, but cannot add servers"
         security.add_gap("the members use Kerberos", how)
@@ -389,7 +389,7 @@ def _add_sasl(security: Security, setups: Sequence[ServerSetup], common: Mapping
 _HOST_NAME = re.compile(r"(?!-)[A-Za-z0-9-]{1,63}(\.[A-Za-z0-9-]{1,63})*")
 
 
-def named(members: Sequence[Member]) -> tuple[Member, ...]:
+def with_names(members: Sequence[Member]) -> tuple[Member, ...]:
     """The members with their names for an inventory.
 
     That is the name in the server line, otherwise what the host calls itself, otherwise its address. Servers that would

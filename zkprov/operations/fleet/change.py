@@ -11,7 +11,7 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.engine.child_process import GIVE_UP_S, Child, end_all
+from zkprov.engine.child_process import GIVE_UP_S, ChildZkprov, end_all
 from zkprov.engine.journal.events import Event
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
@@ -61,7 +61,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
     def __init__(self, folder: Path, stop: threading.Event) -> None:
         self._folder = folder
         self._stop = stop
-        self._children: list[Child] = []
+        self._children: list[ChildZkprov] = []
         self.until: float | None = None
         """After this time no ensemble is started; seconds since 1970."""
         self.on_event: Callable[[str, Event], None] = lambda _ensemble, _event: None
@@ -75,8 +75,8 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         """The folder of the process that is started next."""
         return self._folder / str(len(self._children))
 
-    def _start(self, name: str, arguments: Sequence[str]) -> Child:
-        child = Child(arguments, self._next_folder(), name)
+    def _start(self, name: str, arguments: Sequence[str]) -> ChildZkprov:
+        child = ChildZkprov(arguments, self._next_folder(), name)
         self._children.append(child)
         return child
 
@@ -86,7 +86,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         `arguments`: makes the command line from the ensemble and the file for its plan
         """
         waiting = list(names)
-        running = dict[str, Child]()
+        running = dict[str, ChildZkprov]()
         files = {name: self._folder / f"plan-{number}.json" for number, name in enumerate(names)}
         planned: dict[str, Planned] = {}
         most_at_once = max(2, os.cpu_count() or 1)
@@ -116,7 +116,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         `planned`: an ensemble without a plan ends with the exit code of its planning, when it is its turn
         """
         results: list[EnsembleResult] = []
-        running: dict[str, Child] = {}
+        running: dict[str, ChildZkprov] = {}
         kill_deadline: Deadline | None = None
         while True:
             if self._stop.is_set():
@@ -145,7 +145,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
     def _is_too_late(self) -> bool:
         return self.until is not None and time.time() >= self.until
 
-    def _collect_ended(self, running: dict[str, Child]) -> list[EnsembleResult]:
+    def _collect_ended(self, running: dict[str, ChildZkprov]) -> list[EnsembleResult]:
         """Pass on the new events of each process. Those that have ended are removed from `running`."""
         results = []
         for name, child in list(running.items()):
@@ -158,7 +158,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         return results
 
 
-def _stop_children(children: Collection[Child], kill_deadline: Deadline | None) -> Deadline:
+def _stop_children(children: Collection[ChildZkprov], kill_deadline: Deadline | None) -> Deadline:
     """Ask the processes to stop at the first call, and kill them after the deadline that this returns."""
     if kill_deadline is None:
         kill_deadline = Deadline(GIVE_UP_S)
@@ -170,8 +170,8 @@ def _stop_children(children: Collection[Child], kill_deadline: Deadline | None) 
     return kill_deadline
 
 
-def _plan_result(name: str, child: Child, file: Path) -> Planned:
-    output = child.said()
+def _plan_result(name: str, child: ChildZkprov, file: Path) -> Planned:
+    output = child.messages()
     code = child.code or ExitCode.DONE
     if output.refusal is not None or code != ExitCode.DONE:
         headline, next_lines = _why_failed(child)
@@ -191,8 +191,8 @@ def _result_without_run(planned: Planned) -> EnsembleResult:
     return EnsembleResult(planned.ensemble, planned.code, headline=planned.headline, next=planned.next)
 
 
-def _result_of(name: str, child: Child) -> EnsembleResult:
-    output = child.said()
+def _result_of(name: str, child: ChildZkprov) -> EnsembleResult:
+    output = child.messages()
     code = child.code or ExitCode.DONE
     took_s = round(child.took_s, 1)
     if child.killed_by:
@@ -218,9 +218,9 @@ def _result_of(name: str, child: Child) -> EnsembleResult:
     return EnsembleResult(name, code, took_s, headline=headline, next=next_lines)
 
 
-def _why_failed(child: Child) -> tuple[str, tuple[str, ...]]:
+def _why_failed(child: ChildZkprov) -> tuple[str, tuple[str, ...]]:
     """The headline and the suggestions of its refusal, or else of its error message."""
-    refusal = child.said().refusal
+    refusal = child.messages().refusal
     if refusal is None:
-        return child.complaint()
+        return child.read_error()
     return str(refusal), tuple(command or purpose for command, purpose in refusal.next)

@@ -29,7 +29,7 @@ class JudgedEnsemble(msgspec.Struct, frozen=True):
 
     name: str
     health: Health | None = None
-    wrong: ZkprovError | None = None
+    error: ZkprovError | None = None
 
 
 class _WatchedEnsemble:
@@ -48,7 +48,7 @@ class _WatchedEnsemble:
         return not self.watcher.doubts(health) or self._deadline.is_over
 
 
-def look_at(ensembles: Sequence[FleetEnsemble], timeout_s: float = 3.0) -> tuple[JudgedEnsemble, ...]:
+def survey_fleet(ensembles: Sequence[FleetEnsemble], timeout_s: float = 3.0) -> tuple[JudgedEnsemble, ...]:
     """Survey all ensembles: at once, or in groups if this machine's limit on open files requires that."""
     sockets = sockets_at_once(MAX_SOCKETS + SOCKETS_EACH * _count_servers(ensembles))
     judged: list[JudgedEnsemble] = []
@@ -81,7 +81,7 @@ def _survey_together(ensembles: Sequence[FleetEnsemble], timeout_s: float) -> tu
     loop = Loop(servers + 1)
     by_name: dict[str, _WatchedEnsemble] = {}
     errors: dict[str, ZkprovError] = {
-        ensemble.name: ensemble.wrong for ensemble in ensembles if ensemble.wrong is not None
+        ensemble.name: ensemble.error for ensemble in ensembles if ensemble.error is not None
     }
     gc.disable()  # with 10,000 open requests, garbage collection would take half of the time
     try:

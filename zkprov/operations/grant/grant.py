@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov import __version__
-from zkprov.checks.cluster.live_config import live_list
+from zkprov.checks.cluster.live_config import live_config_of
 from zkprov.checks.health import Health, check_health
 from zkprov.engine.journal.event_kinds import Acting, RunBegun, RunEnded
 from zkprov.engine.journal.events import Events
@@ -239,7 +239,7 @@ class GrantRun:
 
     @property
     def _members(self) -> Members:
-        live = live_list(self._survey)
+        live = live_config_of(self._survey)
         assert live is not None  # noqa: S101 — the session was opened by its endpoints
         return live
 

@@ -29,7 +29,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import SideSeen, SideServer
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
+from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.proposal import describe_identity, identity_text
 from zkprov.plan.names import listed, names_in, quorum_size
@@ -38,7 +38,7 @@ from zkprov.plan.provenance import Request
 from zkprov.plan.refusals import AGAIN
 from zkprov.proof.prove import Proof, prove
 
-ABSENT: Fact[Disk] = Fact("disk", Outcome.ABSENT, detail="fenced")
+ABSENT: Fact[Disk] = Fact("disk", FactOutcome.ABSENT, detail="fenced")
 SHOW_PROOF = Suggestion("zkprov prove", "shows which servers could elect a leader")
 
 
@@ -435,7 +435,7 @@ def _is_empty_host(facts: ServerFacts) -> bool:
     """Whether no server runs there, and there is no configuration or data."""
     if facts.up:
         return False
-    if facts.disk.outcome is Outcome.ABSENT:
+    if facts.disk.outcome is FactOutcome.ABSENT:
         return True
     disk = facts.disk.value
     return disk is not None and not disk.has_data and disk.acting is None

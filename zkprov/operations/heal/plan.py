@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence, Set
 import msgspec
 
 from zkprov.checks.cluster.newcomers import newcomers_rule
-from zkprov.checks.cluster.server_reports import member_at, own_list
+from zkprov.checks.cluster.server_reports import member_at, own_config
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
@@ -24,7 +24,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.split_brain import SideSeen, Split, Weighed
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.heal.fencing import Fencing, HealRequest, SideToKeep
 from zkprov.operations.heal.proposal import Proposal, histories_differ, identity_text
@@ -109,9 +109,9 @@ def _why_on_no_side(facts: ServerFacts, possible: Sequence[Side]) -> str:
     if possible:
         letters = " or ".join(side.name for side in possible)
         return f"it does not serve, and its data may be that of side {letters}"
-    if facts.disk.outcome is Outcome.ABSENT:
+    if facts.disk.outcome is FactOutcome.ABSENT:
         return "it does not serve, and its host has no configuration"
-    if facts.disk.value is None or own_list(facts) is None:
+    if facts.disk.value is None or own_config(facts) is None:
         return "it does not serve, and its configuration cannot be read"
     return "it does not serve, and its configuration and epoch fit no side"
 
@@ -363,7 +363,7 @@ def _why_kept_side_changed(kept: SideSeen, survey: Survey) -> str:
         if facts is None:
             continue
         # the plan may correct the configuration of a server that does not serve
-        own = own_list(facts) if facts.serving else None
+        own = own_config(facts) if facts.serving else None
         if own is not None and kept.members is not None and not own.same_servers(kept.members):
             return f"{server.name} now uses the configuration {own}, not {kept.members}"
         identity = identity_text(facts.identity.value)

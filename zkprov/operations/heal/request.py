@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence, Set
 import msgspec
 
 from zkprov.checks.cluster.observer_masters import leader_followed
-from zkprov.checks.cluster.server_reports import member_at, own_list
+from zkprov.checks.cluster.server_reports import member_at, own_config
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.gate_names import Gate
@@ -44,7 +44,7 @@ ONE_SIDED = frozenset({Shape.CANNOT_COMMIT, Shape.FULL_DISK})
 HEAL_AGAIN = Suggestion("zkprov heal")
 
 
-def look_at_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> HealSurvey | None:
+def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> HealSurvey | None:
     """The sides of a split; None if there is only one side.
 
     `remembered`: see `propose`
@@ -185,7 +185,7 @@ def _check_leaders_answer(without_leader: Set[str], survey: Survey) -> None:
 
 def _silent_leader_of(facts: ServerFacts, survey: Survey) -> str:
     """The name of the server's leader if that does not answer; otherwise empty. Two sides may use the same ids."""
-    own = own_list(facts)
+    own = own_config(facts)
     leader_id = leader_followed(facts, survey)
     if own is None or leader_id is None:
         return ""
@@ -254,7 +254,7 @@ def _side_on_disks(identity: Identity, names: Sequence[str], survey: Survey, dis
     """The unnamed side of these servers, whose disks have this history."""
     surveyed = [facts for facts in map(survey.by_name, names) if facts is not None]
     ids = frozenset(facts.id for facts in surveyed if facts.id is not None)
-    members = next((own for own in map(own_list, surveyed) if own is not None), None)
+    members = next((own for own in map(own_config, surveyed) if own is not None), None)
     if members is not None:
         # the other members of that configuration have the other history
         for other_id in members.ids - ids:

@@ -11,7 +11,7 @@ import msgspec
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Verdict, failed_gate
-from zkprov.engine.admission.write_access import paused
+from zkprov.engine.admission.write_access import paused_error
 from zkprov.engine.handler import Handler, StepHandler, UndoCause, only_without_leader
 from zkprov.engine.journal.event_kinds import StepFailed
 from zkprov.engine.journal.result import Result
@@ -30,7 +30,7 @@ from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovErr
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, suggestion_lines
 from zkprov.operations.heal.brokers import record_brokers_to_restart
-from zkprov.operations.heal.request import HEAL_AGAIN, look_at_sides
+from zkprov.operations.heal.request import HEAL_AGAIN, survey_sides
 from zkprov.operations.heal.set_aside_disks import nothing_to_heal, set_aside_by, with_disk_notes_at_end
 from zkprov.operations.heal.steps import HealSteps
 from zkprov.operations.replace_node.new_disk_steps import bring_back
@@ -52,7 +52,7 @@ class HealRun(HealSteps):
         """The run may begin if there is still a split, and the kept side is not paused."""
         plan = self.plan
         self.runner.check_free(self.plan)
-        if look_at_sides(self.ensemble) is None:
+        if survey_sides(self.ensemble) is None:
             headline = f"nothing to heal: there is one side, {plan.base}"
             nothing = nothing_to_heal(headline, self.ensemble, self.journal, plan.id)
             return msgspec.structs.replace(nothing, stands=f"members {plan.base}")
@@ -170,7 +170,7 @@ class HealRun(HealSteps):
         for facts in survey.servers:
             ledger = facts.ledger.value
             if facts.name in kept and ledger and ledger.paused:
-                raise paused(ledger.paused)
+                raise paused_error(ledger.paused)
 
 
 def _with_ledger_advice(aborted: Result, plan: Plan) -> Result:

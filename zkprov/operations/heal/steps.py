@@ -31,7 +31,7 @@ from zkprov.engine.runner import Runner
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.other_release import report_other_release
 from zkprov.engine.steps.reconfiguration import check_one_quorum
-from zkprov.engine.steps.server_start import log_of
+from zkprov.engine.steps.server_start import log_advice
 from zkprov.ensemble.hosts.server_files import render_member
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
@@ -329,7 +329,7 @@ class HealSteps(QuorumlessRun):
                 reported = summary
                 self._report_blocking(failed_gate(Gate.ONE_LEADER, summary), limit_s)
             if limit.is_over:
-                logs = "; ".join(log_of(self.ensemble.inventory_host(name)) for name in step.hosts[:MOST_LOGS])
+                logs = "; ".join(log_advice(self.ensemble.inventory_host(name)) for name in step.hosts[:MOST_LOGS])
                 raise GateFailed(failed_gate(Gate.ONE_LEADER, summary, remedy=logs), limit)
 
             stopped = [name for name in step.hosts if not self.ensemble.host(name).service.is_active()]

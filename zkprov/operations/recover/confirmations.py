@@ -12,7 +12,7 @@ from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.recovery import LostVoter
-from zkprov.model.survey.facts import Outcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 
 DEAD = "--dead"
@@ -55,7 +55,7 @@ def has_empty_disk(facts: ServerFacts | None) -> bool:
     """Whether the disk was read, and has no transaction."""
     if facts is None:
         return False
-    if facts.disk.outcome is Outcome.ABSENT:
+    if facts.disk.outcome is FactOutcome.ABSENT:
         return True
     return facts.disk.value is not None and is_blank(facts.disk.value)
 

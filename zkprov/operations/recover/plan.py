@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.cluster.electorate import lists_on_disk
+from zkprov.checks.cluster.electorate import configs_on_disk
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.gates.own_disk import is_blank
 from zkprov.checks.health import Condition, Health
@@ -29,7 +29,7 @@ from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import LostVoter, Recovery, Survivor
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.recover.confirmations import (
@@ -247,7 +247,7 @@ class _RecoveryPlanner:
         others = self._other_hosts(best, gone)
         # voters come first, because observers do not help to survive a failure
         names = [host.name for host in sorted(others, key=lambda host: host.role is Role.OBSERVER)]
-        with_files = [name for name in names if self._disk_outcome(name) is Outcome.OK]
+        with_files = [name for name in names if self._disk_outcome(name) is FactOutcome.OK]
         notes = self._loss_notes(ranked, gone)
         for host in others:
             notes += lost_address_notes(host, self.base)
@@ -268,10 +268,10 @@ class _RecoveryPlanner:
         """The hosts of the other members that can be added again."""
         excluded = {first.host, *(lost.host for lost in gone if lost.fate == "destroyed")}
         members = [host for host in self.inventory.hosts if any(map(host.is_server, self.base.servers))]
-        reachable = [host for host in members if self._disk_outcome(host.name) in (Outcome.OK, Outcome.ABSENT)]
+        reachable = [host for host in members if self._disk_outcome(host.name) in (FactOutcome.OK, FactOutcome.ABSENT)]
         return [host for host in reachable if host.name not in excluded]
 
-    def _disk_outcome(self, name: str) -> Outcome | None:
+    def _disk_outcome(self, name: str) -> FactOutcome | None:
         facts = self.survey.by_name(name)
         return facts.disk.outcome if facts else None
 
@@ -421,7 +421,7 @@ def _state_after(
         if survivor.id == founder.id:
             continue
         disk = survey.disk(survivor.host)
-        on_disk = tuple(lists_on_disk(survivor.id, disk)) if disk else ()
+        on_disk = tuple(configs_on_disk(survivor.id, disk)) if disk else ()
         configs = on_disk or (ObservedConfig(survivor.members, survivor.host),)
         servers.append(ServerUnderProof(f"{survivor.host} (moved aside)", survivor.id, configs, reconfig_enabled=True))
     servers += [ServerUnderProof(f"{lost.host} ({lost.fate})", lost.server.id, gone=True) for lost in gone]

@@ -12,7 +12,7 @@ from zkprov.model.cluster.server import Role
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import Recovery, Survivor
-from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.facts import FactOutcome, Survey
 
 
 def has_unfinished_copy(recovery: Recovery, survey: Survey) -> bool:
@@ -33,7 +33,7 @@ def hosts_moved_aside(recovery: Recovery, survey: Survey) -> tuple[str, ...]:
             return False
         disk = facts.disk.value
         if disk is None:
-            return facts.disk.outcome is Outcome.ABSENT
+            return facts.disk.outcome is FactOutcome.ABSENT
         is_copy = name == recovery.host and has_unfinished_copy(recovery, survey)
         # the folders are moved one after the other, so a kill can leave some of them
         is_whole = disk.has_data and disk.my_id is not None and disk.acting is not None

@@ -26,7 +26,7 @@ APART_S = 0.4
 """Seconds between two surveys."""
 
 
-def look(ensemble: Ensemble, attested: Attested) -> Recovery | Refusal | None:
+def request_recovery(ensemble: Ensemble, attested: Attested) -> Recovery | Refusal | None:
     """What a recovery has to do (`plan_recovery`). Raises BadInput, and BusyError if a run has fenced a host."""
     survey = ensemble.survey()
     earlier = None
@@ -65,7 +65,9 @@ def _read_extents(ensemble: Ensemble, survey: Survey) -> dict[str, DataExtent | 
     return extents
 
 
-def look_again(ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested) -> UnfinishedRecovery | Refusal:
+def reconsider_recovery(
+    ensemble: Ensemble, begun: UnfinishedRecovery, attested: Attested
+) -> UnfinishedRecovery | Refusal:
     """The unfinished recovery as it continues. It restores the backup again if the first server has lost its copy.
 
     The operator must confirm that loss, because a disk that is only not mounted may have newer writes.

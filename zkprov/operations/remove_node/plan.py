@@ -124,7 +124,7 @@ def _suggest_removing_others(health: Health, request: RemoveRequest, servers: Se
     return (Suggestion(command, "removes these too, if they will not come back"),)
 
 
-def excused(leavers: Sequence[NamedServer]) -> frozenset[int]:
+def excused_leavers(leavers: Sequence[NamedServer]) -> frozenset[int]:
     """The ids that need not pass the gates: servers that are down, and a running one if it is the only one to remove.
 
     Of several running ones, each must be healthy while another is removed.

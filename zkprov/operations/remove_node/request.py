@@ -17,7 +17,7 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import shell_command
-from zkprov.operations.remove_node.plan import RemoveRequest, excused, plan_remove
+from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.refusals import (
     SHOW_MEMBERS,
@@ -76,7 +76,7 @@ def live_members(topology: Topology) -> Members:
     return topology.live
 
 
-def still_there(ensemble: Ensemble, retired: Retired) -> bool:
+def is_removal_unfinished(ensemble: Ensemble, retired: Retired) -> bool:
     """Whether a removed server was never stopped, and its host is in the inventory and can be read."""
     if ensemble.surveys.last is None or ensemble.inventory.host(retired.host) is None:
         return False
@@ -88,6 +88,6 @@ def request_remove(
 ) -> Plan | Refusal:
     """Plan to remove these members, by their names in the survey."""
     topology = topology_of(ensemble.surveys.last or ensemble.survey())
-    health = steady_health(ensemble, excused([member_named(topology, name) for name in names]))
+    health = steady_health(ensemble, excused_leavers([member_named(topology, name) for name in names]))
     request = RemoveRequest(new_provenance(ensemble, made_by), options, tuple(names))
     return plan_remove(health, ensemble.inventory, request)

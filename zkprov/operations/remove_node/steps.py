@@ -25,7 +25,7 @@ from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
-from zkprov.engine.steps.reconfiguration import agreement, await_reconfig, check_one_quorum, live_of, send_reconfig
+from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of, send_reconfig
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.ensemble.write import reconfig
 from zkprov.hosts.host import Host
@@ -80,7 +80,7 @@ def remove(run: ActiveRun, step: Step) -> str:
     """Remove the server from the configuration. Returns once all members have the new one in memory and on disk."""
     _reconfigure(run, step)
     health = _await_removal(run, step)
-    return agreement(live_of(health))
+    return agreement_text(live_of(health))
 
 
 def _reconfigure(run: ActiveRun, step: Step) -> None:

@@ -25,7 +25,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
-from zkprov.engine.steps.reconfiguration import agreement, check_one_quorum, live_of
+from zkprov.engine.steps.reconfiguration import agreement_text, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import await_serving
 from zkprov.ensemble.hosts.server_files import render_member
 from zkprov.hosts.host import Host
@@ -67,7 +67,7 @@ def bring_back(run: ActiveRun, step: Step) -> str:
     if server.votes:
         summary += " as a newcomer"
     absent = len(not_serving(health.topology))
-    return f"{summary}; {agreement(live_of(health), absent)}"
+    return f"{summary}; {agreement_text(live_of(health), absent)}"
 
 
 def _record_return(run: ActiveRun, step: Step, server: Server) -> Health:

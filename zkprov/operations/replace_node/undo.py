@@ -9,7 +9,7 @@ from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
-from zkprov.engine.steps.server_start import log_of
+from zkprov.engine.steps.server_start import log_advice
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
@@ -23,7 +23,7 @@ def server_state(run: ActiveRun, step: Step) -> ServerState:
     if run.ensemble.probes.ask(step.host).serving:
         return ServerState("serves on its new disk")
     again = Suggestion(f"zkprov replace-node {step.host} --same-host")
-    return ServerState("still does not serve", needs=(manual_step(log_of(host)), again))
+    return ServerState("still does not serve", needs=(manual_step(log_advice(host)), again))
 
 
 def undo_return(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:

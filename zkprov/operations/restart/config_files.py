@@ -70,7 +70,7 @@ class RenderedFiles:
 
     def write(self, run: ActiveRun, host: Host, step: Step, unit: str) -> None:
         """Write the files. The server is down, because it writes zoo.cfg itself with each new configuration."""
-        health = check_health(run.gates.look())
+        health = check_health(run.gates.take_survey())
         host.files.replace(checked_files(run, health, step, unit), run.holder)
 
 

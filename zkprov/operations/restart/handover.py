@@ -160,10 +160,10 @@ def _others_run(run: ActiveRun, step: Step, health: Health) -> bool:
     return run.gates.fresh and live_of(health).quorums.contains_quorum(running)
 
 
-def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: Seat | None) -> reconfig.Outcome:
+def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: Seat | None) -> reconfig.ReconfigReply:
     """Make the server a voter again as soon as ZooKeeper allows it, but only from the configuration `as_observer`. Raises nothing."""
     deadline = Deadline(BACK_S, run.clock)
-    last = reconfig.Outcome(reconfig.Answer.UNKNOWN, "no answer yet")
+    last = reconfig.ReconfigReply(reconfig.Answer.UNKNOWN, "no answer yet")
     while (left_s := deadline.left_s) > 0 and not run.stop.is_set():
         # errors do not matter: the server is started in any case, and the others may need it to answer at all
         with contextlib.suppress(ZkprovError), run.ledger.patient_for(left_s):
@@ -171,9 +171,9 @@ def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: S
             run.ledger.now_ms()
             now = run.ledger.live()
             if now.get(meant.id) == meant:
-                return reconfig.Outcome(reconfig.Answer.APPLIED, f"config {now.version_hex}")
+                return reconfig.ReconfigReply(reconfig.Answer.APPLIED, f"config {now.version_hex}")
             if not now.same_list(as_observer):
-                return reconfig.Outcome(reconfig.Answer.REFUSED, f"another client changed the members: {now}")
+                return reconfig.ReconfigReply(reconfig.Answer.REFUSED, f"another client changed the members: {now}")
             left_s = max(0.1, deadline.left_s)
             last = reconfig.join(run.client, meant, now, seat=seat, patience_s=left_s, stop=run.stop, clock=run.clock)
         if last.answer is not reconfig.Answer.APPLIED:

@@ -47,7 +47,7 @@ from zkprov.plan.plan import (
     Restarted,
 )
 from zkprov.plan.provenance import Request, plan_of
-from zkprov.plan.refusals import AGAIN, bring_back, cannot_write_list, refusal_for, why_state_forbids
+from zkprov.plan.refusals import AGAIN, bring_back, members_that_cannot_write_config, refusal_for, why_state_forbids
 from zkprov.plan.start_checks import OTHER_RELEASE
 from zkprov.plan.step import Step, StepKind
 
@@ -250,7 +250,7 @@ def why_no_handover(health: Health, leader: Leaver, in_sync: Set[int], request: 
         return "--no-handover"
     if OTHER_RELEASE in request.options.accepted:
         return "the members may run different releases then"
-    if cannot_write_list(health.topology):
+    if members_that_cannot_write_config(health.topology):
         return "a member cannot write a new configuration to disk"
     if too_large := why_election_is_better(data_size(health.topology.survey)):
         return too_large

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import Part, ids_with, parts_of, ways_to_quorum
+from zkprov.checks.changes.lost_quorum import MemberState, ids_with, member_states, ways_to_quorum
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.topology import Topology
@@ -55,11 +55,11 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     topology = health.topology
     if gate := gate_against_start(health):
         return _refuse_by(gate, request.command)
-    parts = parts_of(topology)
+    parts = member_states(topology)
     named = [member_named(topology, name) for name in request.names]
     asked = frozenset(member.id for member in named if member.id is not None)
     # the same command may be repeated after it has started some of them
-    wanted = asked - ids_with(parts, Part.WAITS)
+    wanted = asked - ids_with(parts, MemberState.WAITS)
     if not wanted or request.every or request.options.configure or request.options.reboot:
         suggestions = ways_to_quorum(topology) or health.gate(Gate.ONE_LEADER).next
         evidence = ("without a quorum, zkprov only starts members that are down and named in --only",)
@@ -70,7 +70,7 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
             next=(*suggestions, SHOW_STATUS),
             exit_code=ExitCode.NOT_HEALTHY,
         )
-    if unfit := sorted(wanted - ids_with(parts, Part.STARTABLE)):
+    if unfit := sorted(wanted - ids_with(parts, MemberState.STARTABLE)):
         return _refuse_unfit(topology, live, unfit[0], parts[unfit[0]])
 
     start = Start(topology, live, wanted, request.reached)
@@ -113,14 +113,14 @@ def _refuse_by(gate: GateResult, command: str) -> Refusal:
     )
 
 
-def _refuse_unfit(topology: Topology, live: Members, server_id: int, part: Part) -> Refusal:
+def _refuse_unfit(topology: Topology, live: Members, server_id: int, part: MemberState) -> Refusal:
     """Refuse to start a member that lacks its own data, or whose state is unknown (R5)."""
     name = topology.name_of(server_id)
     facts = topology.member(server_id)
     server = live.get(server_id)
     disk = facts.disk.value if facts else None
     suggestions = [*ways_to_quorum(topology), SHOW_STATUS]
-    if part is Part.EMPTY:
+    if part is MemberState.EMPTY:
         return Refusal(
             Rule.EMPTY_JOINER,
             f"{name} is down and has no data.",
@@ -138,7 +138,7 @@ def _refuse_unfit(topology: Topology, live: Members, server_id: int, part: Part)
             suggestions[:0] = [corrected, Suggestion(f"zkprov restart --only {name}", AGAIN)]
 
     headline = f"{name} is down and cannot be started safely."
-    if part is Part.UNREAD:
+    if part is MemberState.UNREAD:
         return Refusal(
             Rule.ASK_EVERY_SERVER,
             headline,
@@ -174,6 +174,6 @@ def _notes(start: Start) -> Iterator[str]:
 
 
 def _unchecked(topology: Topology, live: Members, request: StartRequest) -> Iterator[str]:
-    if unread := live.voters - request.reached.keys() - ids_with(parts_of(topology), Part.EMPTY):
+    if unread := live.voters - request.reached.keys() - ids_with(member_states(topology), MemberState.EMPTY):
         yield f"whether the data on {topology.names_of(unread)} is newer: it was not read"
     yield "the pause and the lock: they need a quorum"

@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from zkprov.checks.changes.lost_quorum import (
     OLDER_DATA,
-    Part,
+    MemberState,
     doubts_about_data,
     ids_with,
-    parts_of,
+    member_states,
     start_command,
     ways_despite_doubts,
     ways_to_quorum,
@@ -45,14 +45,14 @@ class Start:
         self.live = live
         self.wanted = frozenset(wanted)
         self.reached = reached
-        self.parts = parts_of(topology)
+        self.parts = member_states(topology)
         self.doubts = doubts_about_data(topology)
-        self.running = ids_with(self.parts, Part.WAITS)
+        self.running = ids_with(self.parts, MemberState.WAITS)
         self.together = self.running | self.wanted
         """The members with data that run after the start."""
         self.intact = (self.together & live.voters) - frozenset(self.doubts)
         """The voters among them whose data is not in doubt."""
-        empty_voters = ids_with(self.parts, Part.EMPTY) & live.voters
+        empty_voters = ids_with(self.parts, MemberState.EMPTY) & live.voters
         self.empty = frozenset(server_id for server_id in empty_voters if _runs(topology, server_id))
         """The voters that run without data."""
 
@@ -175,7 +175,7 @@ def _data_in_doubt(start: Start) -> Refusal | None:
     doubts = tuple(f"{topology.name_of(server_id)}: {start.doubts[server_id]}" for server_id in sorted(risky))
     evidence = (*doubts, *start.extent_lines(start.together & start.live.voters))
     suggestions = list(ways_despite_doubts(topology, start.wanted))
-    startable = ids_with(start.parts, Part.STARTABLE) - frozenset(start.doubts)
+    startable = ids_with(start.parts, MemberState.STARTABLE) - frozenset(start.doubts)
     if start.is_quorum(start.intact | startable):
         first = Suggestion(start_command(topology, startable), "starts the intact data") if startable else SHOW_STATUS
         suggestions.insert(0, first)
@@ -198,7 +198,7 @@ def _newer_stays_down(start: Start) -> Refusal | None:
         return None
     accepting = f"{start_command(topology, start.wanted)} --accept {OLDER_DATA}"
     last_resort = Suggestion(accepting, "if it cannot start; what only it has is then lost")
-    if unstartable := newer - ids_with(start.parts, Part.STARTABLE):
+    if unstartable := newer - ids_with(start.parts, MemberState.STARTABLE):
         first = manual_step(
             f"bring {topology.names_of(unstartable)} back; if a server hangs, stop it; then: zkprov status"
         )

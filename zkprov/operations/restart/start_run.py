@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from zkprov.checks.changes.lost_quorum import Part, ids_with, lacks_quorum, parts_of, ways_to_quorum
+from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states, ways_to_quorum
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
@@ -22,7 +22,7 @@ from zkprov.engine.journal.event_kinds import Acting, StepFailed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.quorumless_run import QuorumlessRun
-from zkprov.engine.run.active_run import LOOK_S, StepReport
+from zkprov.engine.run.active_run import SURVEY_EVERY_S, StepReport
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.engine.run.texts import describe_stop, time_limit_evidence
@@ -77,7 +77,7 @@ class StartRun(QuorumlessRun):
             host.service.start()
         self._await(host, lambda facts: facts.up, since)
 
-        running = ids_with(parts_of(topology), Part.WAITS) | {step.server}
+        running = ids_with(member_states(topology), MemberState.WAITS) | {step.server}
         if not self.plan.base.quorums.contains_quorum(running):
             return StepReport("runs, and waits for a quorum")
         # the next server starts only after the election, so that it cannot form a quorum without the newest data
@@ -121,7 +121,9 @@ class StartRun(QuorumlessRun):
         """Raises `GateFailed` if the rest of the plan could lose acknowledged writes, as the members are now."""
         plan = self.plan
         earlier = {other.server for other in plan.steps[: step.number - 1]}
-        later = {other.server for other in plan.steps[step.number :]} & ids_with(parts_of(topology), Part.STARTABLE)
+        later = {other.server for other in plan.steps[step.number :]} & ids_with(
+            member_states(topology), MemberState.STARTABLE
+        )
         live = topology.live or plan.base
         rest = Start(topology, live, later | {step.server}, read_extents(self.ensemble, topology))
         if refusal := why_step_could_lose_data(rest, step.server, earlier, plan.options.accepted):
@@ -135,7 +137,7 @@ class StartRun(QuorumlessRun):
         watch = StartWatch(self, host, time_limit(self), since, then=self.traits.command(self.plan))
         while not is_ready(facts := self.ensemble.probes.ask(host.name)):
             watch.check(facts)
-            self.pause(watch.limit.pause_s(LOOK_S))
+            self.pause(watch.limit.pause_s(SURVEY_EVERY_S))
 
     def _await_all(self) -> None:
         """If there is a quorum, wait until the servers that were started before it serve too."""

@@ -28,8 +28,8 @@ from zkprov.engine.run.texts import member_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
-from zkprov.engine.steps.reconfiguration import agreement, await_reconfig, check_one_quorum, live_of
-from zkprov.engine.steps.server_start import await_serving, log_of, start_server
+from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of
+from zkprov.engine.steps.server_start import await_serving, log_advice, start_server
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.ensemble.write import reconfig
 from zkprov.hosts.parts.service import STOP_S
@@ -302,7 +302,7 @@ def _result_text(run: ActiveRun, step: Step, health: Health, downtime: str, *, h
     if step.reboots:
         parts.append("host rebooted")
     parts.append(downtime)
-    parts.append(agreement(live_of(health), len(not_serving(health.topology))))
+    parts.append(agreement_text(live_of(health), len(not_serving(health.topology))))
     return "; ".join(parts)
 
 
@@ -430,7 +430,7 @@ class RollingHandler(Handler):
         member = live.get(step.server)
         meant = run.plan.server(step.server)
         if not run.ensemble.probes.ask(step.host).serving:
-            see_log = manual_step(log_of(run.ensemble.inventory_host(step.host)))
+            see_log = manual_step(log_advice(run.ensemble.inventory_host(step.host)))
             again = Suggestion(f"zkprov restart --only {step.host}")
             return ServerState("does not serve", needs=(see_log, again))
         if member is not None and meant.votes and not member.votes:

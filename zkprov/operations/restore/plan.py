@@ -14,7 +14,7 @@ import msgspec
 
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.newcomers import ledger_in
-from zkprov.checks.cluster.server_reports import list_on_disk
+from zkprov.checks.cluster.server_reports import config_on_disk
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
@@ -235,7 +235,7 @@ def _restore(request: RestoreRequest, health: Health, base: Members, cleared: li
     content = request.content
     topology = health.topology
     ledger = ledger_in(health.topology)
-    configurations = (present_members(health), *map(list_on_disk, topology.survey.servers))
+    configurations = (present_members(health), *map(config_on_disk, topology.survey.servers))
     restore = Restore(
         backup=content.backup,
         folder=content.folder,

@@ -8,8 +8,8 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.health import Health, check_health
-from zkprov.engine.admission.open_run import unfinished
-from zkprov.engine.admission.write_access import paused
+from zkprov.engine.admission.open_run import open_run_error
+from zkprov.engine.admission.write_access import paused_error
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_capacities
 from zkprov.ensemble.write.reconfig import Reconfigurer
@@ -31,7 +31,7 @@ from zkprov.operations.restore.wish import RestoreRequest
 from zkprov.plan.plan import Refusal
 
 
-def look(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Refusal:
+def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Refusal:
     """The plan. Changes nothing.
 
     Raises BadInput; BusyError if the ensemble is paused or has an unfinished run; NotHealthyError if zkprov could not
@@ -114,9 +114,9 @@ def _check_may_change(ensemble: Ensemble, health: Health, recovery: Recovery) ->
     """Raises what would stop any other change of members."""
     ledger = ledger_in(health.topology)
     if ledger is not None and ledger.paused:
-        raise paused(ledger.paused)
+        raise paused_error(ledger.paused)
     if ledger is not None and ledger.open_run is not None:
-        raise unfinished(ledger.open_run)
+        raise open_run_error(ledger.open_run)
     with acting_session(ensemble, health.topology.survey) as client:
         blocker = Reconfigurer(client, clock=ensemble.clock).find_blocker(recovery.founder)
     if blocker is not None:

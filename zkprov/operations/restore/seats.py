@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from zkprov.checks.cluster.newcomers import ledger_in
-from zkprov.checks.cluster.server_reports import client_of, list_on_disk, names_us
+from zkprov.checks.cluster.server_reports import client_of, config_on_disk, our_ids_in
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
@@ -16,7 +16,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.repair.recovery import LostVoter
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.recover.confirmations import (
     REPLACE_WHY,
@@ -48,14 +48,14 @@ class Seat(NamedTuple):
 
 def was_read(facts: ServerFacts | None) -> bool:
     """Whether the survey has reached the server's disk."""
-    return facts is not None and facts.disk.outcome in (Outcome.OK, Outcome.ABSENT)
+    return facts is not None and facts.disk.outcome in (FactOutcome.OK, FactOutcome.ABSENT)
 
 
 def may_serve_unseen(facts: ServerFacts) -> bool:
     """Whether the server's process runs, but does not tell zkprov whether it serves."""
     is_active = facts.disk.value is not None and bool(facts.disk.value.active)
-    runs = is_active or facts.up or facts.srvr.outcome is Outcome.DENIED
-    return runs and not facts.serving and facts.srvr.outcome is not Outcome.NOT_SERVING
+    runs = is_active or facts.up or facts.srvr.outcome is FactOutcome.DENIED
+    return runs and not facts.serving and facts.srvr.outcome is not FactOutcome.NOT_SERVING
 
 
 def may_be_running(facts: ServerFacts) -> bool:
@@ -149,7 +149,7 @@ def why_other_ensemble_on_host(
     """Refuse to stop a server that belongs to another ensemble now."""
     evidence = []
     for seat in seats:
-        own = list_on_disk(seat.facts) if seat.facts and not has_empty_disk(seat.facts) else None
+        own = config_on_disk(seat.facts) if seat.facts and not has_empty_disk(seat.facts) else None
         if is_unrelated(seat.facts, topology):
             evidence.append(f"{seat.name} serves, with other members and other data")
         elif own is not None and own.servers and not _shares_members(seat.server, own, base):
@@ -170,7 +170,7 @@ def why_other_ensemble_on_host(
 
 def _shares_members(server: Server, own: Members, base: Members) -> bool:
     """Whether the configuration on the server's disk names another of today's members, or only that member itself."""
-    ours = set(names_us(own, base))
+    ours = set(our_ids_in(own, base))
     return bool(ours - {server.id}) or ours == own.ids
 
 
@@ -213,7 +213,7 @@ def why_wrong_files(seats: Iterable[Seat], request: RestoreRequest) -> Refusal |
         elsewhere = "" if disk is None else disk.server_elsewhere or disk.data_elsewhere
         if elsewhere:
             evidence.append(f"{facts.name}: {elsewhere}")
-        elif facts.up and facts.disk.outcome is Outcome.ABSENT:
+        elif facts.up and facts.disk.outcome is FactOutcome.ABSENT:
             evidence.append(f"{facts.name}: its server runs, but its folders do not exist")
     if not evidence:
         return None

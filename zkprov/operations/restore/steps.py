@@ -14,9 +14,9 @@ import msgspec
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.health import Health
-from zkprov.engine.admission.write_access import acting_on, locked, not_paused
+from zkprov.engine.admission.write_access import acting_on, check_not_paused, locked
 from zkprov.engine.journal.result import Result
-from zkprov.engine.resume.ledger_run import already_unfinished
+from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.runner import Runner
 from zkprov.hosts.backup_copies import BackupCopy, drop_received
@@ -151,10 +151,10 @@ class RestoreRun(RecoverRun):
             return
         survey = health.topology.survey
         with acting_on(self.runner, survey) as access, locked(self.runner, access.ledger, self.begun.id, begins=True):
-            not_paused(access.ledger)
+            check_not_paused(access.ledger)
             run = access.ledger.read_run()
             if run is not None and run.state in OPEN_STATES:
-                raise already_unfinished(run)
+                raise unfinished_run_error(run)
             self._fence(hosts)
 
     def _fence(self, hosts: dict[str, Host]) -> None:

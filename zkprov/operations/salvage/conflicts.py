@@ -6,7 +6,7 @@ import re
 
 import msgspec
 
-from zkprov.model.repair.dead_letter import DeadLetter, Fate, Kind, Outcome
+from zkprov.model.repair.dead_letter import DeadLetter, Fate, Kind, ReplayOutcome
 from zkprov.storage.data_tree import sum_of
 
 
@@ -34,7 +34,7 @@ class PathHistory(msgspec.Struct, frozen=True):
     `blocked`: whether an earlier write was left to the operator
     """
 
-    previous: Outcome | None = None
+    previous: ReplayOutcome | None = None
     acl_follows: bool = False
     blocked: bool = False
 
@@ -55,7 +55,7 @@ SEQUENCE = re.compile(r".*?(\d{10})", re.DOTALL)
 
 
 def decide(
-    letter: DeadLetter, outcome: Outcome, live: LiveZnode | None, parent: LiveZnode | None, history: PathHistory
+    letter: DeadLetter, outcome: ReplayOutcome, live: LiveZnode | None, parent: LiveZnode | None, history: PathHistory
 ) -> Decision:
     """Decide about one stranded write. `outcome`: what happened to it so far.
 
@@ -111,7 +111,7 @@ def _decide_create(letter: DeadLetter, live: LiveZnode | None, parent: LiveZnode
     return REPLAY
 
 
-def _decide_change(letter: DeadLetter, live: LiveZnode | None, previous: Outcome | None) -> Decision:
+def _decide_change(letter: DeadLetter, live: LiveZnode | None, previous: ReplayOutcome | None) -> Decision:
     """The znode must be as the previous write left it, or as it was when the writes were extracted."""
     if live is None:
         return conflict("the znode does not exist")
@@ -123,7 +123,7 @@ def _decide_change(letter: DeadLetter, live: LiveZnode | None, previous: Outcome
     return REPLAY if live.mzxid == mzxid else conflict("it was changed since")
 
 
-def _decide_begun(letter: DeadLetter, before: Outcome, live: LiveZnode | None) -> Decision:
+def _decide_begun(letter: DeadLetter, before: ReplayOutcome, live: LiveZnode | None) -> Decision:
     """Whether an interrupted replay succeeded. `before` has the znode's versions from before it."""
     if live is None:
         if letter.kind is Kind.DELETE:
@@ -137,7 +137,7 @@ def _decide_begun(letter: DeadLetter, before: Outcome, live: LiveZnode | None) -
     return conflict("it was changed during the replay")
 
 
-def _shows_only_this_write(letter: DeadLetter, before: Outcome, live: LiveZnode) -> bool:
+def _shows_only_this_write(letter: DeadLetter, before: ReplayOutcome, live: LiveZnode) -> bool:
     match letter.kind:
         case Kind.CREATE:
             return before.mzxid == -1 and live.version == 0 and live.sum == sum_of(letter.data)

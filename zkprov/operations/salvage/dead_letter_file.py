@@ -16,7 +16,7 @@ import msgspec
 from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.engine.journal import database
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
-from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
+from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, ReplayOutcome, Why
 from zkprov.model.text.shell import shell_command
 from zkprov.system.file_locks import try_lock
 
@@ -221,7 +221,9 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
         except msgspec.MsgspecError as error:
             raise self._bad_file(f"not a file of stranded writes: {error}") from None
 
-    def letters(self, only: Iterable[str] = (), kinds: Iterable[str] = ()) -> Iterator[tuple[DeadLetter, Outcome]]:
+    def letters(
+        self, only: Iterable[str] = (), kinds: Iterable[str] = ()
+    ) -> Iterator[tuple[DeadLetter, ReplayOutcome]]:
         """The writes of these kinds, to these paths and below them, in order.
 
         A path may have the wildcards `*`, `?` and `[…]`; `*` also matches `/`.
@@ -239,7 +241,7 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
         except sqlite3.DatabaseError as error:
             raise self._error_for(error) from None
 
-    def _read(self, row: _Row) -> tuple[DeadLetter, Outcome]:
+    def _read(self, row: _Row) -> tuple[DeadLetter, ReplayOutcome]:
         try:
             letter = _letter_in(row)
             return letter, _outcome_in(row, letter)
@@ -267,14 +269,14 @@ class DeadLetterFile(contextlib.AbstractContextManager["DeadLetterFile"]):
                 remedy=NarrowSuggestion(listing, "# lists the writes"),
             )
 
-    def letter(self, number: int) -> tuple[DeadLetter, Outcome]:
+    def letter(self, number: int) -> tuple[DeadLetter, ReplayOutcome]:
         return self._read(next(self._rows(f"{_SELECT} WHERE l.number = ?", (number,))))
 
     def paths_with(self, kind: Kind) -> frozenset[str]:
         rows = self._rows("SELECT DISTINCT path FROM letter WHERE kind = ?", (kind.value,))
         return frozenset(path for (path,) in rows)
 
-    def record(self, number: int, outcome: Outcome) -> None:
+    def record(self, number: int, outcome: ReplayOutcome) -> None:
         """Record the outcome durably. Raises `NotHealthyError` if that fails."""
         values = (
             number,
@@ -349,10 +351,10 @@ def _letter_in(row: _Row) -> DeadLetter:
     )
 
 
-def _outcome_in(row: _Row, letter: DeadLetter) -> Outcome:
+def _outcome_in(row: _Row, letter: DeadLetter) -> ReplayOutcome:
     fate, reason, at, mzxid, version, aversion = row[19:]
     if fate is not None:
-        return Outcome(fate=Fate(fate), said=reason, at=at, mzxid=mzxid, version=version, aversion=aversion)
+        return ReplayOutcome(fate=Fate(fate), said=reason, at=at, mzxid=mzxid, version=version, aversion=aversion)
     if letter.ephemeral:
-        return Outcome(Fate.NEVER, "ephemeral: its session is gone")
-    return Outcome(Fate.OPEN)
+        return ReplayOutcome(Fate.NEVER, "ephemeral: its session is gone")
+    return ReplayOutcome(Fate.OPEN)

@@ -14,7 +14,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.repair.dead_letter import CutOff, DeadLetter, KeptZnode, Kind, Why
 from zkprov.observe.four_letter_words import membership_of
 from zkprov.observe.host import data_dir
-from zkprov.observe.host.data_dir import DataFiles, StartingTree, goes_on
+from zkprov.observe.host.data_dir import DataFiles, StartingTree, logs_continue_snapshot
 from zkprov.observe.host.server_logs import CutByLeader
 from zkprov.operations.salvage.divergence import Ephemerals, ZnodeBefore, epoch_of, took_effect, why_not_kept
 from zkprov.operations.salvage.switched_history import (
@@ -212,7 +212,7 @@ class Extraction:
         """The newest snapshot from before the split, from which the log continues up to this zxid."""
 
         def fits(zxid: int) -> bool:
-            return zxid <= self.parting.zxid and goes_on(self.main, self.covered, zxid, log_reaches)
+            return zxid <= self.parting.zxid and logs_continue_snapshot(self.main, self.covered, zxid, log_reaches)
 
         return data_dir.starting_tree(self.main, self.flaws, fits)
 
@@ -223,7 +223,7 @@ class Extraction:
             return zxid > self.parting.zxid
 
         def is_continued(zxid: int) -> bool:
-            return is_after_split(zxid) and goes_on(self.main, self.covered, zxid, self.reaches)
+            return is_after_split(zxid) and logs_continue_snapshot(self.main, self.covered, zxid, self.reaches)
 
         base = (
             data_dir.starting_tree(self.main, self.flaws, is_continued, oldest=True)

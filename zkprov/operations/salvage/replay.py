@@ -18,7 +18,7 @@ from zkprov.ensemble import acls
 from zkprov.ensemble.lock import lost_connection_errors
 from zkprov.ensemble.write import znode_writes
 from zkprov.model.errors import InterruptedRun, NotHealthyError, Unsafe
-from zkprov.model.repair.dead_letter import SETTLED, DeadLetter, Fate, Kind, Outcome
+from zkprov.model.repair.dead_letter import SETTLED, DeadLetter, Fate, Kind, ReplayOutcome
 from zkprov.model.suggestion import STATUS
 from zkprov.operations.salvage.conflicts import CREATING, Decision, LiveZnode, PathHistory, conflict, decide
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
@@ -45,7 +45,7 @@ class ReplayedLetter(msgspec.Struct, frozen=True):
     """A stranded write with its outcome; with `--dry-run`, the expected one."""
 
     letter: DeadLetter
-    outcome: Outcome
+    outcome: ReplayOutcome
 
 
 def safe_to_write(health: Health) -> None:
@@ -94,7 +94,7 @@ class Replayer:
         """Replay all writes to these paths in order. Raises `InterruptedRun` if it stops early; the file shows what is left."""
         numbers = self._file.numbers(only)
         with_acl = self._file.paths_with(Kind.ACL)
-        previous: dict[str, Outcome] = {}
+        previous: dict[str, ReplayOutcome] = {}
         blocked: set[str] = set()
         self._catch_up()
         for number in numbers:
@@ -128,7 +128,7 @@ class Replayer:
             self._check_safe()
             self._next_check = Deadline(SAFETY_CHECK_S, self._clock)
 
-    def _replay(self, letter: DeadLetter, outcome: Outcome, history: PathHistory) -> Outcome:
+    def _replay(self, letter: DeadLetter, outcome: ReplayOutcome, history: PathHistory) -> ReplayOutcome:
         """Decide about one write and carry it out. Tries again after a lost connection; raises `InterruptedRun`."""
         error_name = ""
         deadline = Deadline(PATIENCE_S, self._clock)
@@ -158,7 +158,7 @@ class Replayer:
         """A signal ends the pause early. One more attempt follows, which may still settle the write."""
         self._clock.wait(self._stop, seconds)
 
-    def _write_and_verify(self, letter: DeadLetter, begun: Outcome, live: LiveZnode | None) -> Decision:
+    def _write_and_verify(self, letter: DeadLetter, begun: ReplayOutcome, live: LiveZnode | None) -> Decision:
         refusal = self._write(letter, live)
         if refusal is None:
             return Decision(replay=False, fate=Fate.REPLAYED)
@@ -244,18 +244,18 @@ class Replayer:
             acl_version = live.aversion if live else _NO_VERSION
             acls.write(client, letter.path, acl_of(letter.acl), acl_version)
 
-    def _settle(self, letter: DeadLetter, decision: Decision) -> Outcome:
+    def _settle(self, letter: DeadLetter, decision: Decision) -> ReplayOutcome:
         live = self._read_znode(letter.path) if decision.fate in SETTLED else None
         if self._dry_run:
             return _outcome(decision.fate, live, decision.reason)
         return self._record(letter, decision.fate, live, decision.reason)
 
-    def _record(self, letter: DeadLetter, fate: Fate, live: LiveZnode | None, reason: str = "") -> Outcome:
+    def _record(self, letter: DeadLetter, fate: Fate, live: LiveZnode | None, reason: str = "") -> ReplayOutcome:
         outcome = _outcome(fate, live, reason, at=self._clock.now())
         self._file.record(letter.number, outcome)
         return outcome
 
-    def _simulate(self, letter: DeadLetter, live: LiveZnode | None) -> Outcome:
+    def _simulate(self, letter: DeadLetter, live: LiveZnode | None) -> ReplayOutcome:
         """For `--dry-run`: remember how the znode and its parent would be, for the writes that follow."""
         after = _znode_after(letter, live)
         self._simulated[letter.path] = after
@@ -298,10 +298,10 @@ def _live_znode(data: bytes | None, stat: Any, acl: bytes | None) -> LiveZnode:
     )
 
 
-def _outcome(fate: Fate, live: LiveZnode | None, reason: str = "", at: float = 0.0) -> Outcome:
+def _outcome(fate: Fate, live: LiveZnode | None, reason: str = "", at: float = 0.0) -> ReplayOutcome:
     if live is None:
-        return Outcome(fate, reason, at)
-    return Outcome(fate=fate, said=reason, at=at, mzxid=live.mzxid, version=live.version, aversion=live.aversion)
+        return ReplayOutcome(fate, reason, at)
+    return ReplayOutcome(fate=fate, said=reason, at=at, mzxid=live.mzxid, version=live.version, aversion=live.aversion)
 
 
 def _unanswered_errors() -> tuple[type[Exception], ...]:

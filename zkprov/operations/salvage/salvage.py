@@ -16,7 +16,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov import __version__
-from zkprov.engine.admission.write_access import not_paused
+from zkprov.engine.admission.write_access import check_not_paused
 from zkprov.engine.journal.progress import UNREAD, Meters
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
@@ -39,7 +39,7 @@ MOST_SHOWN = 1000
 """Writes that the result of `apply` lists. The file has all of them."""
 
 
-def check_can_be_made(out: Path) -> None:
+def check_can_be_created(out: Path) -> None:
     """Raises `BadInput` if the file exists, or its folder does not."""
     if out.exists() or out.is_symlink():
         raise BadInput(
@@ -65,7 +65,7 @@ def find_disks(
 
     `copies`: the folders to which disks on hosts were copied
     """
-    check_can_be_made(out)
+    check_can_be_created(out)
 
     def files_in(folder: Path) -> DataFiles:
         files = find(copies.get(folder, folder))
@@ -342,6 +342,6 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
 
     def _take_lock(self, ledger: Ledger, stop: threading.Event, meters: Meters) -> None:
         """Raises `BusyError` if the ensemble is paused, or stays locked."""
-        not_paused(ledger)
+        check_not_paused(ledger)
         meters.start("waiting for the lock", limit_s=self._lock_timeout_s)
-        ledger.lock(f"{self._who} salvage apply", self._lock_timeout_s, stop, lambda *_: not_paused(ledger))
+        ledger.lock(f"{self._who} salvage apply", self._lock_timeout_s, stop, lambda *_: check_not_paused(ledger))

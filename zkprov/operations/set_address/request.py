@@ -10,7 +10,7 @@ from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.surveys.moved_members import look_where_they_are
+from zkprov.ensemble.surveys.moved_members import survey_at_present_ports
 from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -19,7 +19,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import Outcome, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.operations.add_node.request import check_resolves, named_host
 from zkprov.operations.remove_node.request import live_members
 from zkprov.operations.set_address.plan import SetAddressRequest, line_on_disk, plan_address, wanted_line
@@ -37,7 +37,7 @@ def request_set_address(ensemble: Ensemble, name: str, options: Options, made_by
     """
     host = _host_by_name_or_id(ensemble.inventory, name)
     check_resolves(ensemble, host)
-    survey = look_where_they_are(ensemble, ensemble.survey())
+    survey = survey_at_present_ports(ensemble, ensemble.survey())
     live = live_members(topology_of(survey))
     server = _member_on_disk(survey, host, live)
     _check_inventory_agrees(server, host, ensemble.inventory.hosts)
@@ -97,7 +97,7 @@ def _member_on_disk(survey: Survey, host: InventoryHost, live: Members) -> Serve
 def _unread_disk(host: InventoryHost, facts: ServerFacts | None) -> NotHealthyError:
     why = facts.disk.detail if facts is not None else "it was not read"
     remedy = f"make its folders readable for zkprov (ansible_become), then: zkprov set-address {host.name}"
-    if facts is not None and facts.disk.outcome is Outcome.ABSENT:
+    if facts is not None and facts.disk.outcome is FactOutcome.ABSENT:
         add = f"zkprov add-node {host.name}"
         remedy = f"if its disk is new, remove its old server (zkprov status shows the id), then: {add}"
     return NotHealthyError(f"its disk could not be read: {why}", place=host.name, remedy=remedy)

@@ -19,10 +19,10 @@ from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
-from zkprov.engine.steps.reconfiguration import agreement, live_of, send_reconfig
-from zkprov.engine.steps.server_start import GLANCE_S, await_serving, log_of
+from zkprov.engine.steps.reconfiguration import agreement_text, live_of, send_reconfig
+from zkprov.engine.steps.server_start import GLANCE_S, await_serving, log_advice
 from zkprov.ensemble.hosts.reachability import listening_places
-from zkprov.ensemble.surveys.moved_members import look_where_it_is
+from zkprov.ensemble.surveys.moved_members import locate_moved_members
 from zkprov.hosts.host import Host
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
@@ -61,7 +61,7 @@ def move(run: ActiveRun, step: Step) -> str:
     live = live_of(health)
     run.record_intent(step)
     confirm_on_disks(run, health, live)
-    return f"serves at {moved.to.place}; {agreement(live)}"
+    return f"serves at {moved.to.place}; {agreement_text(live)}"
 
 
 def _reconfigure(run: ActiveRun, step: Step, moved: Moved) -> Health:
@@ -69,7 +69,7 @@ def _reconfigure(run: ActiveRun, step: Step, moved: Moved) -> Health:
     deadline = time_limit(run).deadline
     samples = run.plan.options.samples
     run.gates.leaving = excused_ids(run.plan, step.number)
-    look_where_it_is(run.ensemble, run.plan, run.ledger.live())
+    locate_moved_members(run.ensemble, run.plan, run.ledger.live())
     while True:
         health = run.gates.wait_until_passed(samples=samples)
         samples = 1
@@ -85,7 +85,7 @@ def _reconfigure(run: ActiveRun, step: Step, moved: Moved) -> Health:
 
         send_reconfig(run, step, moved.to, live)
         live = run.ledger.live()
-        look_where_it_is(run.ensemble, run.plan, live)
+        locate_moved_members(run.ensemble, run.plan, live)
         if moved.up and live.get(step.server) != moved.server:
             _await_listening(run, step, moved.to)
 
@@ -138,7 +138,7 @@ def _await_listening(run: ActiveRun, step: Step, to: Server) -> None:
         if not silent:
             return
     summary = f"{step.host} does not listen at {_describe_endpoints(silent)}"
-    raise GateFailed(failed_gate(Gate.PLACE, summary, remedy=log_of(run.ensemble.inventory_host(step.host))))
+    raise GateFailed(failed_gate(Gate.PLACE, summary, remedy=log_advice(run.ensemble.inventory_host(step.host))))
 
 
 def _describe_endpoints(endpoints: Iterable[HostPort]) -> str:

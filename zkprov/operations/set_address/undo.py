@@ -9,9 +9,9 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.server_start import GLANCE_S, log_of
+from zkprov.engine.steps.server_start import GLANCE_S, log_advice
 from zkprov.ensemble.hosts.reachability import listening_places
-from zkprov.ensemble.surveys.moved_members import look_where_it_is
+from zkprov.ensemble.surveys.moved_members import locate_moved_members
 from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
@@ -42,7 +42,7 @@ def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         # after this write, earlier requests of this session are decided
         run.fence(step.number)
         live = run.ledger.live()
-        look_where_it_is(run.ensemble, run.plan, live)
+        locate_moved_members(run.ensemble, run.plan, live)
         present = live.get(step.server)
         if _is_same_line(present, moved.server):
             if not _await_serving_at(run, step, moved.server):
@@ -111,5 +111,5 @@ def server_state(run: ActiveRun, step: Step, live: Members) -> ServerState:
     start = Suggestion(f"zkprov set-address {step.host}")
     if moved.up:
         start = NarrowSuggestion(f"zkprov restart --only {step.host}", "with this address in the inventory")
-    read_log = manual_step(log_of(run.ensemble.inventory_host(moved.host)))
+    read_log = manual_step(log_advice(run.ensemble.inventory_host(moved.host)))
     return ServerState(f"{state}, but does not serve there", needs=(read_log, start))

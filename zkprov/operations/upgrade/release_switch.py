@@ -61,8 +61,8 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
 
     kind: ClassVar[PlanKind]
     target: Release
-    laid: Mapping[str, tuple[str, ...]]
-    fixed: Mapping[str, str] = {}
+    installed: Mapping[str, tuple[str, ...]]
+    unswitchable: Mapping[str, str] = {}
     known: frozenset[Release] = frozenset()
 
     @property
@@ -71,7 +71,7 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
         return "".join(f" --accept {risk}" for risk in self.options.accepted)
 
     def is_installed(self, release: str, host: str) -> bool:
-        return release in self.laid.get(host, ())
+        return release in self.installed.get(host, ())
 
     def path(self, health: Health, running: Mapping[int, Release], others: Sequence[Release]) -> ReleasePath:
         """The upgrade path. `others`: the releases that run, without the target."""
@@ -231,12 +231,12 @@ def _refuse_hosts(
 
 
 def _refuse_unswitchable(hosts: Sequence[InventoryHost], request: SwitchRequest) -> Refusal | None:
-    reasons = {host.name: host.why_no_switch or request.fixed.get(host.name) for host in hosts}
+    reasons = {host.name: host.why_no_switch or request.unswitchable.get(host.name) for host in hosts}
     evidence = tuple(f"{name}: {why}" for name, why in reasons.items() if why)
     if not evidence:
         return None
     suggestions = []
-    if request.fixed:
+    if request.unswitchable:
         suggestions.append(Suggestion("zkprov adopt", "lets the units start releases that zkprov can switch"))
     suggestions.append(
         Suggestion(f"zkprov ok-to-stop {hosts[0].name}", "before you change it manually; the same for each member")

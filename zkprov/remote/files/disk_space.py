@@ -18,7 +18,7 @@ OVER_S = 60.0
 """A failure is over if the log continues for this long after it."""
 
 
-def room_at(path: str) -> "tuple[int, int] | None":
+def disk_space_at(path: str) -> "tuple[int, int] | None":
     """(bytes free for unprivileged users, size in bytes) of the disk where the path is, or would be. None if unknown."""
     at = os.path.abspath(path)
     while True:
@@ -32,7 +32,7 @@ def room_at(path: str) -> "tuple[int, int] | None":
         return disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize
 
 
-def unwritten(folder: str, now: float) -> "tuple[str, str, float] | None":
+def last_failed_write(folder: str, now: float) -> "tuple[str, str, float] | None":
     """The last failed write of the server that started last: the line in its log, the log, and its age in seconds (-1: unknown)."""
     try:
         logs = [folder + "/" + name for name in list_folder(folder) if name.endswith((".log", ".out"))]
@@ -44,7 +44,7 @@ def unwritten(folder: str, now: float) -> "tuple[str, str, float] | None":
             with open_file(path) as file:
                 file.seek(0, os.SEEK_END)
                 file.seek(max(0, file.tell() - TAIL))
-                failed_write = failure(file.read(TAIL), now)
+                failed_write = failed_write_in(file.read(TAIL), now)
         except OSError:
             continue
         if failed_write is not None:
@@ -53,7 +53,7 @@ def unwritten(folder: str, now: float) -> "tuple[str, str, float] | None":
     return None
 
 
-def failure(text: bytes, now: float) -> "tuple[str, float] | None":
+def failed_write_in(text: bytes, now: float) -> "tuple[str, float] | None":
     """The line about the last failed write in the end of a log, and its age in seconds. None if writes succeed again."""
     text = text[max(0, text.rfind(BEGINS)) :]
     log_age_s = age_of_last_line(text, now)

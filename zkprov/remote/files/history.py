@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 MOST_FILES = 200
 MOST_BYTES = 64 * 1024 * 1024
-HEAD = 16
+LOG_HEADER_BYTES = 16
 """Bytes of a log before its first record."""
 # A record: checksum (8), length (4), then the header: session (8), cxid (4), zxid (8), time (8), type (4); at the end one byte 'B'.
 CHECKSUM_AND_LENGTH = 12
@@ -124,7 +124,7 @@ def last_zxid(path: bytes) -> "int | None":
         with open_file(path) as file:
             if file.read(4) != b"ZKLG":
                 return None
-            at = HEAD
+            at = LOG_HEADER_BYTES
             while at < MOST_BYTES:
                 file.seek(at)
                 piece = file.read(RECORD.size)

@@ -12,7 +12,7 @@ import stat
 import sys
 import time
 
-from ..files.disk_space import room_at, unwritten
+from ..files.disk_space import disk_space_at, last_failed_write
 from ..files.history import history_at
 from ..files.safe_files import Refused, list_folder, may_read, open_file, status_of
 from ..files.zoo_cfg import properties
@@ -64,8 +64,8 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
         "servers": servers,
         "hidden": hidden,
         "history": history_at(data_dir + "/version-2", data_log_dir + "/version-2", read_log=not may_run),
-        "room": {path: room_at(path) for path in (data_dir, data_log_dir)},
-        "unwritten": unwritten(wanted["log"], time.time()),
+        "room": {path: disk_space_at(path) for path in (data_dir, data_log_dir)},
+        "unwritten": last_failed_write(wanted["log"], time.time()),
         "connected": connected(wanted["ports"], established(wanted["ports"], users=users)),
         "fence": record(wanted["fence"], AnswerBudget(MOST_FENCE_BYTES, left=MOST_FENCE_BYTES)),
         "unit": read_unit(unit_query),

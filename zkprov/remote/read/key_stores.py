@@ -56,7 +56,7 @@ def read_store(path: str, has_keys: bool, budget: AnswerBudget) -> "dict[str, An
 def content_of_store(file: "Any", data: bytes, has_keys: bool, budget: AnswerBudget) -> "dict[str, Any]":
     if data.startswith((JKS_START, *PKCS12_STARTS)):
         return {"key": "not PEM"}
-    form, certificates, damage = blocks(data.decode("latin-1"))
+    form, certificates, damage = read_pem_blocks(data.decode("latin-1"))
     text = "".join(certificates)
     if not budget.take(len(text)):
         return {"size": len(data)}
@@ -72,7 +72,7 @@ def content_of_store(file: "Any", data: bytes, has_keys: bool, budget: AnswerBud
     return store
 
 
-def blocks(text: str) -> "tuple[str, list[str], str]":
+def read_pem_blocks(text: str) -> "tuple[str, list[str], str]":
     """(format of the first private key, certificates as PEM, the first error in the text)."""
     reader = PemReader()
     for number, line in enumerate(map(str.strip, text.split("\n")), 1):

@@ -32,7 +32,7 @@ from ..process.shared_unit import is_general_unit, why_not_stopped, why_shared
 from ..process.systemd import systemctl
 from ..secrets.disclosure import passes_password
 from ..software.jar_places import jars_in_folder
-from ..software.releases import current, has_release, point, releases, starts_current
+from ..software.releases import current, has_release, point_current_to, releases, starts_current
 from ..start.files import start_files
 from ..start.ports import listeners_beside, open_by
 from ..start.setup import describe_start, former_places
@@ -220,7 +220,7 @@ def take_layout(arguments: Dict[str, Any]) -> None:
     if noted:
         remove_file(os.path.join(arguments["control"], NOTED))
     if current(arguments["install_dir"]) != arguments["release"]:
-        point(arguments["install_dir"], arguments["release"])
+        point_current_to(arguments["install_dir"], arguments["release"])
     if record["folder"]:
         move_zoo_cfg(arguments["control"], arguments["zoo_cfg"], record["folder"], record["owner"])
     write_start(arguments, record)
@@ -295,7 +295,7 @@ def take_previous_layout(arguments: Dict[str, Any]) -> None:
     if record["moved_again"]:
         undo_second_move(arguments["control"], arguments["zoo_cfg"], record)
     if has_release(arguments["install_dir"], arguments["release"]):
-        point(arguments["install_dir"], arguments["release"])
+        point_current_to(arguments["install_dir"], arguments["release"])
     write_start(arguments, record["previous"])
     write(os.path.join(arguments["control"], "layout"), json.dumps(record["previous"]).encode())
 

@@ -8,7 +8,7 @@ from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.fence import check_fence
 from ..process.programs import answer_of
 from ..process.service import expect_server
-from ..software.releases import current, goes_by_current, has_release, needs_java, releases, switch
+from ..software.releases import check_java_version, check_starts_current, current, has_release, releases, switch
 
 
 def run_act(arguments: Dict[str, Any]) -> Any:
@@ -25,9 +25,9 @@ def run_act(arguments: Dict[str, Any]) -> Any:
 
     if not arguments.get("any_unit"):
         # the releases in a folder from which the server does not start say nothing about the server
-        goes_by_current(install_dir, arguments["unit"])
+        check_starts_current(install_dir, arguments["unit"])
     if act == "has_release":
-        needs_java(zoo_cfg, arguments["release"], arguments["least_java"])
+        check_java_version(zoo_cfg, arguments["release"], arguments["least_java"])
         return has_release(install_dir, arguments["release"])
     return releases(install_dir) if act == "releases" else current(install_dir)
 

@@ -3,7 +3,7 @@
 import os
 import re
 
-from ..files.history import CHECKSUM_AND_LENGTH, HEAD, RECORD, list_data_files
+from ..files.history import CHECKSUM_AND_LENGTH, LOG_HEADER_BYTES, RECORD, list_data_files
 from ..files.records import write
 from ..files.safe_files import list_folder, may_read, open_file, status_of
 from .server_files import check_files, check_plain_file
@@ -76,7 +76,7 @@ def logged_transaction(folder: str, zxid: "Optional[int]") -> "List[int]":
 def transactions_in(path: bytes) -> "Iterator[Tuple[int, int]]":
     """Zxid and checksum of each complete transaction in a log."""
     with open_file(path) as file:
-        offset = HEAD
+        offset = LOG_HEADER_BYTES
         while True:
             file.seek(offset)
             piece = file.read(RECORD.size)

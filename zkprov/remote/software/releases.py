@@ -45,7 +45,7 @@ def current(install_dir: str) -> str:
     return match.group(1) if match and os.path.exists(path) else ""
 
 
-def needs_java(zoo_cfg: str, release: str, least: int) -> None:
+def check_java_version(zoo_cfg: str, release: str, least: int) -> None:
     """Raises `Problem` if the server runs with an older Java than `release` needs. Java is unknown while the server is down."""
     for pid, _ in servers(zoo_cfg):
         java = java_of(os.readlink(f"/proc/{pid}/exe"))
@@ -78,7 +78,7 @@ def starts_current(install_dir: str, unit: str) -> bool:
     return all(os.path.realpath(path) in covered for path in paths)
 
 
-def goes_by_current(install_dir: str, unit: str) -> None:
+def check_starts_current(install_dir: str, unit: str) -> None:
     """Raises `Problem` if the unit does not start the release in `current`. Then zkprov cannot switch it."""
     if not starts_current(install_dir, unit):
         text = f"{unit}.service does not start the release in {install_dir}/current, so zkprov cannot switch it"
@@ -86,7 +86,7 @@ def goes_by_current(install_dir: str, unit: str) -> None:
         raise Problem("fixed", text, remedy)
 
 
-def point(install_dir: str, release: str) -> None:
+def point_current_to(install_dir: str, release: str) -> None:
     """Makes `current` lead to `release`, atomically and synced to disk."""
     link = f"{install_dir}/current"
     if is_there(link) and not stat.S_ISLNK(status_of(link, follow=False).st_mode):
@@ -96,10 +96,10 @@ def point(install_dir: str, release: str) -> None:
 
 def switch(install_dir: str, release: str, zoo_cfg: str, unit: str) -> None:
     """Makes the next start run `release`. Raises `Problem` while a server runs."""
-    goes_by_current(install_dir, unit)
+    check_starts_current(install_dir, unit)
     if not at_rest(zoo_cfg, unit):
         raise Problem("unhealthy", "a server is running here", "stop it first")
     if not has_release(install_dir, release):
         raise Problem("unhealthy", f"ZooKeeper {release} is not in {install_dir}", "install it first: release.yml")
     if current(install_dir) != release:
-        point(install_dir, release)
+        point_current_to(install_dir, release)

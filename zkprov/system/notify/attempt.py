@@ -9,7 +9,7 @@ import msgspec
 
 from zkprov.debug_log import Exchange, Shown
 from zkprov.system.environment import for_others
-from zkprov.system.notify.failure import NO_ANSWER, Failure, Kind
+from zkprov.system.notify.failure import NO_ANSWER, Failure, FailureKind
 from zkprov.system.notify.message import Message, Summary
 from zkprov.system.notify.receiver import Receiver
 from zkprov.system.subprocesses import run
@@ -40,10 +40,10 @@ def _deliver(to: Receiver, message: Message, stop: threading.Event, timeout_s: f
 def _to_command(command: tuple[str, ...], body: bytes, stop: threading.Event, timeout_s: float) -> Failure | None:
     ended = run(command, stop=stop, timeout_s=timeout_s, given=body.decode(), whole=True)
     if ended.late:
-        return Failure("the command did not end in time", Kind.UNANSWERED)
+        return Failure("the command did not end in time", FailureKind.UNANSWERED)
     if ended.exit_code:
-        kind = Kind.REFUSED if ended.exit_code > 0 else Kind.OTHER
-        return Failure(f"exit code {ended.exit_code} {ended.said[-200:]}".strip(), kind)
+        kind = FailureKind.REFUSED if ended.exit_code > 0 else FailureKind.OTHER
+        return Failure(f"exit code {ended.exit_code} {ended.messages[-200:]}".strip(), kind)
     return None
 
 

@@ -14,7 +14,7 @@ ABOUT_THE_RECEIVER = (401, 404, 407, 408, 429)
 """HTTP statuses below 500 that say nothing about one notification."""
 
 
-class Kind(StrEnum):
+class FailureKind(StrEnum):
     """What a failure says about the receiver and the notification."""
 
     UNREACHABLE = "unreachable"
@@ -32,21 +32,21 @@ class Failure(msgspec.Struct, frozen=True):
     """`pause_s`: how long the receiver asks zkprov to wait."""
 
     cause: str
-    kind: Kind = Kind.OTHER
+    kind: FailureKind = FailureKind.OTHER
     pause_s: float = 0.0
 
     def __str__(self) -> str:
         return f"the notification failed: {self.cause}"
 
 
-NO_ANSWER = Failure("no answer", Kind.UNANSWERED)
-NO_CONNECTION = Failure("no answer", Kind.UNREACHABLE)
+NO_ANSWER = Failure("no answer", FailureKind.UNANSWERED)
+NO_CONNECTION = Failure("no answer", FailureKind.UNREACHABLE)
 
 
 def status_failure(status: int) -> Failure:
     phrase = next((known.phrase for known in HTTPStatus if known == status), "")
     is_refusal = 400 <= status <= 500 and status not in ABOUT_THE_RECEIVER
-    return Failure(f"HTTP {status} {phrase}".strip(), Kind.REFUSED if is_refusal else Kind.OTHER)
+    return Failure(f"HTTP {status} {phrase}".strip(), FailureKind.REFUSED if is_refusal else FailureKind.OTHER)
 
 
 def network_failure(error: BaseException) -> Failure:
@@ -66,7 +66,7 @@ def _deepest_cause(error: BaseException) -> str:
     return type(error).__name__
 
 
-def _kind(error: BaseException) -> Kind:
+def _kind(error: BaseException) -> FailureKind:
     import smtplib
     import ssl
 
@@ -82,12 +82,12 @@ def _kind(error: BaseException) -> Kind:
     )
     chain = list(_chain(error))
     if any(isinstance(cause, before_sending) for cause in chain):
-        return Kind.UNREACHABLE
+        return FailureKind.UNREACHABLE
     if any(isinstance(cause, smtplib.SMTPDataError) for cause in chain):
-        return Kind.REFUSED
+        return FailureKind.REFUSED
     if any(isinstance(cause, TimeoutError) for cause in chain):
-        return Kind.UNANSWERED
-    return Kind.OTHER
+        return FailureKind.UNANSWERED
+    return FailureKind.OTHER
 
 
 def _chain(error: BaseException | None) -> Iterator[BaseException]:

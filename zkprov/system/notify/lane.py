@@ -17,7 +17,7 @@ import msgspec
 
 from zkprov.system.clock import Clock
 from zkprov.system.notify.attempt import TIMEOUT_S, deliver
-from zkprov.system.notify.failure import Failure, Kind
+from zkprov.system.notify.failure import Failure, FailureKind
 from zkprov.system.notify.outbox import Outbox, Waiting
 from zkprov.system.notify.receiver import Receiver
 
@@ -121,19 +121,19 @@ class Lane:
             self._untried.discard(notification.key)
             timeout_s = max(SHORTEST_ATTEMPT_S, min(TIMEOUT_S, deadline.left_s))
             failure = deliver(to, notification.message, deadline.stop, timeout_s)
-            if failure is None or failure.kind is Kind.PARTIAL:
+            if failure is None or failure.kind is FailureKind.PARTIAL:
                 self._give_up_older(notification, "the receiver took only a newer one")
                 self._outbox.remove(notification)
                 if failure is not None:
                     self._warn(f"{to}: the notification is not repeated\n{failure.cause}")
                 continue
             failed[notification.key] = failure
-            if failure.kind is Kind.UNANSWERED and not deadline.stop.is_set():
+            if failure.kind is FailureKind.UNANSWERED and not deadline.stop.is_set():
                 self._give_up_older(notification, "a newer one may have arrived")
-            if failure.pause_s or failure.kind is Kind.UNREACHABLE:
+            if failure.pause_s or failure.kind is FailureKind.UNREACHABLE:
                 break
             # after a single 503, the order is worth one more attempt
-            if failure.kind is Kind.OTHER and is_first_attempt:
+            if failure.kind is FailureKind.OTHER and is_first_attempt:
                 break
         waiting = {notification.key for notification in self._queue()}
         remaining = [failure for key, failure in failed.items() if key in waiting]
@@ -144,7 +144,7 @@ class Lane:
         self._has_news = False
         left = [notification for notification in self._queue() if notification.key not in failed]
         # these failures may be slow, and may concern all notifications
-        troubles = sum(failure.kind is not Kind.REFUSED for failure in failed.values())
+        troubles = sum(failure.kind is not FailureKind.REFUSED for failure in failed.values())
         if troubles > 1:
             left = [notification for notification in left if notification.key in self._untried]
         if not left:

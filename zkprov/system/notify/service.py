@@ -21,7 +21,7 @@ import msgspec
 from zkprov.limited_read import read_stream
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import CHILD_OUTPUT
-from zkprov.system.notify.failure import Failure, Kind, network_failure, status_failure
+from zkprov.system.notify.failure import Failure, FailureKind, network_failure, status_failure
 from zkprov.system.notify.message import Level, Summary
 
 MOST_MEMORY = 1024**3
@@ -172,7 +172,7 @@ def _notify(plugin: Any, title: str, text: str, level: Level) -> Failure | None:
         _LOG.removeHandler(causes)
     failure = causes.first or Failure("the service did not accept it")
     if causes.has_delivered:
-        return Failure(f"only some recipients got it: {failure.cause}", Kind.PARTIAL)
+        return Failure(f"only some recipients got it: {failure.cause}", FailureKind.PARTIAL)
     return failure
 
 

@@ -25,7 +25,7 @@ from urllib3.util import Retry
 
 from zkprov import __version__
 from zkprov.system.notify.authorities import MachineAdapter, named_bundle
-from zkprov.system.notify.failure import NO_ANSWER, NO_CONNECTION, Failure, Kind, network_failure, status_failure
+from zkprov.system.notify.failure import NO_ANSWER, NO_CONNECTION, Failure, FailureKind, network_failure, status_failure
 from zkprov.system.notify.receiver import shown_host, webhook_problem
 from zkprov.system.waiting import Deadline, wait_until
 
@@ -80,7 +80,7 @@ def _post(adapter: HTTPAdapter, address: str, body: bytes, proxy: str, timeout_s
     scheme = urlsplit(address).scheme
     bundle = named_bundle(os.environ)
     if scheme == "https" and bundle and not Path(bundle).exists():
-        return Failure(f"the CA certificates are missing: {bundle}", Kind.UNREACHABLE)
+        return Failure(f"the CA certificates are missing: {bundle}", FailureKind.UNREACHABLE)
     # without a session, which would take credentials from ~/.netrc, and read the whole body of a redirect
     try:
         url, credentials = _split_credentials(address)

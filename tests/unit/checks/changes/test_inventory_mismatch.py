@@ -11,7 +11,7 @@ from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 
 RUNS = "/etc/zookeeper/zoo.cfg: missing, and a ZooKeeper server runs there on /srv/zk/zoo.cfg (zk.service)"
 
@@ -92,7 +92,12 @@ def test_a_joiner_with_other_settings_than_the_members() -> None:
     # what the members do not have alike is no rule for it; and of disks that nobody read nothing is known
     mixed = with_disks(healthy(3), settings=usual).having(2, disk=Disk(2, {**usual, "tickTime": "3000"}))
     assert "tickTime" not in settings_unlike_members(mixed.health().topology, "zk4", {})
-    unread = healthy(3).having(1, disk=Outcome.DENIED).having(2, disk=Outcome.DENIED).having(3, disk=Outcome.DENIED)
+    unread = (
+        healthy(3)
+        .having(1, disk=FactOutcome.DENIED)
+        .having(2, disk=FactOutcome.DENIED)
+        .having(3, disk=FactOutcome.DENIED)
+    )
     assert settings_unlike_members(unread.health().topology, "zk4", {}) == ""
 
 
@@ -121,4 +126,4 @@ def test_a_client_port_that_is_not_the_line_s_is_told() -> None:
 
 def test_a_fact_of_another_s_server_goes_with_no_value() -> None:
     with pytest.raises(ValueError, match="a value goes with"):
-        Fact("disk", Outcome.ANOTHERS, Disk(1, {}))
+        Fact("disk", FactOutcome.ANOTHERS, Disk(1, {}))

@@ -20,7 +20,7 @@ from zkprov.checks.changes.stop_or_remove import (
     ok_to_remove,
     ok_to_stop,
 )
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.reports.ok_to import leave_document, leave_lines
 
 
@@ -164,7 +164,7 @@ def test_a_server_that_serves_elsewhere_is_not_down() -> None:
     """The inventory has another client port than the configuration."""
     made = healthy(3)
     leader = made.survey.by_name("zk3")
-    refused = Fact("srvr@zk3:2999", Outcome.REFUSED)
+    refused = Fact("srvr@zk3:2999", FactOutcome.REFUSED)
     seen = made.having(3, srvr=refused, zabstate=refused, leader=refused).also(
         msgspec.structs.replace(leader, name="10.0.0.3:2181")
     )

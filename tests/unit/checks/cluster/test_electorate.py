@@ -8,7 +8,7 @@ from tests.support.surveys import FakeSurvey, disk_of, members, outage
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.gates.one_quorum import one_quorum
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.proof.possible_configs import ServerUnderProof
 
 
@@ -48,7 +48,7 @@ def test_an_empty_stopped_server_is_barred_by_the_lowest_release_of_the_members(
 def test_where_no_member_tells_its_release_it_may_vote() -> None:
     made = emptied()
     for i in (1, 2, 3):
-        made = made.having(i, srvr=Outcome.CLOSED)
+        made = made.having(i, srvr=FactOutcome.CLOSED)
     assert seventh(made).may_vote
     for i in (1, 2, 3):
         made = made.having(i, mntr={"zk_server_state": "follower", "zk_version": "3.9.5-abc, built on today"})

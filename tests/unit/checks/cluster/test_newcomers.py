@@ -26,7 +26,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import History
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import Absent, LedgerEntries, LedgerMember, Retired
 
 
@@ -40,9 +40,9 @@ def test_what_is_not_in_the_ledger_takes_a_quorum_to_tell() -> None:
     assert is_ledger_known(made.topology), "none of them has a ledger"
     made = made.ledger(seasoned=(1, 2, 3))
     assert is_ledger_known(made.topology)
-    one_silent = made.having(1, ledger=Outcome.TIMEOUT)
+    one_silent = made.having(1, ledger=FactOutcome.TIMEOUT)
     assert is_ledger_known(one_silent.topology)
-    assert not is_ledger_known(one_silent.having(3, ledger=Outcome.REFUSED).topology)
+    assert not is_ledger_known(one_silent.having(3, ledger=FactOutcome.REFUSED).topology)
 
 
 class TestWho:
@@ -85,7 +85,7 @@ class TestWho:
         assert ids(made.having(2, disk=disk_of(2, made.live, disk_id=disk_id))) == [2]
 
     def test_an_unread_disk_makes_no_newcomer(self) -> None:
-        assert ids(healthy(3).ledger((1, 2, 3)).having(2, disk=Outcome.NOT_ASKED)) == []
+        assert ids(healthy(3).ledger((1, 2, 3)).having(2, disk=FactOutcome.NOT_ASKED)) == []
         assert not is_another_disk(LedgerMember(0, ""), "disk-2")  # it had no mark when it was met
 
     def test_a_restart_changes_nothing(self) -> None:

@@ -16,7 +16,7 @@ from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.server_seen_twice import serves_at
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Fact, Outcome, ServerFacts
+from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 
 ADMIN = ("zabstate", "leader", "voting_view", "hash")
 
@@ -62,7 +62,7 @@ MISSING: dict[str, Callable[[FakeSurvey], FakeSurvey]] = {
     ),
     "it may be another machine": lambda m: changed(m, "zk2", client=HostPort("10.0.0.22", 2200)),
     "something answers where it was asked": lambda m: changed(m, "zk2", srvr=_facts(healthy(3), "zk2").srvr),
-    "whether anything does is not told": lambda m: changed(m, "zk2", srvr=Fact("srvr", Outcome.TIMEOUT)),
+    "whether anything does is not told": lambda m: changed(m, "zk2", srvr=Fact("srvr", FactOutcome.TIMEOUT)),
     "by its disk it serves at a third port": lambda m: m.having(2, disk=disk_of(2, _at_2300())),
     "what answers has itself at another place": lambda m: changed(m, "10.0.0.2:2181", config=found("config", _moved())),
     "what answers has a disk of its own": lambda m: changed(m, "10.0.0.2:2181", disk=found("disk", disk_of(2, LIVE))),

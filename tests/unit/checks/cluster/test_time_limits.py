@@ -9,7 +9,7 @@ from tests.support.surveys import FakeSurvey, healthy
 from zkprov.checks.changes.same_state import what_changed
 from zkprov.checks.cluster.time_limits import allowed_age_s, answered_s, cut_short, patience_s, sync_limit_s
 from zkprov.checks.verdict import Purpose
-from zkprov.model.survey.facts import Conf, Fact, Outcome, Survey
+from zkprov.model.survey.facts import Conf, Fact, FactOutcome, Survey
 
 
 def answering_after(seconds: float, made: FakeSurvey | None = None, **settings: str) -> Survey:
@@ -78,7 +78,7 @@ def test_a_voter_that_was_lost_is_noticed() -> None:
 
 @pytest.mark.parametrize(("answered", "cut"), [(0.1, False), (2.0, True)], ids=["a firewall", "a busy machine"])
 def test_a_survey_that_ended_before_slow_servers_answered(answered: float, cut: bool) -> None:
-    made = healthy(3).having(1, disk=Fact("disk@zk1", Outcome.TIMEOUT, at=3.0))
+    made = healthy(3).having(1, disk=Fact("disk@zk1", FactOutcome.TIMEOUT, at=3.0))
     survey = msgspec.structs.replace(answering_after(answered, made), took=3.0)
     assert cut_short(survey) is cut
     assert not cut_short(msgspec.structs.replace(answering_after(answered), took=3.0))

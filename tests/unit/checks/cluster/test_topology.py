@@ -19,21 +19,21 @@ from tests.support.surveys import (
     outage,
     serving,
 )
-from zkprov.checks.cluster.live_config import live_list
+from zkprov.checks.cluster.live_config import live_config_of
 from zkprov.checks.cluster.topology import ServerStanding
 from zkprov.checks.gates.membership import no_rogue
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Identity, LeaderView, Mode, Outcome, ServerFacts, Srvr
+from zkprov.model.survey.facts import FactOutcome, Identity, LeaderView, Mode, ServerFacts, Srvr
 
 MEMBER = ServerStanding.MEMBER
 JOINER = ServerStanding.JOINER
 ROGUE = ServerStanding.ROGUE
 STRANGER = ServerStanding.STRANGER
 DOWN = ServerStanding.DOWN
-UNREAD = dict.fromkeys(("config", "identity", "ledger"), Outcome.TIMEOUT)
+UNREAD = dict.fromkeys(("config", "identity", "ledger"), FactOutcome.TIMEOUT)
 
 
 def standing(made: FakeSurvey, server_id: int = 4) -> ServerStanding:
@@ -50,18 +50,18 @@ class TestLiveList:
         """A follower that is a moment behind, or before, does not change what the leader's list is."""
         made = healthy(3)
         newer = made.live.at_version(VERSION + 9)
-        assert live_list(made.having(1, config=newer).survey) == made.live
-        assert live_list(made.having(3, config=newer).survey) == newer
+        assert live_config_of(made.having(1, config=newer).survey) == made.live
+        assert live_config_of(made.having(3, config=newer).survey) == newer
 
     def test_of_two_ensembles_the_one_with_the_ledger_is_live(self) -> None:
-        assert live_list(outage().survey) == members((1, 2, 3), version=0)
+        assert live_config_of(outage().survey) == members((1, 2, 3), version=0)
 
     def test_of_two_ensembles_without_a_ledger_the_older_history(self) -> None:
         """More servers hold the list of seven; the older data is in the ensemble of three."""
         made = outage(msgspec.structs.replace(OTHERS, path="/app"))
         for i in (1, 2, 3):
             made = made.having(i, identity=msgspec.structs.replace(OURS, path="/app"))
-        assert live_list(made.survey) == members((1, 2, 3), version=0)
+        assert live_config_of(made.survey) == members((1, 2, 3), version=0)
 
     def test_never_anothers_for_one_host_of_ours(self) -> None:
         """zk9 runs another ensemble's server, which has a ledger; ours has none yet."""
@@ -77,10 +77,10 @@ class TestLiveList:
     def test_a_stopped_ensemble_has_the_newest_configuration_on_disk(self) -> None:
         made = healthy(3).down(1, 2, 3, disk=True)
         older = disk_of(2, made.live.at_version(VERSION - 1))
-        assert live_list(made.having(2, disk=older).survey) == made.live
+        assert live_config_of(made.having(2, disk=older).survey) == made.live
 
     def test_without_any_answer_all_servers_are_down(self) -> None:
-        assert live_list(healthy(3).down(1, 2, 3).survey) is None
+        assert live_config_of(healthy(3).down(1, 2, 3).survey) is None
         assert set(healthy(3).down(1, 2, 3).topology.standing.values()) == {DOWN}
 
 
@@ -125,7 +125,9 @@ class TestMembers:
         made = healthy(3).without(2).also(other)
         assert standing(made, 2) is ROGUE
         assert (
-            standing(made.looking(2).having(2, zabstate=made.servers[-1].zabstate.value, srvr=Outcome.NOT_SERVING), 2)
+            standing(
+                made.looking(2).having(2, zabstate=made.servers[-1].zabstate.value, srvr=FactOutcome.NOT_SERVING), 2
+            )
             is DOWN
         )
 
@@ -167,8 +169,8 @@ class TestJoiners:
             made = made.having(i, config=shorter)
         assert standing(made) is JOINER
 
-    @pytest.mark.parametrize("up", [Outcome.NOT_SERVING, Outcome.REFUSED, Outcome.TIMEOUT])
-    def test_one_that_does_not_serve_is_none_and_no_rogue(self, up: Outcome) -> None:
+    @pytest.mark.parametrize("up", [FactOutcome.NOT_SERVING, FactOutcome.REFUSED, FactOutcome.TIMEOUT])
+    def test_one_that_does_not_serve_is_none_and_no_rogue(self, up: FactOutcome) -> None:
         words = dict.fromkeys(("srvr", "config", "identity", "ledger"), up)
         seven = members(range(1, 8), version=0)
         joiner = facts("zk4", HostPort("10.0.0.4", 2181), **words, disk=disk_of(4, seven))
@@ -187,7 +189,7 @@ class TestAMoment:
     def silent(self) -> FakeSurvey:
         """Our joiner follows, and its session timed out in this look."""
         own = disk_of(4, members((1, 2, 3), (4,), version=0), has_data=False)
-        return healthy(3).also(outsider(healthy(3).live)).having(4, **UNREAD, conf=Outcome.CLOSED, disk=own)
+        return healthy(3).also(outsider(healthy(3).live)).having(4, **UNREAD, conf=FactOutcome.CLOSED, disk=own)
 
     def test_a_joiner_whose_session_timed_out_is_unknown(self, silent: FakeSurvey) -> None:
         gate = no_rogue(silent.topology, Purpose.CHANGE)
@@ -195,7 +197,7 @@ class TestAMoment:
         assert "config: no answer in time" in gate.summary
         assert silent.health(Purpose.CHANGE).condition is Condition.UNKNOWN
 
-    @pytest.mark.parametrize("more", [{"leader": Outcome.NOT_ASKED}, {"leader": LeaderView(False, -1, "")}])
+    @pytest.mark.parametrize("more", [{"leader": FactOutcome.NOT_ASKED}, {"leader": LeaderView(False, -1, "")}])
     def test_a_joiner_that_reports_no_leader_either_is_unknown(
         self, silent: FakeSurvey, more: dict[str, object]
     ) -> None:
@@ -207,15 +209,16 @@ class TestAMoment:
         for i in (1, 2, 3):
             made = made.having(i, config=shorter)
         assert (
-            no_rogue(made.having(4, **UNREAD, conf=Outcome.CLOSED).topology, Purpose.CHANGE).verdict is Verdict.UNKNOWN
+            no_rogue(made.having(4, **UNREAD, conf=FactOutcome.CLOSED).topology, Purpose.CHANGE).verdict
+            is Verdict.UNKNOWN
         )
 
-    @pytest.mark.parametrize("disk", [Outcome.NOT_ASKED, Outcome.DENIED])
-    def test_a_server_that_reports_only_its_mode_is_unknown(self, silent: FakeSurvey, disk: Outcome) -> None:
-        made = silent.having(4, leader=Outcome.NOT_ASKED, disk=disk)
+    @pytest.mark.parametrize("disk", [FactOutcome.NOT_ASKED, FactOutcome.DENIED])
+    def test_a_server_that_reports_only_its_mode_is_unknown(self, silent: FakeSurvey, disk: FactOutcome) -> None:
+        made = silent.having(4, leader=FactOutcome.NOT_ASKED, disk=disk)
         assert no_rogue(made.topology, Purpose.CHANGE).verdict is Verdict.UNKNOWN
 
-    @pytest.mark.parametrize("told", [LeaderView(False, 3, ""), Outcome.NOT_ASKED])
+    @pytest.mark.parametrize("told", [LeaderView(False, 3, ""), FactOutcome.NOT_ASKED])
     def test_a_session_that_broke_between_two_answers(self, silent: FakeSurvey, told: object) -> None:
         """Our history and no list; or a list of a moment ago and no history."""
         late = silent.live.at_version(VERSION - 8).without(2)
@@ -235,14 +238,14 @@ class TestAMoment:
     def test_one_that_leads_unread_is_no_stranger(self, silent: FakeSurvey) -> None:
         """Nothing of it was read but that it leads: a second leader of ours whose session timed out looks so too."""
         made = silent.reading(4, mode=Mode.LEADER).having(
-            4, config=Outcome.TIMEOUT, identity=Outcome.TIMEOUT, conf=Outcome.CLOSED, disk=None, leader=None
+            4, config=FactOutcome.TIMEOUT, identity=FactOutcome.TIMEOUT, conf=FactOutcome.CLOSED, disk=None, leader=None
         )
         health = made.health(Purpose.CHANGE)
         assert standing(made) is not STRANGER
         assert any(g.stops for g in health.gates)
 
-    @pytest.mark.parametrize("session", [Outcome.TIMEOUT, Outcome.DENIED])
-    def test_an_ensemble_of_others_stays_a_stranger(self, silent: FakeSurvey, session: Outcome) -> None:
+    @pytest.mark.parametrize("session", [FactOutcome.TIMEOUT, FactOutcome.DENIED])
+    def test_an_ensemble_of_others_stays_a_stranger(self, silent: FakeSurvey, session: FactOutcome) -> None:
         """Its list on disk has nothing of ours, though it has a leader 3 as well."""
         foreign = disk_of(4, members((3, 4), version=5, host="10.7.0.1"))
         unread = dict.fromkeys(UNREAD, session)
@@ -250,7 +253,9 @@ class TestAMoment:
 
     def test_one_that_lets_nobody_ask_stays_a_stranger(self, silent: FakeSurvey) -> None:
         """No moment: it never tells."""
-        assert standing(silent.having(4, **dict.fromkeys(UNREAD, Outcome.DENIED), disk=None, leader=None)) is STRANGER
+        assert (
+            standing(silent.having(4, **dict.fromkeys(UNREAD, FactOutcome.DENIED), disk=None, leader=None)) is STRANGER
+        )
 
 
 def handed_over(own: Members | None, *, new_leader: bool = True, synced: bool = False) -> FakeSurvey:
@@ -265,7 +270,7 @@ def handed_over(own: Members | None, *, new_leader: bool = True, synced: bool = 
         for i in (1, 2, 3):
             made = made.reading(i, zxid=0x800000001, mode=Mode.LEADER if i == 3 else None)
         made = made.having(3, leader=LeaderView(True, 3, ""))
-    return made.having(4, config=own or Outcome.TIMEOUT, disk=disk_of(4, own or shorter))
+    return made.having(4, config=own or FactOutcome.TIMEOUT, disk=disk_of(4, own or shorter))
 
 
 class TestALeaderThatWasJustRemoved:
@@ -336,11 +341,11 @@ class TestRogues:
 
     def test_our_addresses_in_its_configuration_make_a_rogue(self) -> None:
         seven = members(range(1, 8), version=0)
-        assert standing(healthy(3).also(outsider(seven, 7, identity=Outcome.ABSENT))) is ROGUE
+        assert standing(healthy(3).also(outsider(seven, 7, identity=FactOutcome.ABSENT))) is ROGUE
 
     def test_our_addresses_in_the_list_on_its_disk(self) -> None:
         seven = members(range(1, 8), version=0)
-        made = healthy(3).also(outsider(seven, 7, identity=Outcome.ABSENT)).having(4, config=None, conf=None)
+        made = healthy(3).also(outsider(seven, 7, identity=FactOutcome.ABSENT)).having(4, config=None, conf=None)
         assert standing(made) is ROGUE
 
     def test_a_follower_of_the_same_id_elsewhere_is_unrelated(self) -> None:

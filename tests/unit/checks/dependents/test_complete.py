@@ -9,7 +9,7 @@ from tests.support.surveys import FakeSurvey, healthy
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
-from zkprov.model.survey.facts import Outcome, Survey
+from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.reports.documents import status_document
 from zkprov.reports.status import show_status
 
@@ -71,7 +71,7 @@ def test_another_cluster_id_is_a_danger():
 
 def test_unreadable_znodes_are_unknown_and_never_pass():
     made = healthy(3).having(1, dependents=(COMPLETE,)).having(2, dependents=(COMPLETE,))
-    made = made.having(3, dependents=Outcome.DENIED)
+    made = made.having(3, dependents=FactOutcome.DENIED)
     survey = msgspec.structs.replace(made.survey, dependents=(KAFKA,))
     health = check_health(survey)
     assert health.gate("dependents").verdict is Verdict.UNKNOWN

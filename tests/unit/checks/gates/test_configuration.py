@@ -28,7 +28,7 @@ from zkprov.checks.gates import configuration as configuration_gates
 from zkprov.checks.gates import membership as gates
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 
 class TestSameConfig:
@@ -68,11 +68,11 @@ class TestSameConfig:
         for i in (1, 2, 3):
             disk = disk_of(i, made.live, settings={}, written_since=since)
             made = made.reading(i, release=release).having(
-                i, config=Outcome.ABSENT, zabstate=Outcome.REFUSED, disk=disk
+                i, config=FactOutcome.ABSENT, zabstate=FactOutcome.REFUSED, disk=disk
             )
         result = of(configuration_gates.same_config, made)
         assert result.verdict is verdict and of(gates.voting_as_planned, made).verdict is verdict
-        assert (configuration_gates.unchangeable_list(made.topology) == made.live) is (release == "3.4.14")
+        assert (configuration_gates.unchangeable_config(made.topology) == made.live) is (release == "3.4.14")
         assert ("after the server started" in told(result)) is ("manually" in result.remedy) is (since is True)
         # another one's file says something else: no list is taken for its own then
         other = made.having(2, disk=disk_of(2, made.live.without(3), settings={}, written_since=since))
@@ -113,7 +113,7 @@ class TestSameConfig:
         assert of(configuration_gates.same_config, old).verdict is PASS
 
     def test_an_unread_disk_stops_only_a_change(self) -> None:
-        made = healthy(3).having(2, disk=Outcome.NOT_ASKED)
+        made = healthy(3).having(2, disk=FactOutcome.NOT_ASKED)
         look = of(configuration_gates.same_config, made, LOOK)
         assert (look.verdict, look.summary) == (
             PASS,
@@ -141,7 +141,7 @@ class TestSameConfig:
         )
 
     def test_an_unread_configuration_in_memory_is_unknown(self) -> None:
-        made = healthy(3).having(2, config=Outcome.DENIED)
+        made = healthy(3).having(2, config=FactOutcome.DENIED)
         assert of(configuration_gates.same_config, made, LOOK).verdict is UNKNOWN
         assert not of(configuration_gates.same_config, made, LOOK).stops
         assert of(configuration_gates.same_config, made, CHANGE).stops
@@ -166,4 +166,4 @@ class TestDynamic:
         assert of(configuration_gates.dynamic, broken_disk(settings={})).verdict is FAIL
 
     def test_an_unread_disk_stops_a_change(self) -> None:
-        assert of(configuration_gates.dynamic, healthy(3).having(2, disk=Outcome.NOT_ASKED)).stops
+        assert of(configuration_gates.dynamic, healthy(3).having(2, disk=FactOutcome.NOT_ASKED)).stops

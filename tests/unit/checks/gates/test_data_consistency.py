@@ -19,7 +19,7 @@ from tests.support.surveys import (
 )
 from zkprov.checks.gates import data_consistency
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
-from zkprov.model.survey.facts import Identity, Outcome, ZabState
+from zkprov.model.survey.facts import FactOutcome, Identity, ZabState
 
 PASS = Verdict.PASS
 FAIL = Verdict.FAIL
@@ -123,14 +123,14 @@ class TestSameHistory:
         joiner = serving(4, made.live, 3, identity=Identity("/cluster/id", 9, 9))
         assert of(data_consistency.same_history, made.also(joiner)).verdict is not PASS
 
-    @pytest.mark.parametrize("shown", [Outcome.ABSENT, Identity("/app", 0x100000001, 5)])
-    def test_it_lacks_the_znode_though_past_its_creation(self, shown: Identity | Outcome) -> None:
+    @pytest.mark.parametrize("shown", [FactOutcome.ABSENT, Identity("/app", 0x100000001, 5)])
+    def test_it_lacks_the_znode_though_past_its_creation(self, shown: Identity | FactOutcome) -> None:
         result = of(data_consistency.same_history, healthy(3).having(2, identity=shown))
         assert (result.verdict, result.unsafe) == (FAIL, True)
         assert told(result) == "zk2: has no /zkprov/ensemble, although it has later transactions"
 
-    @pytest.mark.parametrize("shown", [Outcome.ABSENT, Identity("/app", 0x100000001, 5)])
-    def test_it_does_not_show_the_znode_yet(self, shown: Identity | Outcome) -> None:
+    @pytest.mark.parametrize("shown", [FactOutcome.ABSENT, Identity("/app", 0x100000001, 5)])
+    def test_it_does_not_show_the_znode_yet(self, shown: Identity | FactOutcome) -> None:
         """While the ledger's first entry is written, a follower is a moment behind: no danger, and no pass."""
         young = Identity("/zkprov/ensemble", ZXID + 1, 7)
         made = healthy(3).having(1, identity=young).having(3, identity=young).having(2, identity=shown)
@@ -138,9 +138,9 @@ class TestSameHistory:
         assert (result.verdict, result.unsafe, told(result)) == (UNKNOWN, False, "zk2: has no /zkprov/ensemble yet")
 
     @pytest.mark.parametrize(("srvr_at", "asked", "surely"), [(0.1, 0.2, True), (0.2, 0.1, False), (0.4, 0.1, False)])
-    @pytest.mark.parametrize("shown", [Outcome.ABSENT, Identity("/app", 0x100000001, 5)])
+    @pytest.mark.parametrize("shown", [FactOutcome.ABSENT, Identity("/app", 0x100000001, 5)])
     def test_past_its_creation_when_it_was_asked(
-        self, shown: Identity | Outcome, srvr_at: float, asked: float, surely: bool
+        self, shown: Identity | FactOutcome, srvr_at: float, asked: float, surely: bool
     ) -> None:
         """An answer that was whole after `srvr`'s may have been asked for, and given, before it."""
         answer = msgspec.structs.replace(found("identity", shown, 0.3), asked=asked)
@@ -168,7 +168,7 @@ class TestSameHistory:
         made = healthy(3, identity=Identity("/app", 0x100000001, 9)).having(
             2, identity=Identity("/app", 0x100000001, 5)
         )
-        assert of(data_consistency.same_history, made.having(2, srvr=Outcome.CLOSED), LOOK).unsafe
+        assert of(data_consistency.same_history, made.having(2, srvr=FactOutcome.CLOSED), LOOK).unsafe
 
     @pytest.mark.parametrize("path", ["/zkprov/ensemble", "/cluster/id"])
     def test_two_creations_of_a_lasting_znode_prove_two_histories(self, path: str) -> None:
@@ -184,12 +184,12 @@ class TestSameHistory:
     def test_an_empty_tree_passes(self) -> None:
         made = healthy(3)
         for i in (1, 2, 3):
-            made = made.having(i, identity=Outcome.ABSENT)
+            made = made.having(i, identity=FactOutcome.ABSENT)
         result = of(data_consistency.same_history, made)
         assert (result.verdict, result.summary) == (PASS, "no server has a permanent znode yet")
 
     def test_an_unread_identity_is_unknown(self) -> None:
-        made = healthy(3).having(2, identity=Outcome.DENIED)
+        made = healthy(3).having(2, identity=FactOutcome.DENIED)
         assert of(data_consistency.same_history, made, LOOK).verdict is UNKNOWN
         assert of(data_consistency.same_history, made, CHANGE).stops
 

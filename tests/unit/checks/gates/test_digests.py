@@ -13,7 +13,7 @@ from zkprov.checks.incidents.recognize import Shape
 from zkprov.checks.incidents.sides import by_data
 from zkprov.checks.verdict import Verdict
 from zkprov.model.config.jvm_flags import Flags
-from zkprov.model.survey.facts import IN_WORDS, MISMATCHES, Digests, Outcome
+from zkprov.model.survey.facts import IN_WORDS, MISMATCHES, Digests, FactOutcome
 
 EQUAL = Digests({ZXID - 33: 0xD16E57})
 FIRST = ZXID - 161
@@ -28,7 +28,11 @@ def after_sync(logged, count=180, uptime_ms=900, **more):
     for other in (1, 3):
         made = made.having(other, hash=Digests({z: d for z, d in RIGHT.items() if z <= max(logged)}))
     if count is None:
-        return made.having(1, mntr=Outcome.CLOSED).having(2, mntr=Outcome.CLOSED).having(3, mntr=Outcome.CLOSED)
+        return (
+            made.having(1, mntr=FactOutcome.CLOSED)
+            .having(2, mntr=FactOutcome.CLOSED)
+            .having(3, mntr=FactOutcome.CLOSED)
+        )
     return made.having(2, mntr={MISMATCHES: str(count), "zk_uptime": str(uptime_ms)})
 
 
@@ -59,7 +63,7 @@ class TestAfterASync:
 
     def test_a_server_that_opens_no_session_yet_may_be_catching_up(self):
         before = after_sync({FIRST: 91}, count=50, uptime_ms=120_000)
-        now = after_sync({FIRST: 91}, uptime_ms=121_000, new_mismatches=Outcome.TIMEOUT)
+        now = after_sync({FIRST: 91}, uptime_ms=121_000, new_mismatches=FactOutcome.TIMEOUT)
         assert verdict_of_all(now, before) is UNKNOWN
 
     def test_an_idle_ensemble_keeps_that_digest_for_days(self):
@@ -114,7 +118,7 @@ class TestWithoutAdminServer:
     def steady_count(leader_disk):
         made = healthy(3).telling(*WORDS, *SESSION, "disk")
         leader = next(f.id for f in made.servers if f.mntr.value["zk_server_state"] == "leader")
-        disk = leader_disk if isinstance(leader_disk, Outcome) else disk_of(leader, made.live, **leader_disk)
+        disk = leader_disk if isinstance(leader_disk, FactOutcome) else disk_of(leader, made.live, **leader_disk)
         return made.having(leader, disk=disk).having(leader % 3 + 1, mntr={MISMATCHES: "2"}, new_mismatches=0)
 
     @pytest.mark.parametrize(
@@ -133,7 +137,7 @@ class TestWithoutAdminServer:
     @pytest.mark.parametrize(
         "leader_disk",
         [
-            Outcome.NOT_ASKED,
+            FactOutcome.NOT_ASKED,
             {"settings": SETTINGS | {"digest.enabled": "false"}},
             {"settings": SETTINGS | {"digest.enabled": "no"}},
             {"flags": Flags({"digest.enabled": "false"})},
@@ -174,8 +178,8 @@ class TestDigests:
         [
             (0, PASS),
             (1, FAIL),
-            (Outcome.ABSENT, UNKNOWN),
-            (Outcome.TIMEOUT, UNKNOWN),
+            (FactOutcome.ABSENT, UNKNOWN),
+            (FactOutcome.TIMEOUT, UNKNOWN),
         ],
     )
     def test_without_digests_a_new_transaction_decides(self, server, new, verdict):
@@ -213,8 +217,8 @@ class TestDigests:
         "before",
         [
             healthy(3).down(2),
-            healthy(3).having(2, **dict.fromkeys((*WORDS, *SESSION), Outcome.NOT_SERVING)),
-            healthy(3).having(2, mntr=Outcome.TIMEOUT),
+            healthy(3).having(2, **dict.fromkeys((*WORDS, *SESSION), FactOutcome.NOT_SERVING)),
+            healthy(3).having(2, mntr=FactOutcome.TIMEOUT),
             healthy(3).having(2, mntr={"zk_server_state": "follower"}),
         ],
         ids=["down", "without quorum", "mntr unread", "mntr without the count"],
@@ -250,9 +254,11 @@ class TestDigests:
         assert (result.verdict, result.unsafe) == (expected, expected is FAIL)
 
     @pytest.mark.parametrize("before", [None, healthy(3)])
-    @pytest.mark.parametrize("outcome", [Outcome.TIMEOUT, Outcome.TRUNCATED, Outcome.NOT_SERVING, Outcome.JUNK])
+    @pytest.mark.parametrize(
+        "outcome", [FactOutcome.TIMEOUT, FactOutcome.TRUNCATED, FactOutcome.NOT_SERVING, FactOutcome.JUNK]
+    )
     def test_digests_that_were_not_read_this_time_are_waited_for(
-        self, outcome: Outcome, before: FakeSurvey | None
+        self, outcome: FactOutcome, before: FakeSurvey | None
     ) -> None:
         made = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "2"}, hash=outcome)
         result = digests_equal(made.topology, CHANGE)
@@ -264,8 +270,10 @@ class TestDigests:
         if before is not None:
             assert digests_equal(made.topology, CHANGE, before.survey).unsafe
 
-    @pytest.mark.parametrize("outcome", [Outcome.NOT_ASKED, Outcome.CLOSED, Outcome.REFUSED, Outcome.ABSENT])
-    def test_a_count_that_cannot_be_judged_stops_a_change(self, outcome: Outcome) -> None:
+    @pytest.mark.parametrize(
+        "outcome", [FactOutcome.NOT_ASKED, FactOutcome.CLOSED, FactOutcome.REFUSED, FactOutcome.ABSENT]
+    )
+    def test_a_count_that_cannot_be_judged_stops_a_change(self, outcome: FactOutcome) -> None:
         made = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "2"}, hash=outcome)
         result = digests_equal(made.topology, CHANGE, made.survey)
         assert (result.verdict, result.stops) == (UNKNOWN, True)
@@ -284,21 +292,21 @@ class TestDigests:
         self, gone: tuple[str, ...], before: FakeSurvey | None
     ) -> None:
         """Seen on real servers, in a rolling restart with clients that write: it was called `merged`."""
-        refused = dict.fromkeys(gone, Outcome.REFUSED)
+        refused = dict.fromkeys(gone, FactOutcome.REFUSED)
         made = healthy(3).having(2, mntr={"zk_digest_mismatches_count": "1"}, **refused)
         counted = before.having(2, mntr={"zk_digest_mismatches_count": "1"}).survey if before else None
         result = digests_equal(made.topology, LOOK, counted)
         assert (result.verdict, result.unsafe) == (UNKNOWN, False)
         assert "its digests could not be read" in told(result)
 
-    @pytest.mark.parametrize("outcome", [Outcome.TIMEOUT, Outcome.TRUNCATED])
-    def test_an_answer_that_was_lost_may_hide_a_difference(self, outcome: Outcome) -> None:
+    @pytest.mark.parametrize("outcome", [FactOutcome.TIMEOUT, FactOutcome.TRUNCATED])
+    def test_an_answer_that_was_lost_may_hide_a_difference(self, outcome: FactOutcome) -> None:
         result = of(digests_equal, healthy(3).having(2, hash=outcome))
         assert (result.verdict, result.stops) == (UNKNOWN, True)
         assert told(result) == f"zk2: its digests could not be read (hash: {IN_WORDS[outcome]})"
 
     def test_an_admin_server_behind_a_firewall_is_not_waited_for(self) -> None:
-        shut = dict.fromkeys(("zabstate", "leader", "voting_view", "hash"), Outcome.TIMEOUT)
+        shut = dict.fromkeys(("zabstate", "leader", "voting_view", "hash"), FactOutcome.TIMEOUT)
         assert of(digests_equal, healthy(3).having(2, **shut)).verdict is PASS
 
     def test_it_is_unknown_without_a_common_zxid(self) -> None:

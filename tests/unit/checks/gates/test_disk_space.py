@@ -15,7 +15,7 @@ from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble.real.local_disks import LocalDisks
 from zkprov.model.host.disk_facts import DiskSpace, FailedWrite
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.files.disk_space import BEGINS, OVER_S, TAIL, failure, room_at, unwritten
+from zkprov.remote.files.disk_space import BEGINS, OVER_S, TAIL, disk_space_at, failed_write_in, last_failed_write
 
 NOW = time.mktime((2026, 11, 29, 19, 5, 0, 0, 0, -1))
 SEVERE = "2026-11-29 19:04:56,102 [myid:3] - ERROR [SyncThread:3:o.a.z.s.ZooKeeperCriticalThread@49] - Severe unrecoverable error"
@@ -29,7 +29,7 @@ def logged(words: str = "No space left on device", time_of: str = "19:04:56", st
 
 @pytest.mark.parametrize("words", ["No space left on device", "Disk quota exceeded", "File too large"])
 def test_a_write_without_room_is_read_from_the_log_with_its_time(words: str) -> None:
-    assert failure((BEGUN + logged(words)).encode(), NOW) == (f"java.io.IOException: {words}", 4.0)
+    assert failed_write_in((BEGUN + logged(words)).encode(), NOW) == (f"java.io.IOException: {words}", 4.0)
 
 
 @pytest.mark.parametrize(
@@ -49,7 +49,7 @@ def test_a_write_without_room_is_read_from_the_log_with_its_time(words: str) -> 
     ],
 )
 def test_what_is_none(text: str, why: str) -> None:
-    assert OVER_S < 90 and failure(text.encode(), NOW) is None, why
+    assert OVER_S < 90 and failed_write_in(text.encode(), NOW) is None, why
 
 
 @pytest.mark.parametrize(("ago_s", "count"), [(25.0, 0), (5.0, 1), (-1.0, 1)])
@@ -70,7 +70,7 @@ def test_a_member_that_does_not_return_is_named_without_stopping_its_repair() ->
 
 
 def test_a_log_that_tells_no_time() -> None:
-    assert failure(f"java.io.IOException: File too large\n{STACK}".encode(), NOW) == (
+    assert failed_write_in(f"java.io.IOException: File too large\n{STACK}".encode(), NOW) == (
         "java.io.IOException: File too large",
         -1.0,
     )
@@ -80,22 +80,22 @@ def test_the_end_of_the_newest_log_is_read(tmp_path: Path) -> None:
     (tmp_path / "zookeeper.log").write_text("x\n" * TAIL + logged())
     (tmp_path / "out.log").write_text("")
     (tmp_path / "audit.txt").write_text(logged("Disk quota exceeded"))
-    assert unwritten(str(tmp_path), NOW) == (
+    assert last_failed_write(str(tmp_path), NOW) == (
         "java.io.IOException: No space left on device",
         str(tmp_path / "zookeeper.log"),
         4.0,
     )
-    assert unwritten(str(tmp_path / "none"), NOW) is None
+    assert last_failed_write(str(tmp_path / "none"), NOW) is None
     (tmp_path / "zookeeper.log").write_text("x\n" + logged() + "x\n" * TAIL)
-    assert unwritten(str(tmp_path), NOW) is None
+    assert last_failed_write(str(tmp_path), NOW) is None
 
 
 def test_room_is_that_of_the_disk_on_which_a_folder_would_be(tmp_path: Path) -> None:
     found = os.statvfs(tmp_path)
-    assert room_at(str(tmp_path / "not" / "yet")) == pytest.approx(
+    assert disk_space_at(str(tmp_path / "not" / "yet")) == pytest.approx(
         (found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize), rel=0.05
     )
-    assert room_at("/nul\0in it") is not None
+    assert disk_space_at("/nul\0in it") is not None
 
 
 def test_a_look_at_this_machine_tells_both(tmp_path: Path) -> None:
@@ -109,7 +109,7 @@ def test_a_look_at_this_machine_tells_both(tmp_path: Path) -> None:
         f"dataDir={tmp_path}/data\ndataLogDir={tmp_path}/logs\nserver.3=127.0.0.1:1:2;3\n"
     )
     (tmp_path / "log/zookeeper.log").write_text(BEGUN + logged())
-    disk = LocalDisks([one]).of_look().read(one).value
+    disk = LocalDisks([one]).new_reader().read(one).value
     assert disk is not None and [r.path for r in disk.rooms] == [f"{tmp_path}/data", f"{tmp_path}/logs"]
     assert disk.unwritten is not None and disk.unwritten.said == "java.io.IOException: No space left on device"
 

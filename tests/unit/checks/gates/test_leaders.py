@@ -24,7 +24,7 @@ from zkprov.checks.gates.leaders import deposed_limit_s, leaders_of, one_leader
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Conf, Identity, LeaderView, Mode, Outcome, Srvr
+from zkprov.model.survey.facts import Conf, FactOutcome, Identity, LeaderView, Mode, Srvr
 
 PASS = Verdict.PASS
 FAIL = Verdict.FAIL
@@ -71,7 +71,7 @@ class TestOne:
     def test_followers_that_cannot_be_asked_are_counted_by_the_leader(self) -> None:
         alone = healthy(3).down(1, 2)
         assert gate(alone).verdict is PASS
-        untold = alone.having(3, mntr=Outcome.CLOSED)
+        untold = alone.having(3, mntr=FactOutcome.CLOSED)
         assert gate(untold).verdict is UNKNOWN
         assert "cannot determine whether a quorum follows" in gate(untold).summary
 
@@ -183,12 +183,12 @@ class TestTwo:
     def test_the_outage_where_no_history_was_ever_marked(self) -> None:
         made = outage()
         for i in (1, 2, 3):
-            made = made.having(i, identity=Outcome.ABSENT)
+            made = made.having(i, identity=FactOutcome.ABSENT)
         assert gate(made, LOOK).unsafe
 
     def test_leaders_with_two_histories_at_one_path_fail(self) -> None:
         """Whoever follows them: different creations of one znode are two ensembles, at once."""
-        made = outage(OTHERS).down(4, 5, 6).having(7, mntr=Outcome.CLOSED)
+        made = outage(OTHERS).down(4, 5, 6).having(7, mntr=FactOutcome.CLOSED)
         found = gate(made, LOOK)
         assert (found.verdict, found.unsafe) == (FAIL, True)
         assert "different histories" in told(found)
@@ -203,7 +203,7 @@ class TestTwo:
         assert (found.verdict, found.unsafe) == ((FAIL, True) if path == "/cluster/id" else (UNKNOWN, False))
 
     def test_identities_at_different_paths_prove_nothing(self) -> None:
-        made = outage(Identity("/cluster/id", 0x100000009, 5)).down(4, 5, 6).having(7, mntr=Outcome.CLOSED)
+        made = outage(Identity("/cluster/id", 0x100000009, 5)).down(4, 5, 6).having(7, mntr=FactOutcome.CLOSED)
         assert gate(made, LOOK).verdict is UNKNOWN
 
     def test_a_leader_whose_followers_cannot_be_asked(self) -> None:
@@ -215,7 +215,9 @@ class TestTwo:
         assert (late.verdict, late.unsafe) == (FAIL, True)
 
     def test_a_standalone_member_is_a_second_leader(self) -> None:
-        made = healthy(3).reading(1, mode=Mode.STANDALONE).having(1, zabstate=None, leader=None, config=Outcome.ABSENT)
+        made = (
+            healthy(3).reading(1, mode=Mode.STANDALONE).having(1, zabstate=None, leader=None, config=FactOutcome.ABSENT)
+        )
         assert gate(made, LOOK).unsafe
 
 
@@ -280,12 +282,12 @@ class TestLimit:
         assert self.conf(tickTime="2000", syncLimit="1000000") == 120.0
 
     def test_the_limit_is_known_if_conf_is_closed(self) -> None:
-        made = woken().having(3, conf=Outcome.CLOSED).having(2, conf=Outcome.CLOSED)
+        made = woken().having(3, conf=FactOutcome.CLOSED).having(2, conf=FactOutcome.CLOSED)
         assert deposed_limit_s(made.survey) == 12.0
 
     def test_the_longer_limit_of_two_leaders_counts(self) -> None:
         """A rogue with short ticks does not shorten the time of a leader that does not tell its own."""
-        made = woken().having(3, conf=Outcome.CLOSED, disk=None)
+        made = woken().having(3, conf=FactOutcome.CLOSED, disk=None)
         assert deposed_limit_s(made.having(2, conf=Conf({"tickTime": "200"})).survey) == 12.0
 
 
@@ -314,12 +316,14 @@ class TestStrangers:
 
     def test_unrelated_followers_never_count_for_our_leader(self) -> None:
         """Its 1 and 2 say that they follow 3, and so would ours, which are down."""
-        made = healthy(3).down(1, 2).having(3, mntr=Outcome.CLOSED).also(*self.stranger(1, 2, 3, leader=3).servers[:2])
+        made = (
+            healthy(3).down(1, 2).having(3, mntr=FactOutcome.CLOSED).also(*self.stranger(1, 2, 3, leader=3).servers[:2])
+        )
         assert gate(made, LOOK).verdict is UNKNOWN
 
     def test_an_unrelated_standalone_server_does_not_count(self) -> None:
         alone = facts(
-            "zk9", HostPort("10.0.0.9", 2181), srvr=Srvr(Mode.STANDALONE, 5, "3.9.5", 0, 5), config=Outcome.ABSENT
+            "zk9", HostPort("10.0.0.9", 2181), srvr=Srvr(Mode.STANDALONE, 5, "3.9.5", 0, 5), config=FactOutcome.ABSENT
         )
         made = healthy(3).also(alone)
         assert gate(made).verdict is PASS

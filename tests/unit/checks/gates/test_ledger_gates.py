@@ -16,7 +16,7 @@ from tests.support.surveys import (
 )
 from zkprov.checks.gates.ledger import ledger_read, ledger_rights
 from zkprov.checks.verdict import Verdict
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 from zkprov.observe.znodes import EnsembleDocument, decode
 
@@ -40,7 +40,7 @@ class TestLedgerRights:
         unread = healthy(3).ledger((1, 2, 3), open=None)
         silent = healthy(3)
         for i in (1, 2, 3):
-            silent = silent.having(i, ledger=Outcome.DENIED)
+            silent = silent.having(i, ledger=FactOutcome.DENIED)
         for made in (unread, silent):
             assert ledger_rights(made.topology).verdict is Verdict.UNKNOWN
 
@@ -52,8 +52,8 @@ class TestLedger:
     def test_a_complete_ledger_is_reported_as_read(self) -> None:
         assert of(ledger_read, healthy(3).ledger((1, 2, 3))).summary == "read"
 
-    @pytest.mark.parametrize("how", [Outcome.TIMEOUT, Outcome.JUNK, Outcome.DENIED, Outcome.NOT_ASKED])
-    def test_an_unread_ledger_stops_a_change(self, how: Outcome) -> None:
+    @pytest.mark.parametrize("how", [FactOutcome.TIMEOUT, FactOutcome.JUNK, FactOutcome.DENIED, FactOutcome.NOT_ASKED])
+    def test_an_unread_ledger_stops_a_change(self, how: FactOutcome) -> None:
         """What cannot be read is not taken for an ensemble without newcomers."""
         made = healthy(3)
         for i in (1, 2, 3):
@@ -67,7 +67,7 @@ class TestLedger:
             made = made.having(
                 i,
                 ledger=Fact(
-                    "/zkprov", Outcome.OK, LedgerEntries(now_ms=5), detail="/zkprov/ensemble: not a ledger entry"
+                    "/zkprov", FactOutcome.OK, LedgerEntries(now_ms=5), detail="/zkprov/ensemble: not a ledger entry"
                 ),
             )
         assert (
@@ -77,20 +77,20 @@ class TestLedger:
 
     def test_a_ledger_owned_by_another_client_suggests_unpause(self) -> None:
         detail = "/zkprov/ensemble: not allowed to read it"
-        made = healthy(3).having(1, ledger=Fact("/zkprov", Outcome.OK, LedgerEntries(uuid="6f1d"), detail=detail))
+        made = healthy(3).having(1, ledger=Fact("/zkprov", FactOutcome.OK, LedgerEntries(uuid="6f1d"), detail=detail))
         assert "zkprov unpause" in of(ledger_read, made).remedy
 
     def test_invalid_entry_stops_changes_and_names_the_way_out(self) -> None:
         entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/retired/6",))
         made = healthy(3).having(
-            1, ledger=Fact("/zkprov", Outcome.OK, entries, detail="/zkprov/retired/6: invalid entry")
+            1, ledger=Fact("/zkprov", FactOutcome.OK, entries, detail="/zkprov/retired/6: invalid entry")
         )
         gate = of(ledger_read, made)
         assert gate.stops and gate.remedy.startswith("zkprov retired clear 6  ")
 
     def test_check_warns_of_an_invalid_entry(self) -> None:
         entries = LedgerEntries(uuid="6f1d", invalid=("/zkprov/members/6",), open=())
-        made = healthy(3).having(1, ledger=Fact("/zkprov", Outcome.OK, entries))
+        made = healthy(3).having(1, ledger=Fact("/zkprov", FactOutcome.OK, entries))
         (warning,) = ledger_rights(made.health().topology).warnings
         assert "deleteall /zkprov/members/6" in str(warning)
 
@@ -99,7 +99,7 @@ class TestLedger:
         entries = LedgerEntries(members={1: LedgerMember(0)}, invalid=invalid)
         made = healthy(3)
         for member in (1, 2, 3):
-            made = made.having(member, ledger=Fact("/zkprov", Outcome.OK, entries))
+            made = made.having(member, ledger=Fact("/zkprov", FactOutcome.OK, entries))
         gate = of(ledger_read, made)
         command, path, data = shlex.split(gate.remedy.partition("zkCli.sh: ")[2])
         assert gate.stops
@@ -110,7 +110,7 @@ class TestLedger:
         made = healthy(3).having(
             1,
             ledger=Fact(
-                "/zkprov", Outcome.OK, LedgerEntries(uuid="6f1d"), detail="/zkprov/retired/6: not a ledger entry"
+                "/zkprov", FactOutcome.OK, LedgerEntries(uuid="6f1d"), detail="/zkprov/retired/6: not a ledger entry"
             ),
         )
         assert told(of(ledger_read, made)) == "zk1: /zkprov/retired/6: not a ledger entry"

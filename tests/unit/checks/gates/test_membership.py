@@ -36,7 +36,7 @@ from zkprov.checks.gates import membership as gates
 from zkprov.checks.gates.digests import digests_equal
 from zkprov.checks.gates.ledger import ledger_read
 from zkprov.checks.verdict import Purpose
-from zkprov.model.survey.facts import IN_WORDS, Mode, Outcome, Srvr, ZabState
+from zkprov.model.survey.facts import IN_WORDS, FactOutcome, Mode, Srvr, ZabState
 
 EVERY: dict[str, Gate] = {
     "members answer": gates.members_answer,
@@ -77,8 +77,10 @@ class TestEvery:
         assert "server 2: was not asked, or is not at 10.0.0.2:2888:3888" in told(result)
 
     @pytest.mark.parametrize("name", NEEDS_EACH_MEMBER)
-    @pytest.mark.parametrize("how", [Outcome.REFUSED, Outcome.TIMEOUT, Outcome.JUNK, Outcome.TOO_LARGE, Outcome.DENIED])
-    def test_does_not_pass_when_a_member_does_not_answer(self, name: str, how: Outcome) -> None:
+    @pytest.mark.parametrize(
+        "how", [FactOutcome.REFUSED, FactOutcome.TIMEOUT, FactOutcome.JUNK, FactOutcome.TOO_LARGE, FactOutcome.DENIED]
+    )
+    def test_does_not_pass_when_a_member_does_not_answer(self, name: str, how: FactOutcome) -> None:
         made = healthy(3).having(2, **dict.fromkeys((*NAMES, "disk"), how))
         result = of(EVERY[name], made)
         assert result.stops
@@ -98,7 +100,7 @@ class TestEvery:
         ids = drawn.draw(st.lists(st.sampled_from([s.name for s in made.servers]), min_size=1, unique=True))
         after = made
         for server in ids:
-            after = after.having(server, **dict.fromkeys(hidden, Outcome.TIMEOUT))
+            after = after.having(server, **dict.fromkeys(hidden, FactOutcome.TIMEOUT))
         result = of(EVERY[name], after)
         if before.verdict is not PASS and after.topology.live == made.topology.live:
             assert not (result.verdict is PASS and result.required), (name, hidden, ids, before.summary)
@@ -224,7 +226,7 @@ class TestRelease:
         assert "changes of members need 3.6.4 or newer" in told(of(gates.release_allowed, made, CHANGE))
 
     def test_the_release_in_mntr_is_enough(self) -> None:
-        made = healthy(3).having(2, srvr=Outcome.CLOSED, mntr={"zk_version": "3.9.5-9f1c, built on 2026"})
+        made = healthy(3).having(2, srvr=FactOutcome.CLOSED, mntr={"zk_version": "3.9.5-9f1c, built on 2026"})
         assert of(gates.release_allowed, made).verdict is PASS
 
     @pytest.mark.parametrize("text", ["", "unknown", "x.y.z"])

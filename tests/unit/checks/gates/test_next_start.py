@@ -14,7 +14,7 @@ from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.cli.inspect.prove import prove_survey
 from zkprov.model.config.starting import StartProblem
 from zkprov.model.release.release import Release
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.plan import Plan, Refusal
 
 EVERYWHERE = StartProblem("zoo.cfg:6", "tickTime must not be 0")
@@ -68,12 +68,12 @@ def test_no_upgrade_to_a_release_that_refuses_the_files(problems: tuple[StartPro
 
 
 def test_files_that_were_not_read_are_unknown() -> None:
-    gate = healthy(3).having(2, disk=Outcome.DENIED).health().gate("next start")
+    gate = healthy(3).having(2, disk=FactOutcome.DENIED).health().gate("next start")
     assert gate.verdict is Verdict.UNKNOWN and "zk2" in gate.summary and not gate.stops
 
 
 def test_the_history_of_a_leader_that_accepts_no_clients_needs_a_witness() -> None:
     alone = healthy(1)
     srvr = msgspec.structs.replace(alone.servers[0].srvr, source="monitor@10.0.0.1:8080")
-    gate = alone.having(1, srvr=srvr, identity=Outcome.TRUNCATED).health(Purpose.CHANGE).gate("same history")
+    gate = alone.having(1, srvr=srvr, identity=FactOutcome.TRUNCATED).health(Purpose.CHANGE).gate("same history")
     assert gate.verdict is Verdict.UNKNOWN and gate.stops

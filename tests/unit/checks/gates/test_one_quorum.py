@@ -24,7 +24,7 @@ from zkprov.checks.gates.one_quorum import one_quorum, prove_step, state_within_
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.cluster.server import ClientAddress, HostPort, Role
-from zkprov.model.survey.facts import Mode, Outcome
+from zkprov.model.survey.facts import FactOutcome, Mode
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 from zkprov.proof.prove import prove
@@ -100,15 +100,15 @@ def test_unseen_disks_are_assumed_and_named() -> None:
     assert "zk3" in gate.summary and "zk3" in gate.remedy
 
 
-def seeking(made: FakeSurvey, *names: str, word: Outcome = Outcome.NOT_SERVING) -> FakeSurvey:
+def seeking(made: FakeSurvey, *names: str, word: FactOutcome = FactOutcome.NOT_SERVING) -> FakeSurvey:
     """They run and serve nobody, and their disks cannot be read from here."""
     for name in names:
-        made = made.having(name, **dict.fromkeys((*WORDS, *SESSION), word), disk=Outcome.NOT_ASKED)
+        made = made.having(name, **dict.fromkeys((*WORDS, *SESSION), word), disk=FactOutcome.NOT_ASKED)
     return made
 
 
-@pytest.mark.parametrize("word", [Outcome.NOT_SERVING, Outcome.CLOSED])
-def test_a_server_that_seeks_a_leader_under_a_list_that_nobody_saw_is_not_passed_over(word: Outcome) -> None:
+@pytest.mark.parametrize("word", [FactOutcome.NOT_SERVING, FactOutcome.CLOSED])
+def test_a_server_that_seeks_a_leader_under_a_list_that_nobody_saw_is_not_passed_over(word: FactOutcome) -> None:
     """The moment before the outage: 5 to 7 run already, in no list of ours."""
     made = healthy(3).spare("zk5", "zk6", "zk7")
     assert one_quorum(made.topology, Purpose.CHANGE).verdict is Verdict.PASS
@@ -136,8 +136,8 @@ def test_a_joiner_that_starts_seeks_a_leader_and_its_list_is_seen() -> None:
     assert one_quorum(made.topology, Purpose.CHANGE).verdict is Verdict.PASS
 
 
-@pytest.mark.parametrize("word", [Outcome.REFUSED, Outcome.TIMEOUT, Outcome.JUNK])
-def test_a_host_where_no_server_is_seen_to_run_is_no_obstacle(word: Outcome) -> None:
+@pytest.mark.parametrize("word", [FactOutcome.REFUSED, FactOutcome.TIMEOUT, FactOutcome.JUNK])
+def test_a_host_where_no_server_is_seen_to_run_is_no_obstacle(word: FactOutcome) -> None:
     assert (
         one_quorum(seeking(healthy(3).spare("zk5"), "zk5", word=word).topology, Purpose.CHANGE).verdict is Verdict.PASS
     )
@@ -200,7 +200,7 @@ def test_retired_servers_count_until_they_are_attested_gone() -> None:
 def test_what_seeks_a_leader_where_one_left(fate: str, expected: Verdict) -> None:
     """Of the disk that was left there the proof knows what it may act under; anything else there is a server that nobody has seen."""
     left = retired(fate, last_list=healthy(4).live)
-    seeking = facts("zk9 (retired 9)", left.client, known_as=("retired",), srvr=Outcome.NOT_SERVING)
+    seeking = facts("zk9 (retired 9)", left.client, known_as=("retired",), srvr=FactOutcome.NOT_SERVING)
     made = healthy(3).ledger(seasoned=(1, 2, 3), retired=(left,)).also(seeking)
     assert verdict(made) is expected
     elsewhere = msgspec.structs.replace(seeking, name="zk8", client=HostPort("10.0.0.8", 2181))

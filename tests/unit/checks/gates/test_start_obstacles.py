@@ -16,7 +16,7 @@ from zkprov.checks.gates.start_obstacles import ADOPT
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.host.start_facts import Listener, Obstacle, ServerJar, StartFacts, StartPart
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.start_checks import judge_planned, planned_starts, with_start_checks
 from zkprov.plan.step import CURRENT, FORMER
@@ -62,7 +62,7 @@ def test_only_hosts_that_were_read_can_start_again() -> None:
         ensemble(unknown=("no Java is named",)),
         ensemble(listeners=()),
         ensemble(jars=(ServerJar("/zookeeper.jar"),)),
-        ensemble().having(2, start=Outcome.TIMEOUT),
+        ensemble().having(2, start=FactOutcome.TIMEOUT),
     ],
 )
 def test_what_is_unknown_is_said_and_stops_nothing(made: FakeSurvey) -> None:

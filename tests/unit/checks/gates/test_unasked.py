@@ -9,7 +9,7 @@ from tests.support.surveys import healthy
 from zkprov.checks.cluster.absent_members import ASK_ALL, suggest_asking_all
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.discovery import Discovery
 from zkprov.observe.target import Target
 
@@ -18,7 +18,7 @@ def with_unasked(clients):
     """`clients`: the id of each member that was not asked → where it serves clients."""
     made = healthy(7)
     for server_id in clients:
-        made = made.having(server_id, srvr=Outcome.NOT_ASKED)
+        made = made.having(server_id, srvr=FactOutcome.NOT_ASKED)
     names = {f"zk{server_id}": client for server_id, client in clients.items()}
     servers = tuple(replace(facts, client=names.get(facts.name, facts.client)) for facts in made.survey.servers)
     topology = topology_of(replace(made.survey, servers=servers))

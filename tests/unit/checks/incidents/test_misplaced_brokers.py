@@ -11,7 +11,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import PRESETS, Dependent, DependentState, Watch
 from zkprov.model.inventory.kafka import RegisteredBroker
-from zkprov.model.survey.facts import ClientSession, Outcome, Survey
+from zkprov.model.survey.facts import ClientSession, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, MovedBrokers
 
 KAFKA = Dependent("kafka", PRESETS["kafka"], "/kafka", watch=Watch.DETECTED)
@@ -34,11 +34,11 @@ def connected(*sessions: str) -> tuple[ClientSession, ...]:
 
 def split(new: DependentState, old: DependentState, *clients: str, cons: bool = True) -> Survey:
     """zk4 and zk5 are the new side; `clients` are the sessions on zk5."""
-    there = connected(*clients) if cons else Outcome.CLOSED
+    there = connected(*clients) if cons else FactOutcome.CLOSED
     servers = (
         facts("zk1", None, cons=(), dependents=(old,)),
         facts("zk4", None, cons=(), dependents=(new,)),
-        facts("zk5", None, identity=Outcome.ABSENT, cons=there, dependents=(new,)),
+        facts("zk5", None, identity=FactOutcome.ABSENT, cons=there, dependents=(new,)),
     )
     return Survey("kafka", 0.0, 0.0, servers, dependents=(KAFKA,))
 
@@ -78,7 +78,7 @@ def test_a_second_leader_comes_with_the_brokers_of_each_side() -> None:
 def test_a_side_that_cannot_be_read_is_unknown() -> None:
     made = outage()
     for i in range(1, 8):
-        made = made.having(i, dependents=Outcome.TIMEOUT if i > 3 else (registered(k2=8),))
+        made = made.having(i, dependents=FactOutcome.TIMEOUT if i > 3 else (registered(k2=8),))
     (incident,) = check_health(msgspec.structs.replace(made.survey, dependents=(KAFKA,))).incidents
     assert str(incident.evidence[-1]).startswith("unknown which Kafka brokers are on zk7's side: dependents: no answer")
     assert not [e for e in check_health(made.survey).incidents[0].evidence if "Kafka" in str(e)]
@@ -116,7 +116,7 @@ def test_after_a_repair_brokers_are_listed_until_they_register_again() -> None:
 def test_a_broker_whose_znode_is_unknown_is_still_listed() -> None:
     made = repaired(0x2001)
     for i in (1, 2, 3):
-        made = made.having(i, dependents=Outcome.TIMEOUT)
+        made = made.having(i, dependents=FactOutcome.TIMEOUT)
     assert listed(made) == ["k1:9092"]
 
 

@@ -22,7 +22,7 @@ from zkprov.ensemble.surveys import watch
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import History
-from zkprov.model.survey.facts import Identity, Outcome, Survey
+from zkprov.model.survey.facts import FactOutcome, Identity, Survey
 
 PAGE = (Path(__file__).parents[4] / "docs/incidents.md").read_text()
 
@@ -172,7 +172,7 @@ class TestAWatch:
         assert [i.shape for i in look.once().incidents] == [Shape.WIPED]
 
     def test_a_ledger_that_was_taken_away_is_none(self) -> None:
-        bare = ensemble(members((1, 2, 3)), 3, identity=Outcome.ABSENT)
+        bare = ensemble(members((1, 2, 3)), 3, identity=FactOutcome.ABSENT)
         look = watcher(FakeWorld(healthy(3), bare))
         look.once()
         assert look.once().incidents == ()

@@ -10,7 +10,7 @@ import pytest
 
 from tests.support.surveys import FakeSurvey, Outcome, disk_of, ensemble, members, serving
 from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote, is_second_vote
-from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
 
 BEFORE = members((1,), version=0x100000000)
 AFTER = members((1, 2), version=0x100000019)
@@ -37,9 +37,9 @@ def test_the_second_is_to_get_the_list_that_the_first_waits_with(first: Disk) ->
 
 
 def test_once_it_is_laid_only_the_start_is_missing() -> None:
-    mine = msgspec.structs.replace(disk_of(2, BEFORE, active=False), acting=ListOnDisk(AFTER, PATH))
+    mine = msgspec.structs.replace(disk_of(2, BEFORE, active=False), acting=ConfigOnDisk(AFTER, PATH))
     found = told(scene(second=mine))
-    assert isinstance(found, AwaitedVote) and found.laid
+    assert isinstance(found, AwaitedVote) and found.written_files
 
 
 OTHER = members((1, 2, 3), version=0x100000019)
@@ -65,7 +65,7 @@ CASES = {
     "2 has another list": (scene(second=disk_of(2, OTHER)), "zk2: its configuration is {1,2,3}, neither {1} nor {1,2}"),
     "2 has another .next": (scene(second=disk_of(2, BEFORE, OTHER)), "has {1,2,3}, not {1,2}"),
     "2 has its list in zoo.cfg": (
-        scene(second=msgspec.structs.replace(disk_of(2, BEFORE), acting=ListOnDisk(BEFORE, "/etc/zookeeper/zoo.cfg:9"))),
+        scene(second=msgspec.structs.replace(disk_of(2, BEFORE), acting=ConfigOnDisk(BEFORE, "/etc/zookeeper/zoo.cfg:9"))),
         "its configuration is in /etc/zookeeper/zoo.cfg:9, not in a zoo.cfg.dynamic",
     ),
     "2 is not there": (scene().without(2), "zk2 was not found"),

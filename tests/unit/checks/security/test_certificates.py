@@ -21,7 +21,7 @@ from zkprov.model.config.jvm_flags import Flags, flags_of
 from zkprov.model.host.certificates import KeyForm, Stores, tls_settings
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.observe.host.key_stores import certificates_of, unread_stores, wished_stores
+from zkprov.observe.host.key_stores import certificates_of, inventory_stores, unread_stores
 from zkprov.reports.documents import status_document
 
 __all__ = ["hosts"]
@@ -282,7 +282,7 @@ def test_stores_that_no_zoo_cfg_names(hosts: Hosts) -> None:
         gate(hosts.three().having(2, disk=hidden)).warnings
     )
     one = host(4, posture=TlsMode.QUORUM)
-    result = joiner_certificates(hosts.three().topology, one, server(4), wished_stores(one))
+    result = joiner_certificates(hosts.three().topology, one, server(4), inventory_stores(one))
     assert result.stops
     assert "zkprov_key_store is not set" in result.summary
 
@@ -333,14 +333,14 @@ def test_names_in_lines_are_covered_by_names(hosts: Hosts) -> None:
         settings = hosts.settings(4, sans=sans)
         wish = msgspec.structs.replace(one, settings=settings)
         made = msgspec.structs.replace(hosts.three(sans=("10.0.0.2",)), live=live)
-        result = joiner_certificates(made.topology, wish, line, wished_stores(wish))
+        result = joiner_certificates(made.topology, wish, line, inventory_stores(wish))
         assert (result.verdict is Verdict.PASS) is good, result.summary
 
 
 def test_founders_are_judged_together(hosts: Hosts) -> None:
     def wished(server_id: int, **odd: Any) -> tuple[InventoryHost, Stores]:
         one = host(server_id, settings=hosts.settings(server_id, **odd))
-        return one, wished_stores(one)
+        return one, inventory_stores(one)
 
     good = [wished(1), wished(2), wished(3)]
     assert founders_certificates(good, NOW.timestamp()).verdict is Verdict.PASS

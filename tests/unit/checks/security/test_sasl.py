@@ -14,7 +14,7 @@ from zkprov.model.config.jaas import NAME, jaas
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.installed import Installed
 from zkprov.model.security.sasl import CLIENTS, QUORUM, SUPER_USER
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 
 ON = {**QUORUM, "fips-mode": "false"}
 KNOWN = {**CLIENTS, SUPER_USER: "zkprov", "fips-mode": "false"}
@@ -103,7 +103,7 @@ def test_a_small_id_would_not_be_called_back() -> None:
 
 
 def installed(seal: Seal, text: str | None) -> Fact[Installed]:
-    return Fact("installed", Outcome.OK, Installed({} if text is None else {NAME: seal.text(NAME, text)}))
+    return Fact("installed", FactOutcome.OK, Installed({} if text is None else {NAME: seal.text(NAME, text)}))
 
 
 def test_passwords_that_others_do_not_know() -> None:
@@ -128,7 +128,9 @@ def test_passwords_that_others_do_not_know() -> None:
     assert more.verdict is Verdict.PASS and "has other SASL users or passwords for clients: kafka" in str(more.warnings)
     foreign = told(theirs, None, "Server { x required; };", theirs)
     assert foreign.verdict is Verdict.PASS and len(foreign.warnings) == 2
-    closed = sasl_passwords("zk4", seal.text(NAME, theirs), {"zk1": Fact("installed", Outcome.TIMEOUT, detail="slow")})
+    closed = sasl_passwords(
+        "zk4", seal.text(NAME, theirs), {"zk1": Fact("installed", FactOutcome.TIMEOUT, detail="slow")}
+    )
     assert closed.verdict is Verdict.PASS and "same passwords: installed: slow" in str(closed.warnings[0])
 
 

@@ -12,7 +12,7 @@ from zkprov.checks.security.certificates import founders_certificates, joiner_ce
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.model.host.certificates import Stores, client_tls, quorum_tls, tls_settings
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.observe.host.key_stores import wished_stores
+from zkprov.observe.host.key_stores import inventory_stores
 
 __all__ = ["hosts"]
 
@@ -127,5 +127,5 @@ def test_subjects_are_compared_letter_by_letter_and_defaults_are_no_difference(h
 
 def test_founders_too(hosts: Hosts) -> None:
     wished = [host(i, settings=hosts.settings(i) | ({"ssl.clientAuth": "none"} if i == 3 else {})) for i in (1, 2, 3)]
-    told = founders_certificates([(one, wished_stores(one)) for one in wished], NOW.timestamp())
+    told = founders_certificates([(one, inventory_stores(one)) for one in wished], NOW.timestamp())
     assert told.stops and [e.server for e in told.evidence] == ["zk3"]

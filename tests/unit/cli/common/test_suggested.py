@@ -14,7 +14,7 @@ from tests.support.surveys import healthy
 from zkprov.cli import zkprov
 from zkprov.cli.common.suggested import as_preview, completed, completed_refusal, remember, typed_target
 from zkprov.cli.inspect.status import status
-from zkprov.engine.resume.ledger_run import already_unfinished
+from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.lock import busy_with
 from zkprov.model.errors import BadInput
@@ -100,7 +100,7 @@ def test_the_remedy_of_an_error_gets_the_typed_options(tmp_path: Path, monkeypat
 def test_commands_for_an_unfinished_run_get_the_typed_options(tmp_path: Path) -> None:
     """Both commands work when pasted."""
     run = RunDocument("abc", State.STOPPED, 2, 0, "you", plan())
-    remedies = [already_unfinished(run).remedy]
+    remedies = [unfinished_run_error(run).remedy]
     with pytest.raises(Problem) as busy:
         (tmp_path / "run").write_text("abc 0")
         check_free(str(tmp_path), "another")

@@ -18,7 +18,7 @@ import pytest
 
 from tests.support.ssh_peer import ECHO, Keys, Make, Sshd, connections, keys, refusal, sshds
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 pytestmark = pytest.mark.matrix(keep=16, of="ssh keys")
 
@@ -30,7 +30,7 @@ def test_an_unknown_host_key_is_never_accepted(connections: Connections, keys: K
     before = keys.known_hosts.read_bytes()
     for options in ((), (("StrictHostKeyChecking", "no"),), (("StrictHostKeyChecking", "accept-new"),)):
         found = refusal(connections, keys.host(sshd, options=options))
-        assert found.outcome == Outcome.DENIED
+        assert found.outcome == FactOutcome.DENIED
         shown = base64.b64encode(hashlib.sha256(base64.b64decode(keys.public("host").split()[1])).digest()).decode()
         assert f"ssh-ed25519 SHA256:{shown.rstrip('=')}" in str(found)
         assert str(keys.known_hosts) in str(found)
@@ -44,7 +44,7 @@ def test_a_changed_host_key_is_reported_with_its_line(connections: Connections, 
     sshd = sshds(known=False)
     keys.know(sshd, "another")
     found = refusal(connections, keys.host(sshd))
-    assert found.outcome == Outcome.DENIED
+    assert found.outcome == FactOutcome.DENIED
     assert "its host key has changed" in str(found)
     assert f"{keys.known_hosts}:1 has SHA256:" in str(found)
     assert f"ssh-keygen -f {keys.known_hosts} -R '[127.0.0.1]:{sshd.port}'" in found.remedy
@@ -57,7 +57,7 @@ def test_a_key_of_another_type_than_the_known_one_is_not_accepted(
     sshd = sshds(known=False)
     keys.know(sshd, "rsa", "rsa")
     found = refusal(connections, keys.host(sshd))
-    assert found.outcome == Outcome.DENIED
+    assert found.outcome == FactOutcome.DENIED
     assert "has only keys of another type (ssh-rsa)" in str(found)
 
 
@@ -113,7 +113,7 @@ def test_known_hosts_is_read_as_ssh_reads_it(
         assert connections.run(keys.host(sshd), ECHO, {}) == {}
     else:
         found = refusal(connections, keys.host(sshd))
-        assert found.outcome == Outcome.DENIED
+        assert found.outcome == FactOutcome.DENIED
         assert ("is revoked" in str(found)) == ("@revoked" in line)
         assert ("does not support @cert-authority" in str(found)) == ("@cert" in line)
 
@@ -122,16 +122,16 @@ def test_a_host_key_alias_names_the_key(connections: Connections, keys: Keys, ss
     sshd = sshds(known=False)
     keys.known_hosts.write_text(f"zk-one {keys.public('host')}\n")
     assert connections.run(keys.host(sshd, options=(("HostKeyAlias", "zk-one"),)), ECHO, {}) == {}
-    assert refusal(connections, keys.host(sshd)).outcome == Outcome.DENIED
+    assert refusal(connections, keys.host(sshd)).outcome == FactOutcome.DENIED
 
 
 def test_a_rejected_key_is_reported(connections: Connections, keys: Keys, sshds: Make) -> None:
     only = (("IdentitiesOnly", "yes"),)
     found = refusal(connections, keys.host(sshds(), key_file=str(keys("stranger")), options=only))
-    assert found.outcome == Outcome.DENIED
+    assert found.outcome == FactOutcome.DENIED
     assert f"none of these keys was accepted: {keys.folder}/stranger" in str(found)
     assert "~op/.ssh/authorized_keys" in found.remedy
-    assert refusal(connections, keys.host(sshds(), user="nobody")).outcome == Outcome.DENIED
+    assert refusal(connections, keys.host(sshds(), user="nobody")).outcome == FactOutcome.DENIED
 
 
 @pytest.mark.parametrize(
@@ -154,7 +154,7 @@ def test_an_unusable_key_file_is_reported(
     if file.is_file():
         file.chmod(0o600)
     found = refusal(connections, keys.host(sshds(), key_file=str(file), options=(("IdentitiesOnly", "yes"),)))
-    assert found.outcome == Outcome.DENIED
+    assert found.outcome == FactOutcome.DENIED
     assert note.format(file=file) in str(found)
 
 
@@ -173,7 +173,7 @@ def test_a_key_with_a_passphrase_needs_an_agent(
     sshd.authorized = {paramiko.PKey.from_path(locked, b"hunter2")}  # type: ignore[arg-type]
     only = keys.host(sshd, key_file=str(locked), options=(("IdentitiesOnly", "yes"),))
     found = refusal(connections, only)
-    assert found.outcome == Outcome.DENIED
+    assert found.outcome == FactOutcome.DENIED
     assert f"{locked} has a passphrase, and no ssh agent has the key" in str(found)
     assert found.remedy == f"ssh-add {locked}"
     with agent(keys, monkeypatch, locked, "hunter2"):
@@ -194,7 +194,7 @@ def test_an_agents_other_keys_are_tried_unless_that_is_forbidden(
         assert connections.run(keys.host(sshd, key_file=stranger), ECHO, {}) == {}
         for option in (("IdentitiesOnly", "yes"), ("IdentityAgent", "none")):
             found = refusal(connections, keys.host(sshd, key_file=stranger, options=(option,)))
-            assert found.outcome == Outcome.DENIED
+            assert found.outcome == FactOutcome.DENIED
         sock = os.environ["SSH_AUTH_SOCK"]
         monkeypatch.delenv("SSH_AUTH_SOCK")
         named = keys.host(sshd, key_file=stranger, options=(("IdentityAgent", sock),))
@@ -235,5 +235,5 @@ def test_an_sshd_that_accepts_no_keys_is_reported(connections: Connections, keys
     sshd.takes = "password"
     sshd.authorized = set()
     found = refusal(connections, keys.host(sshd))
-    assert found.outcome == Outcome.DENIED
+    assert found.outcome == FactOutcome.DENIED
     assert "accepts no keys, only password" in str(found)

@@ -20,7 +20,7 @@ import pytest
 from tests.pace import in_time, paced, patient
 from tests.support.ssh_peer import ECHO, Keys, Make, connections, keys, refusal, run_here, sshds
 from zkprov.connect.ssh.connections import Connections
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 pytestmark = pytest.mark.matrix(keep=24, of="ssh")
 
@@ -83,14 +83,14 @@ def test_a_closed_ssh_port_is_refused(connections: Connections, keys: Keys, sshd
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     found = refusal(connections, keys.host(sshds(), port=port))
-    assert found.outcome == Outcome.REFUSED
+    assert found.outcome == FactOutcome.REFUSED
     assert f"127.0.0.1 port {port}: Connection refused" in str(found)
     assert connections.run(host, ECHO, {}) == {}
 
 
 def test_a_name_that_does_not_resolve_is_reported(connections: Connections, keys: Keys, sshds: Make) -> None:
     found = refusal(connections, keys.host(sshds(), options=(("HostName", "nowhere.invalid"),)))
-    assert found.outcome == Outcome.REFUSED
+    assert found.outcome == FactOutcome.REFUSED
     assert "nowhere.invalid does not resolve" in str(found)
 
 
@@ -110,22 +110,22 @@ def test_an_address_that_does_not_answer_is_reported(keys: Keys, sshds: Make) ->
                 host = keys.host(sshds(), port=port, options=(("ConnectTimeout", "1"),))
                 found = refusal(connections, host)
                 took = time.monotonic() - began
-    assert found.outcome == Outcome.TIMEOUT
+    assert found.outcome == FactOutcome.TIMEOUT
     assert took > 0.9 and in_time(took, 3.0)
 
 
 @pytest.mark.parametrize(
     ("greeting", "outcome", "words"),
     [
-        (b"HTTP/1.1 400 Bad Request\r\n" * 120, Outcome.JUNK, "not an SSH server"),
-        (b"", Outcome.TRUNCATED, "without an SSH greeting"),
-        (b"SSH-2.0-x\r\n", Outcome.TRUNCATED, "the connection was closed"),
-        (b"SSH-1.5-x\r\n", Outcome.JUNK, "Incompatible version"),
-        (b"SSH-2.0-x\r\n" + os.urandom(2000), Outcome.TRUNCATED, ""),
+        (b"HTTP/1.1 400 Bad Request\r\n" * 120, FactOutcome.JUNK, "not an SSH server"),
+        (b"", FactOutcome.TRUNCATED, "without an SSH greeting"),
+        (b"SSH-2.0-x\r\n", FactOutcome.TRUNCATED, "the connection was closed"),
+        (b"SSH-1.5-x\r\n", FactOutcome.JUNK, "Incompatible version"),
+        (b"SSH-2.0-x\r\n" + os.urandom(2000), FactOutcome.TRUNCATED, ""),
     ],
 )
 def test_a_server_of_another_protocol_is_reported(
-    keys: Keys, sshds: Make, greeting: bytes, outcome: Outcome, words: str
+    keys: Keys, sshds: Make, greeting: bytes, outcome: FactOutcome, words: str
 ) -> None:
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
@@ -144,7 +144,7 @@ def test_a_server_of_another_protocol_is_reported(
         thread.start()
         found = refusal(connections, keys.host(sshds(), port=listener.getsockname()[1]))
         thread.join(10)
-    assert found.outcome in (outcome, Outcome.JUNK if not words else outcome)
+    assert found.outcome in (outcome, FactOutcome.JUNK if not words else outcome)
     assert words in str(found)
 
 
@@ -154,7 +154,7 @@ def test_a_silent_sshd_times_out(keys: Keys, sshds: Make) -> None:
         Connections(timeout_s=paced(0.5), config="/dev/null") as connections,
     ):
         found = refusal(connections, keys.host(sshds(), port=silent.getsockname()[1]))
-    assert found.outcome == Outcome.TIMEOUT
+    assert found.outcome == FactOutcome.TIMEOUT
     assert "no SSH greeting in time" in str(found)
 
 
@@ -170,7 +170,7 @@ def test_a_connection_lost_in_the_middle_is_replaced_by_the_next_question(
 
     sshd.behaviour = cut
     found = refusal(connections, keys.host(sshd))
-    assert found.outcome == Outcome.TRUNCATED
+    assert found.outcome == FactOutcome.TRUNCATED
     assert "the connection was lost" in str(found)
     assert connections.run(keys.host(sshd), ECHO, {}) == {}
     assert sshd.accepted == 2
@@ -198,7 +198,7 @@ def test_a_late_answer_times_out_and_the_next_question_works(connections: Connec
     found = refusal(connections, keys.host(sshd), timeout_s=paced(0.6))
     took_s = time.monotonic() - began
     assert took_s > 0.5 and in_time(took_s, 3.0)
-    assert found.outcome == Outcome.TIMEOUT
+    assert found.outcome == FactOutcome.TIMEOUT
     sshd.behaviour = run_here
     assert connections.run(keys.host(sshd), ECHO, {}) == {}
     ended.set()
@@ -219,7 +219,7 @@ def test_an_unanswered_question_does_not_disturb_another_one(connections: Connec
     with ThreadPoolExecutor(1) as pool:
         late = pool.submit(connections.run, host, ECHO, {"patient": 1})
         assert reached.wait(patient(10))
-        assert refusal(connections, host, timeout_s=paced(0.3)).outcome == Outcome.TIMEOUT
+        assert refusal(connections, host, timeout_s=paced(0.3)).outcome == FactOutcome.TIMEOUT
         go.set()
         assert late.result(patient(10)) == {"patient": 1}
     assert connections.run(host, ECHO, {}) == {}
@@ -237,7 +237,7 @@ def test_an_endless_answer_is_too_large(connections: Connections, keys: Keys, ss
 
     sshd = sshds(pour)
     found = refusal(connections, keys.host(sshd))
-    assert found.outcome == Outcome.TOO_LARGE
+    assert found.outcome == FactOutcome.TOO_LARGE
     assert sent < 20_000_000
     sshd.behaviour = run_here
     assert connections.run(keys.host(sshd), ECHO, {}) == {}
@@ -270,18 +270,18 @@ def test_a_program_that_fails_is_reported(
     connections: Connections, keys: Keys, sshds: Make, program: str, words: str
 ) -> None:
     found = refusal(connections, keys.host(sshds()), program)
-    assert found.outcome == Outcome.JUNK
+    assert found.outcome == FactOutcome.JUNK
     assert words in str(found)
 
 
 def test_a_host_without_python_is_reported(connections: Connections, keys: Keys, sshds: Make, tmp_path: Path) -> None:
     sshd = sshds(lambda channel, command: run_here(channel, command, path="/nonexistent:/usr/bin"))
     found = refusal(connections, keys.host(sshd, python="python9.9"))
-    assert found.outcome == Outcome.JUNK
+    assert found.outcome == FactOutcome.JUNK
     assert "the host has no python9.9" in str(found)
     assert "ansible_python_interpreter" in found.remedy
     found = refusal(connections, keys.host(sshd, python="/bin/false"))
-    assert found.outcome == Outcome.JUNK
+    assert found.outcome == FactOutcome.JUNK
     assert "Python did not start on the host (exit code 1)" in str(found)
 
 
@@ -300,10 +300,10 @@ def test_another_python_is_used_if_python3_is_missing(
 
 
 SUDOS = {
-    "asks": ("echo 'sudo: a password is required' >&2; exit 1", Outcome.DENIED, "NOPASSWD"),
-    "refuses": ("echo 'op is not in the sudoers file.' >&2; exit 1", Outcome.DENIED, "NOPASSWD"),
-    "no python": ('shift 2; PATH=/nonexistent exec /bin/"$@"', Outcome.JUNK, "install python3 there"),
-    "none": (None, Outcome.JUNK, "install sudo there"),
+    "asks": ("echo 'sudo: a password is required' >&2; exit 1", FactOutcome.DENIED, "NOPASSWD"),
+    "refuses": ("echo 'op is not in the sudoers file.' >&2; exit 1", FactOutcome.DENIED, "NOPASSWD"),
+    "no python": ('shift 2; PATH=/nonexistent exec /bin/"$@"', FactOutcome.JUNK, "install python3 there"),
+    "none": (None, FactOutcome.JUNK, "install sudo there"),
 }
 
 
@@ -342,7 +342,7 @@ def test_an_sshd_that_opens_no_session_is_reported(connections: Connections, key
     sshd = sshds()
     sshd.opens = False
     found = refusal(connections, keys.host(sshd))
-    assert found.outcome == Outcome.REFUSED
+    assert found.outcome == FactOutcome.REFUSED
     assert "MaxSessions" in found.remedy
 
 
@@ -352,14 +352,14 @@ def test_hosts_with_another_connection_than_ssh_are_not_asked(
     import msgspec
 
     host = msgspec.structs.replace(keys.host(sshds()), connection="community.docker.docker")
-    assert refusal(connections, host).outcome == Outcome.NOT_ASKED
+    assert refusal(connections, host).outcome == FactOutcome.NOT_ASKED
     bare = msgspec.structs.replace(host, connection="local", access=None)
-    assert refusal(connections, bare).outcome == Outcome.NOT_ASKED
+    assert refusal(connections, bare).outcome == FactOutcome.NOT_ASKED
 
 
 def test_a_rejected_ssh_configuration_is_reported(connections: Connections, keys: Keys, sshds: Make) -> None:
     found = refusal(connections, keys.host(sshds(), options=(("Bogus", "yes"),)))
-    assert found.outcome == Outcome.REFUSED
+    assert found.outcome == FactOutcome.REFUSED
     assert "Bad configuration option: bogus" in str(found)
 
 
@@ -369,7 +369,7 @@ def test_closed_connections_ask_nothing(keys: Keys, sshds: Make) -> None:
     with connections:
         connections.run(keys.host(sshd), ECHO, {})
     connections.close()
-    assert refusal(connections, keys.host(sshd)).outcome == Outcome.REFUSED
+    assert refusal(connections, keys.host(sshd)).outcome == FactOutcome.REFUSED
     assert sshd.accepted == 1
 
 
@@ -386,7 +386,7 @@ def test_closing_ends_the_questions_in_progress(keys: Keys, sshds: Make) -> None
         with Connections(config="/dev/null") as connections:
             asked = pool.submit(refusal, connections, keys.host(sshd))
             assert reached.wait(patient(10))
-        assert asked.result(5).outcome == Outcome.TRUNCATED
+        assert asked.result(5).outcome == FactOutcome.TRUNCATED
         ended.set()
 
 

@@ -17,7 +17,7 @@ from tests.support.ssh_peer import ECHO, Keys, Make, Sshd, connections, keys, re
 from zkprov.connect.ssh.connection import SshConnection
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 __all__ = ["connections", "keys", "sshds"]
 
@@ -71,13 +71,13 @@ def test_the_host_key_of_each_jump_host_is_checked(jumps: tuple[list[Sshd], Conn
     with connections:
         keys.known_hosts.write_text("\n".join(line for line in lines if f":{one.port} " not in line) + "\n")
         found = refusal(connections, jumped("one"))
-        assert found.outcome == Outcome.DENIED
+        assert found.outcome == FactOutcome.DENIED
         assert "jump host" in str(found)
         assert "is unknown" in str(found)
         assert target.accepted == 0
         keys.known_hosts.write_text("\n".join(line for line in lines if f":{target.port} " not in line) + "\n")
         found = refusal(connections, jumped("one"))
-        assert found.outcome == Outcome.DENIED
+        assert found.outcome == FactOutcome.DENIED
         assert "jump host" not in str(found)
         assert one.tried == 1
         assert target.tried == 0
@@ -88,7 +88,7 @@ def test_a_jump_host_that_is_down_is_reported(jumps: tuple[list[Sshd], Connectio
     one.close()
     with connections:
         found = refusal(connections, jumped("one"))
-    assert found.outcome == Outcome.REFUSED
+    assert found.outcome == FactOutcome.REFUSED
     assert "jump host" in str(found)
     assert "Connection refused" in str(found)
 
@@ -98,12 +98,12 @@ def test_a_jump_host_that_does_not_reach_the_host_is_reported(jumps: tuple[list[
     with connections:
         one.forwards = False
         found = refusal(connections, jumped("one"))
-        assert found.outcome == Outcome.REFUSED
+        assert found.outcome == FactOutcome.REFUSED
         assert "AllowTcpForwarding" in found.remedy
         one.forwards = True
         target.close()
         found = refusal(connections, jumped("one"))
-        assert found.outcome == Outcome.REFUSED
+        assert found.outcome == FactOutcome.REFUSED
         assert "does not reach it" in str(found)
         assert one.accepted == 1
 
@@ -128,7 +128,7 @@ def test_a_loop_of_jump_hosts_is_refused(connections: Connections, keys: Keys, t
     config.write_text("Host a\n ProxyJump b\nHost b\n ProxyJump a\n")
     with Connections(config=str(config)) as connections:
         found = refusal(connections, jumped("a"))
-    assert found.outcome == Outcome.REFUSED
+    assert found.outcome == FactOutcome.REFUSED
     assert "jump hosts, or a loop" in str(found)
 
 
@@ -159,5 +159,5 @@ def test_a_failing_proxy_command_is_reported(connections: Connections, keys: Key
     began = time.monotonic()
     found = refusal(connections, keys.host(sshds(), options=(("ProxyCommand", command),)))
     assert in_time(time.monotonic() - began, 5)
-    assert found.outcome == Outcome.REFUSED
+    assert found.outcome == FactOutcome.REFUSED
     assert "no way to 127.0.0.1" in str(found)

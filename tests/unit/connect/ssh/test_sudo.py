@@ -13,7 +13,7 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.connect.ssh.run_program import PROMPT
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import InventoryHost, SudoPassword
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.host.server_setup import Wanted, read_remote_setup
 
 __all__ = ["keys", "sshds"]
@@ -87,7 +87,9 @@ def test_a_wrong_password_is_sent_once(keys: Keys, sshds: Make) -> None:
     with with_password("wr0ng") as connections, ThreadPoolExecutor(3) as pool:
         refusals = list(pool.map(lambda _: refusal(connections, host), range(6)))
     assert sudo.tried == ["wr0ng"]
-    assert {(one.outcome, one.problem) for one in refusals} == {(Outcome.DENIED, "sudo rejects the password from -K")}
+    assert {(one.outcome, one.problem) for one in refusals} == {
+        (FactOutcome.DENIED, "sudo rejects the password from -K")
+    }
 
 
 def test_discovery_does_not_continue_without_sudo_after_a_wrong_password(keys: Keys, sshds: Make) -> None:
@@ -133,7 +135,7 @@ def test_a_password_that_was_changed_meanwhile_is_given_up(keys: Keys, sshds: Ma
 def test_a_program_that_fails_is_not_run_again(keys: Keys, sshds: Make) -> None:
     sshd = sshds(Sudo(None))
     with with_password(RIGHT) as connections:
-        assert refusal(connections, keys.host(sshd, sudo=True), "raise SystemExit(1)").outcome == Outcome.JUNK
+        assert refusal(connections, keys.host(sshd, sudo=True), "raise SystemExit(1)").outcome == FactOutcome.JUNK
     assert len(sshd.commands) == 1
 
 
@@ -141,5 +143,5 @@ def test_a_host_with_an_unknown_key_gets_no_password(keys, sshds):
     sudo = Sudo()
     sshd = sshds(sudo, known=False)
     with with_password(RIGHT) as connections:
-        assert refusal(connections, keys.host(sshd, sudo=True)).outcome == Outcome.DENIED
+        assert refusal(connections, keys.host(sshd, sudo=True)).outcome == FactOutcome.DENIED
     assert sudo.tried == []

@@ -9,7 +9,7 @@ import pytest
 
 from tests.simulation.parts import Parts
 from tests.support.plans import plan
-from tests.support.runs import Told
+from tests.support.runs import RunStory
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.executor import Executor
 from zkprov.engine.journal.events import Event
@@ -134,7 +134,7 @@ def test_the_account_of_the_test_writes_is_an_event_and_in_the_report() -> None:
     emit_run_ended(run_with(told.append), Result("4f1c00", State.DONE, 0, "done", writes=writes))
     assert [event.kind for event in told] == ["writes", "run.ended"]
     stored = msgspec.json.decode(msgspec.json.encode(told[0]), type=Event)
-    made = Told().begin()
+    made = RunStory().begin()
     made.say(stored.kind, **stored.evidence).ended()
     report = run_report(made.record(), made.events, "journal.db")
     assert report.attempts[0].writes == writes

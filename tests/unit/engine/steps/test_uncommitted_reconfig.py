@@ -15,7 +15,7 @@ from zkprov.checks.incidents import stuck_leader
 from zkprov.checks.incidents.recognize import Shape
 from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig, repair_steps
 from zkprov.model.cluster.members import Members
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 
 BEFORE = members((1, 2, 3), (4,))
 AFTER = members((1, 2, 3, 4), version=VERSION + 9)
@@ -39,7 +39,7 @@ STUCK = waiting(1, 2, 3).looking(1)
 def test_if_a_voter_looks_for_a_leader_the_promoted_server_is_to_be_restarted() -> None:
     found = pending(STUCK)
     assert found is not None and (found.to_restart, found.promoted) == ("zk4", {4: "zk4"})
-    assert (found.acknowledge, found.look, found.missing) == ({2, 3}, {1}, frozenset())
+    assert (found.acknowledging, found.take_survey, found.missing) == ({2, 3}, {1}, frozenset())
     assert str(found) == (
         f"config {AFTER.version_hex} {{1,2,3,4}} waits to be committed, acknowledged only by zk2, zk3, which is no quorum of it; "
         "still looking for a leader: zk1"
@@ -95,14 +95,14 @@ def test_without_a_promotion_no_server_is_restarted() -> None:
 def test_a_voter_that_returns_without_the_new_configuration_gets_it_from_the_leader() -> None:
     made = waiting(2, 3, before=LEAVES, after=members((1, 2, 3, 4, 5), version=VERSION + 9)).looking(1).down(4)
     found = pending(made)
-    assert found is not None and not found.to_restart and found.missing == {4} and not found.look
+    assert found is not None and not found.to_restart and found.missing == {4} and not found.take_survey
 
 
 NOTHING = {
     "a quorum of it acknowledges": waiting(1, 2, 3),
     "nothing waits": ensemble(BEFORE, 3).looking(1),
     "what waits is older": waiting(1, 2, 3, after=AFTER.at_version(VERSION - 1)).looking(1),
-    "the leader's disk was not read": STUCK.having(3, disk=Outcome.DENIED),
+    "the leader's disk was not read": STUCK.having(3, disk=FactOutcome.DENIED),
     "the leader heeds no .next": STUCK.having(3, disk=disk_of(3, BEFORE, AFTER, settings={"reconfigEnabled": "false"})),
     "two of three are enough": waiting(1, 2, 3, after=members((1, 2, 3), version=VERSION + 9)).looking(1),
 }

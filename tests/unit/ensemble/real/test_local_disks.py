@@ -57,7 +57,7 @@ def test_processes_are_listed_once_per_survey_and_connections_once_per_second(
     disks = LocalDisks(hosts)
 
     def look() -> list[Any]:
-        taken = disks.of_look()
+        taken = disks.new_reader()
         return [taken.read(h).value for h in hosts]
 
     first = look()
@@ -77,12 +77,12 @@ def test_the_peers_of_a_server_with_changed_ports_are_found(tmp_path: Path, mach
     machine["servers"] = [ServerProcess(1, 1, f"{one.config_dir}/zoo.cfg")]
     machine["sockets"] = {("10.0.0.1", 7001, "10.0.0.9", 50000)}
     disks = LocalDisks([one])
-    found = disks.of_look().read(one).value
+    found = disks.new_reader().read(one).value
     assert found is not None and found.peers == ()
     import msgspec
 
     moved = msgspec.structs.replace(one, quorum_port=7000, election_port=7001)
-    found = disks.of_look().read(moved).value
+    found = disks.new_reader().read(moved).value
     assert found is not None and found.peers == (Peer("10.0.0.9", 0),)
 
 
@@ -95,7 +95,7 @@ def test_a_server_on_a_file_with_another_name_is_reported_with_that_file(
     (Path(one.config_dir) / "zoo.cfg").rename(kafkas)
     (Path(one.config_dir) / "myid").write_text("1\n")
     machine["servers"] = [ServerProcess(7, 1, str(kafkas))]
-    found = LocalDisks([one]).of_look().read(one).value
+    found = LocalDisks([one]).new_reader().read(one).value
     assert found is not None and str(kafkas) in found.server_elsewhere
 
 
@@ -103,6 +103,6 @@ def test_reads_the_run_in_the_fence(machine: dict[str, Any], tmp_path: Path) -> 
     fenced = host(tmp_path, 1, 2888)
     free = host(tmp_path, 2, 2890)
     LocalHost(fenced).fence.take(FenceHolder("4f1c00", 2))
-    look = LocalDisks([fenced, free]).of_look()
+    look = LocalDisks([fenced, free]).new_reader()
     disks = [look.read(one).value for one in (fenced, free)]
     assert [disk.fence for disk in disks if disk] == ["4f1c00", ""]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from zkprov.ensemble.surveys.recent_starts import KEPT_S, RecentStarts
 from zkprov.model.host.disk_facts import Disk, ProcessFacts
 from zkprov.model.host.start_facts import StartFacts
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 
 
 def test_a_host_is_read_again_after_a_while_and_after_a_restart() -> None:
@@ -14,7 +14,7 @@ def test_a_host_is_read_again_after_a_while_and_after_a_restart() -> None:
 
     def read(_name: str) -> Fact[StartFacts]:
         read_at.append(now)
-        return Fact("next start", Outcome.OK, StartFacts())
+        return Fact("next start", FactOutcome.OK, StartFacts())
 
     starts = RecentStarts(read, lambda: now)
     for at, process in ((0.0, "7@1"), (1.0, "7@1"), (2.0, "8@2"), (3.0, "8@2"), (3.0 + KEPT_S, "8@2")):

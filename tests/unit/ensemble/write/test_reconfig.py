@@ -8,7 +8,7 @@ from kazoo.handlers.threading import SequentialThreadingHandler
 
 from tests.support.surveys import members, server
 from zkprov.ensemble.write import reconfig
-from zkprov.ensemble.write.reconfig import Answer, Outcome, ReconfigBlocker, Reconfigurer, Rejection
+from zkprov.ensemble.write.reconfig import Answer, ReconfigBlocker, ReconfigReply, Reconfigurer, Rejection
 from zkprov.model.cluster.members import Members, Seat
 
 VERSION = 0x10000001A
@@ -82,7 +82,7 @@ def complete(config):
 )
 def test_a_change_names_the_version_that_was_checked(change, sent):
     leader = Leader(takes_s=1)
-    assert CHANGES[change](leader, clock=leader) == Outcome(Answer.APPLIED)
+    assert CHANGES[change](leader, clock=leader) == ReconfigReply(Answer.APPLIED)
     assert leader.requests == [(*sent, VERSION)]
     assert leader.waited_s == pytest.approx(1, abs=0.05)
 
@@ -114,7 +114,7 @@ def test_a_signal_ends_the_wait_for_the_answer(change):
     ],
 )
 def test_after_a_lost_connection_the_outcome_is_unknown(error):
-    assert CHANGES["join"](Leader(error())) == Outcome(Answer.UNKNOWN, error.__name__)
+    assert CHANGES["join"](Leader(error())) == ReconfigReply(Answer.UNKNOWN, error.__name__)
 
 
 @pytest.mark.parametrize(
@@ -131,7 +131,7 @@ def test_after_a_lost_connection_the_outcome_is_unknown(error):
     ],
 )
 def test_a_refusal_names_its_reason(error, why, rejection):
-    assert CHANGES["join"](Leader(error)) == Outcome(Answer.REFUSED, why, rejection)
+    assert CHANGES["join"](Leader(error)) == ReconfigReply(Answer.REFUSED, why, rejection)
 
 
 def test_a_static_configuration_is_never_changed():

@@ -11,7 +11,7 @@ from tests.support.recording_client import RecordingClient
 from tests.support.surveys import facts, members
 from zkprov.checks.cluster.server_reports import is_at, member_at
 from zkprov.checks.cluster.topology import ServerStanding, topology_of
-from zkprov.checks.gates.rendered_config import check_rendered_files, joiner_list
+from zkprov.checks.gates.rendered_config import check_rendered_files, joiner_config
 from zkprov.ensemble.write import reconfig
 from zkprov.hosts.templates import render_host
 from zkprov.inventory.ansible import Listing
@@ -55,7 +55,7 @@ def test_the_mode_decides_the_server_line_and_the_client_endpoint(posture: str, 
 def test_rendered_files_pass_the_check_only_with_the_settings_of_the_mode(posture: TlsMode) -> None:
     host = of(str(posture))
     joiner = Server(4, (host.server_address,), client=host.client_part)
-    wish = joiner_list(members((1, 2, 3)), joiner)
+    wish = joiner_config(members((1, 2, 3)), joiner)
     files = render_host(host, wish, release=RELEASE, server_id=4)
 
     def judged(changed: dict[str, str]) -> list[str]:

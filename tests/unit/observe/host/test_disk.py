@@ -13,7 +13,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.host.disk import read_folder, read_host
 from zkprov.observe.host.files import MAX_BYTES
 
@@ -32,7 +32,7 @@ def lay(folder: Path, files: dict[str, str | bytes]) -> Path:
 
 def read(folder: Path, files: dict[str, str | bytes]) -> Disk:
     fact = read_folder(lay(folder, files), "zk1")
-    assert fact.outcome is Outcome.OK
+    assert fact.outcome is FactOutcome.OK
     assert fact.value
     return fact.value
 
@@ -141,7 +141,7 @@ def test_secrets_stay_on_the_disk(tmp_path: Path) -> None:
         ({"zoo.cfg": STATIC + "\n" * MAX_BYTES}, "zk1/zoo.cfg: too large"),
     ],
 )
-def test_a_list_that_cannot_be_known_is_a_problem_with_its_place(
+def test_an_unreadable_configuration_is_a_problem_with_its_place(
     tmp_path: Path, files: dict[str, str | bytes], problem: str
 ) -> None:
     disk = read(tmp_path, files)
@@ -179,7 +179,9 @@ def test_a_list_that_cannot_be_known_is_a_problem_with_its_place(
         ),
     ],
 )
-def test_what_is_odd_beside_a_known_list_is_told(tmp_path: Path, files: dict[str, str | bytes], problem: str) -> None:
+def test_problems_beside_a_readable_configuration_are_reported(
+    tmp_path: Path, files: dict[str, str | bytes], problem: str
+) -> None:
     disk = read(tmp_path, files)
     assert disk.acting
     assert disk.problems
@@ -193,10 +195,10 @@ def test_a_junk_version_is_the_version_that_zookeeper_takes(tmp_path: Path) -> N
 
 
 def test_a_folder_without_files_is_absent(tmp_path: Path) -> None:
-    assert read_folder(tmp_path / "none", "zk1").outcome is Outcome.ABSENT
+    assert read_folder(tmp_path / "none", "zk1").outcome is FactOutcome.ABSENT
     (tmp_path / "empty").mkdir()
-    assert read_folder(tmp_path / "empty", "zk1").outcome is Outcome.ABSENT
-    assert read_folder(lay(tmp_path / "other", {"README": "x"}), "zk1").outcome is Outcome.ABSENT
+    assert read_folder(tmp_path / "empty", "zk1").outcome is FactOutcome.ABSENT
+    assert read_folder(lay(tmp_path / "other", {"README": "x"}), "zk1").outcome is FactOutcome.ABSENT
 
 
 def test_a_path_that_is_not_a_regular_file_does_not_block(tmp_path: Path) -> None:
@@ -299,7 +301,7 @@ def test_a_next_file_does_not_hide_that_zoo_cfg_is_missing(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("files", [{}, {"zoo.cfg": "dataDir=/d\n"}], ids=["nothing else", "a package's zoo.cfg"])
-def test_a_next_that_an_earlier_server_left_is_told(tmp_path: Path, files: dict[str, str | bytes]) -> None:
+def test_a_next_file_that_an_earlier_server_left_is_reported(tmp_path: Path, files: dict[str, str | bytes]) -> None:
     """With a zoo.cfg of ours written beside it, the joiner would act under it as well."""
     folder = lay(Path(host(tmp_path).config_dir), files)
     lay(folder, {"zoo.cfg.dynamic.next": THREE + "version=900000001\n"})
@@ -309,9 +311,9 @@ def test_a_next_that_an_earlier_server_left_is_told(tmp_path: Path, files: dict[
 
 
 def test_an_empty_host_is_absent(tmp_path: Path) -> None:
-    assert read_host(host(tmp_path)).outcome is Outcome.ABSENT
+    assert read_host(host(tmp_path)).outcome is FactOutcome.ABSENT
     (tmp_path / "data").mkdir()
-    assert read_host(host(tmp_path)).outcome is Outcome.ABSENT
+    assert read_host(host(tmp_path)).outcome is FactOutcome.ABSENT
 
 
 def test_a_damaged_epoch_keeps_the_server_from_starting(tmp_path: Path) -> None:

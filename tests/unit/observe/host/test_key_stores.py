@@ -23,10 +23,10 @@ from tests.unit.remote.read.test_host_facts import Here, host, same
 from zkprov.model.errors import UnreachableError
 from zkprov.model.host.certificates import KeyForm, KeyStore, TrustStore
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.model.survey.facts import Outcome
-from zkprov.observe.host.key_stores import wished_stores
-from zkprov.observe.host.remote import look_remote
-from zkprov.remote.read.key_stores import blocks, is_certificate
+from zkprov.model.survey.facts import FactOutcome
+from zkprov.observe.host.key_stores import inventory_stores
+from zkprov.observe.host.remote import read_remote_host
+from zkprov.remote.read.key_stores import is_certificate, read_pem_blocks
 from zkprov.resources import program
 
 CA = Authority()
@@ -45,8 +45,8 @@ def read(tmp_path: Path, *parts: str | bytes, trust: str | bytes = CA.pem) -> tu
         trust_store=str(tmp_path / "trust.pem"),
     )
     here = Here()
-    found = look_remote(here, one).stores
-    assert found == wished_stores(one)
+    found = read_remote_host(here, one).stores
+    assert found == inventory_stores(one)
     assert here.rounds == 1
     assert found.quorum_keys and found.quorum_trust
     return found.quorum_keys, found.quorum_trust
@@ -166,14 +166,14 @@ def test_a_store_that_is_too_large_missing_or_not_a_file_is_a_problem(tmp_path: 
         file.truncate(50_000_000)
     os.mkfifo(tmp_path / "pipe")
     folder = {"posture": TlsMode.TLS, "key_store": str(tmp_path / "keys.pem"), "trust_store": str(tmp_path)}
-    found = look_remote(Here(), host(tmp_path, **folder)).stores
-    assert found == wished_stores(host(tmp_path, **folder))
+    found = read_remote_host(Here(), host(tmp_path, **folder)).stores
+    assert found == inventory_stores(host(tmp_path, **folder))
     assert found.client_keys == found.quorum_keys
     assert found.quorum_keys and found.quorum_keys.problem == "too large (50000000 bytes); not read"
     assert found.quorum_trust and found.quorum_trust.problem == "not a file"
     folder |= {"key_store": str(tmp_path / "gone.pem"), "trust_store": str(tmp_path / "pipe")}
-    found = look_remote(Here(), host(tmp_path, **folder)).stores
-    assert found == wished_stores(host(tmp_path, **folder))
+    found = read_remote_host(Here(), host(tmp_path, **folder)).stores
+    assert found == inventory_stores(host(tmp_path, **folder))
     assert found.quorum_keys and found.quorum_keys.missing and found.quorum_keys.problem == "No such file or directory"
     assert found.quorum_trust and found.quorum_trust.problem == "not a file" and not found.quorum_trust.missing
 
@@ -230,7 +230,7 @@ def test_a_store_that_only_we_see_is_asked_for_as_a_store(tmp_path: Path) -> Non
             return answer
 
     here = Blind()
-    disk = look_remote(here, host(tmp_path)).disk.value
+    disk = read_remote_host(here, host(tmp_path)).disk.value
     assert disk and disk.stores.quorum_keys and disk.stores.quorum_keys.matches
     assert here.rounds == 2
 
@@ -265,7 +265,7 @@ def test_no_byte_of_a_private_key_leaves_the_host(tmp_path: Path, pem: str) -> N
     """Whatever was done to the file: cut, mislabelled, glued to a certificate, named as a trust store."""
     label = pem.splitlines()[0].strip("-").removeprefix("BEGIN ")
     body = "".join(pem.splitlines(keepends=True)[1:-1])
-    public = blocks(CERT + CA.pem)[1]
+    public = read_pem_blocks(CERT + CA.pem)[1]
     spoiled = [
         pem + CERT,
         CERT + pem,
@@ -281,7 +281,7 @@ def test_no_byte_of_a_private_key_leaves_the_host(tmp_path: Path, pem: str) -> N
         path = lay(tmp_path, f"{number}.pem", content)
         lay(tmp_path / "conf", "zoo.cfg", f"ssl.quorum.trustStore.location={path}\nssl.keyStore.location={path}\n")
         here = Here()
-        look_remote(here, host(tmp_path, posture=TlsMode.TLS, key_store=str(path), trust_store=str(path)))
+        read_remote_host(here, host(tmp_path, posture=TlsMode.TLS, key_store=str(path), trust_store=str(path)))
         said = json.dumps(here.answer).replace("\\n", "").encode()
         for certificate in public:
             # the public key is in the private one as well: it may leave, in the certificate
@@ -296,7 +296,9 @@ def test_the_size_of_the_answer_is_limited(tmp_path: Path) -> None:
     lay(tmp_path / "conf", "zoo.cfg.dynamic.next", "#" * 990_000)
     lay(tmp_path / "data", "myid", "#" * 900_000)
     here = Here()
-    found = look_remote(here, host(tmp_path, posture=TlsMode.TLS, key_store=str(keys), trust_store=str(path))).stores
+    found = read_remote_host(
+        here, host(tmp_path, posture=TlsMode.TLS, key_store=str(keys), trust_store=str(path))
+    ).stores
     assert len(json.dumps(here.answer)) < 4_000_000
     assert found.quorum_trust and found.quorum_trust.problem.startswith("too large")
 
@@ -307,7 +309,7 @@ def test_the_size_of_the_answer_is_limited(tmp_path: Path) -> None:
 )
 def test_arbitrary_bytes_raise_no_exception(der: bytes) -> None:
     assert is_certificate(der) in (True, False)
-    blocks(der.decode("latin-1"))
+    read_pem_blocks(der.decode("latin-1"))
 
 
 LINES = [
@@ -321,10 +323,10 @@ LINES = [
 @settings(max_examples=150, deadline=None)
 @given(st.lists(st.sampled_from([*LINES, *CERT.splitlines(), *SECRETS[0].splitlines(), "", "x: y"]), max_size=25))
 def test_lines_in_any_order_let_no_key_out(lines: list[str]) -> None:
-    form, certificates, _ = blocks("\n".join(lines))
+    form, certificates, _ = read_pem_blocks("\n".join(lines))
     assert form in ("none", "pkcs8")
     assert all(is_certificate(base64.b64decode("".join(c.splitlines()[1:-1]))) for c in certificates)
-    assert not set(certificates) or set(certificates) == set(blocks(CERT)[1])
+    assert not set(certificates) or set(certificates) == set(read_pem_blocks(CERT)[1])
 
 
 def test_ssl_is_imported_only_for_a_key_store(tmp_path: Path) -> None:
@@ -352,10 +354,10 @@ def test_a_store_survives_encoding_as_json(tmp_path: Path) -> None:
 def test_the_stores_of_a_host_that_is_not_reached_are_unread(tmp_path: Path) -> None:
     class Gone(Here):
         def run(self, host: Any, *_: Any, **__: Any) -> Any:
-            raise UnreachableError("no answer", outcome=Outcome.TIMEOUT.value, place=host.name, remedy="is it up?")
+            raise UnreachableError("no answer", outcome=FactOutcome.TIMEOUT.value, place=host.name, remedy="is it up?")
 
     named = {"posture": TlsMode.QUORUM, "key_store": "/k.pem", "trust_store": "/t.pem"}
-    stores = look_remote(Gone(), host(tmp_path, **named)).stores
+    stores = read_remote_host(Gone(), host(tmp_path, **named)).stores
     assert stores.quorum_keys and stores.quorum_keys.problem == "no answer (is it up?)"
     assert stores.quorum_trust and stores.quorum_trust.problem == "no answer (is it up?)"
     assert stores.client_keys is None

@@ -9,7 +9,7 @@ import pytest
 from tests.support.surveys import host
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.operations.add_node.member_defaults import IGNORE_UNKNOWN, unequal, with_defaults
+from zkprov.operations.add_node.member_defaults import IGNORE_UNKNOWN, describe_unequal_settings, with_defaults
 
 MEMBER = {
     "tickTime": "1000", "maxClientCnxns": "500", "dataDir": "/data", "clientPort": "12181", "reconfigEnabled": "true",
@@ -67,12 +67,12 @@ def test_a_difference_in_a_setting_that_must_be_equal_is_reported() -> None:
     members = [MEMBER, MEMBER]
     running = (Jvm(FLAGS), Jvm(FLAGS))
     entry = over_ssh(settings={"tickTime": "2000"}, jvm_flags=("-Djute.maxbuffer=9",))
-    assert list(unequal(entry, FILES, members, running, BIG)) == [
+    assert list(describe_unequal_settings(entry, FILES, members, running, BIG)) == [
         "tickTime must be the same on all servers, but zk4 will have 2000 (members: 1000): correct zkprov_settings",
         "jute.maxbuffer must be the same on all servers, but zk4 will have 9 (members: 4194304): correct zkprov_jvm_flags",
     ]
     found, _ = with_defaults(over_ssh(), FILES, members, running, BIG)
-    assert not list(unequal(found, {"tickTime": "1000"}, members, running, BIG))
-    assert not list(unequal(over_ssh(), {}, [], (Jvm(()), Jvm()), BIG)), "the default is not named"
-    by_hand = list(unequal(over_ssh(), {}, [], running, Jvm(own_unit=True)))
+    assert not list(describe_unequal_settings(found, {"tickTime": "1000"}, members, running, BIG))
+    assert not list(describe_unequal_settings(over_ssh(), {}, [], (Jvm(()), Jvm()), BIG)), "the default is not named"
+    by_hand = list(describe_unequal_settings(over_ssh(), {}, [], running, Jvm(own_unit=True)))
     assert by_hand == ["zk4 must have the flag -Djute.maxbuffer=4194304, like the members: check its own start command"]

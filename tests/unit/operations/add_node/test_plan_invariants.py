@@ -25,7 +25,7 @@ from tests.support.surveys import (
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.errors import BadInput
-from zkprov.model.survey.facts import Conf, Mode, Outcome, Srvr
+from zkprov.model.survey.facts import Conf, FactOutcome, Mode, Srvr
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.plan import AddRequest, plan_add
@@ -234,7 +234,7 @@ class TestPlan:
 
     def test_an_unrelated_server_that_leads_is_not_the_leader_of_the_plan(self) -> None:
         stranger = facts(
-            "zk0", HostPort("10.0.0.99", 2181), srvr=Srvr(Mode.STANDALONE, 5, "3.9.5", 0, 5), config=Outcome.ABSENT
+            "zk0", HostPort("10.0.0.99", 2181), srvr=Srvr(Mode.STANDALONE, 5, "3.9.5", 0, 5), config=FactOutcome.ABSENT
         )
         assert planned(add(healthy(3).also(stranger).spare("zk4"), 4)).leader == 3
 
@@ -261,7 +261,7 @@ class TestSeason:
     def test_a_shorter_period_outside_a_lab_needs_equal_digests(self) -> None:
         made = healthy(3).spare("zk4")
         planned(add(made, 4, lab=False, season_s=120.0, reason="r"))
-        blind = made.having(1, hash=Outcome.CLOSED).having(2, hash=Outcome.CLOSED)
+        blind = made.having(1, hash=FactOutcome.CLOSED).having(2, hash=FactOutcome.CLOSED)
         refused(add(blind, 4, lab=False, season_s=120.0, reason="r"), "R2", 3)
         planned(add(blind, 4, lab=True, season_s=120.0, reason="r"))
         planned(add(blind, 4, lab=False))
@@ -325,23 +325,23 @@ class TestEntry:
         made = healthy(3).ledger(uuid="6f1d", members=many.members).spare("zk4")
         assert refused(add(made, 4), "R5", 3).headline == "no id from 1 to 255 is free."
 
-    @pytest.mark.parametrize("how", [o for o in Outcome if o is not Outcome.OK])
-    def test_only_a_port_where_nothing_listens_is_free(self, how: Outcome) -> None:
+    @pytest.mark.parametrize("how", [o for o in FactOutcome if o is not FactOutcome.OK])
+    def test_only_a_port_where_nothing_listens_is_free(self, how: FactOutcome) -> None:
         made = healthy(3).spare("zk4").having(4, srvr=how)
         plan = add(made, 4)
-        if how is Outcome.REFUSED:
+        if how is FactOutcome.REFUSED:
             planned(plan)
         else:
             assert isinstance(plan, Refusal)
             assert plan.rule == "R5"
 
-    @pytest.mark.parametrize("how", [o for o in Outcome if o is not Outcome.OK])
-    def test_only_a_disk_with_nothing_on_it_is_empty(self, how: Outcome) -> None:
+    @pytest.mark.parametrize("how", [o for o in FactOutcome if o is not FactOutcome.OK])
+    def test_only_a_disk_with_nothing_on_it_is_empty(self, how: FactOutcome) -> None:
         plan = add(healthy(3).spare("zk4").having(4, disk=how), 4)
-        assert isinstance(plan, Plan) is (how is Outcome.ABSENT)
+        assert isinstance(plan, Plan) is (how is FactOutcome.ABSENT)
 
     def test_an_unfit_second_host_refuses_the_whole_plan(self) -> None:
-        made = healthy(3).spare("zk4").also(serving(5, members((5,), version=5), 5, identity=Outcome.ABSENT))
+        made = healthy(3).spare("zk4").also(serving(5, members((5,), version=5), 5, identity=FactOutcome.ABSENT))
         refused(add(made, 4, 5), "R6", 3)
 
 

@@ -12,10 +12,10 @@ from tests.support.surveys import facts, inventory, members
 from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.host.disk_facts import Disk, ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
 from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost
-from zkprov.model.survey.facts import Mode, Outcome, ServerFacts, Srvr, Survey
+from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts, Srvr, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 from zkprov.operations.adopt.conversion_plan import ConversionRequest, plan_conversion
 from zkprov.operations.registry import HANDLERS
@@ -27,15 +27,15 @@ HOST = InventoryHost("zk1", "10.0.0.1", foreign_config_manager=STOPPED)
 FREE = QuorumPorts("10.0.0.1")
 
 
-def standalone(release: str = "3.9.5", ledger: Any = Outcome.ABSENT, **on_disk: Any) -> ServerFacts:
-    disk = Disk(None, SETTINGS, ListOnDisk(Members(()), "zoo.cfg"), has_data=True, active=True)
+def standalone(release: str = "3.9.5", ledger: Any = FactOutcome.ABSENT, **on_disk: Any) -> ServerFacts:
+    disk = Disk(None, SETTINGS, ConfigOnDisk(Members(()), "zoo.cfg"), has_data=True, active=True)
     srvr = Srvr(release=release, mode=Mode.STANDALONE, zxid=7, znodes=9, connections=1)
     disk = msgspec.structs.replace(disk, **on_disk)
     return facts("zk1", HostPort("10.0.0.1", 2181), known_as=("inventory",), srvr=srvr, disk=disk, ledger=ledger)
 
 
 def other(disk: Any) -> ServerFacts:
-    return facts("zk2", HostPort("10.0.0.2", 2181), known_as=("inventory",), srvr=Outcome.REFUSED, disk=disk)
+    return facts("zk2", HostPort("10.0.0.2", 2181), known_as=("inventory",), srvr=FactOutcome.REFUSED, disk=disk)
 
 
 def survey_of(*servers: ServerFacts) -> Survey:
@@ -54,7 +54,7 @@ def planned(*servers: ServerFacts, host: InventoryHost = HOST, **asked: Any) -> 
 
 
 def test_one_restart_brings_all_that_a_member_needs() -> None:
-    plan = planned(standalone(), other(Outcome.ABSENT))
+    plan = planned(standalone(), other(FactOutcome.ABSENT))
     assert isinstance(plan, Plan), plan
     assert [(step.kind, step.files) for step in plan.steps] == [
         ("backup", ()),
@@ -73,7 +73,7 @@ def test_one_restart_brings_all_that_a_member_needs() -> None:
         (5, {"my_id": 7}, 5, True),
         (None, {"my_id": 0}, 1, True),
         (None, {"my_id": 2}, 1, True),
-        (None, {"my_id": 7, "acting": ListOnDisk(members([3], version=0, host="localhost"), "zoo.cfg")}, 3, True),
+        (None, {"my_id": 7, "acting": ConfigOnDisk(members([3], version=0, host="localhost"), "zoo.cfg")}, 3, True),
     ],
 )
 def test_myid_is_written_only_if_it_lacks_the_chosen_id(
@@ -106,7 +106,7 @@ LARGER = LedgerEntries("uuid", {number: LedgerMember(0, "") for number in (1, 2,
         ([standalone(config_writable=False)], {}, "cannot create files"),
         ([standalone(settings={**SETTINGS, "tickTime": "soon"})], {}, "tickTime"),
         ([standalone(ledger=LARGER)], {}, "has the members 1, 2, 3"),
-        ([standalone(), other(Outcome.TIMEOUT)], {}, "zk2"),
+        ([standalone(), other(FactOutcome.TIMEOUT)], {}, "zk2"),
     ],
 )
 def test_an_unsuited_standalone_server_is_refused_with_the_reason(
@@ -118,5 +118,5 @@ def test_an_unsuited_standalone_server_is_refused_with_the_reason(
 
 
 def test_a_server_is_not_converted_while_another_host_has_data() -> None:
-    assert lone_standalone(survey_of(standalone(), other(Outcome.ABSENT))) is not None
+    assert lone_standalone(survey_of(standalone(), other(FactOutcome.ABSENT))) is not None
     assert lone_standalone(survey_of(standalone(), other(Disk(2, {}, has_data=True)))) is None

@@ -21,7 +21,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import Backup, LoadResult, ServerFigures, name_of
 from zkprov.operations.backup import result as backup_result
 from zkprov.operations.backup.manage import FoundBackups, choose_parts, create
-from zkprov.operations.remove_node.plan import RemoveRequest, excused, plan_remove
+from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step import StepKind
@@ -81,7 +81,7 @@ class TestWhoseData:
 
 def plan(made: FakeSurvey, *names: str, without: str = "", backup: bool = True) -> Plan:
     request = RemoveRequest(PROVENANCE, Options(settle_s=0.0, backup=backup), names)
-    silent = excused([member_named(made.health().topology, n) for n in names])
+    silent = excused_leavers([member_named(made.health().topology, n) for n in names])
     listed = inventory(9)
     listed = msgspec.structs.replace(listed, hosts=tuple(h for h in listed.hosts if h.name != without))
     found = plan_remove(check_health(made.health().topology.survey, Purpose.CHANGE, excused=silent), listed, request)

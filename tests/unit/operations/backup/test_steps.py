@@ -14,7 +14,7 @@ from zkprov.hosts import backups
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 
 __all__ = ["room"]
 
@@ -78,7 +78,7 @@ def test_unsealed_parts_are_removed_and_complete_ones_are_named(tmp_path: Path) 
 
 def test_a_host_that_is_lost_before_its_copy_is_sealed_is_named(tmp_path: Path) -> None:
     def lost(host: LocalHost) -> None:
-        raise UnreachableError("no answer in time", outcome=Outcome.TIMEOUT, place=host.name)
+        raise UnreachableError("no answer in time", outcome=FactOutcome.TIMEOUT, place=host.name)
 
     class Lost(SealedBy):
         def backup(self, act: str, **given: Any) -> Any:
@@ -105,7 +105,7 @@ def test_two_machines_may_make_one_in_the_same_second(tmp_path: Path) -> None:
 
 
 def test_an_unreachable_member_that_is_down_is_reported_as_missing(tmp_path: Path) -> None:
-    made = healthy(3).down(2).having(2, disk=Fact("disk", Outcome.TIMEOUT, detail="no answer in time"))
+    made = healthy(3).down(2).having(2, disk=Fact("disk", FactOutcome.TIMEOUT, detail="no answer in time"))
     world = Here(tmp_path, made, 3)
     found = make(world)
     assert [b.host for b in found.backups] == ["zk1", "zk3"]

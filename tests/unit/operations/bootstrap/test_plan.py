@@ -11,9 +11,9 @@ from zkprov.model.cluster.server import HostPort, Role
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import LedgerEntries
-from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_founding
+from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_bootstrap
 from zkprov.operations.bootstrap.steps import first_advice
 from zkprov.plan.plan import Refusal
 
@@ -24,7 +24,7 @@ BARE = FakeSurvey((), ALONE).spare("zk1", "zk2", "zk3")
 
 
 def of(made: FakeSurvey, holder: str | None = None, group: Inventory = GROUP) -> BootstrapPlan | Refusal | None:
-    return plan_founding(made.health(Purpose.LOOK), group, holder)
+    return plan_bootstrap(made.health(Purpose.LOOK), group, holder)
 
 
 def stage(made: FakeSurvey, holder: str | None = None) -> Stage:
@@ -97,7 +97,7 @@ def test_a_host_with_files_or_a_running_server_is_refused() -> None:
 def test_the_hosts_of_another_bootstrap_are_refused() -> None:
     """Neither a leader without a ledger yet nor files that were just laid are for an `add-node`, or to be set aside."""
     theirs = "bootstrap-zk2"
-    leads = healthy(1).spare("zk2", "zk3").having(1, ledger=Outcome.ABSENT)
+    leads = healthy(1).spare("zk2", "zk3").having(1, ledger=FactOutcome.ABSENT)
     laid = BARE.having("zk2", disk=disk_of(2, ALONE, active=False))
     for made in (leads, laid):
         assert "its first server is zk2" in refused(made, theirs, "R8", 5)
@@ -106,8 +106,8 @@ def test_the_hosts_of_another_bootstrap_are_refused() -> None:
 
 
 @pytest.mark.parametrize("name", ["zk1", "zk3"])
-@pytest.mark.parametrize("outcome", [Outcome.DENIED, Outcome.TIMEOUT, Outcome.NOT_ASKED])
-def test_an_unread_disk_does_not_count_as_empty(name: str, outcome: Outcome) -> None:
+@pytest.mark.parametrize("outcome", [FactOutcome.DENIED, FactOutcome.TIMEOUT, FactOutcome.NOT_ASKED])
+def test_an_unread_disk_does_not_count_as_empty(name: str, outcome: FactOutcome) -> None:
     assert name in refused(BARE.having(name, disk=outcome), None, "R5", 4)
     assert name in refused(BARE.having(name, disk=outcome), OURS, "R5", 4)
 
@@ -166,5 +166,5 @@ def test_tells_an_unfinished_bootstrap_from_a_finished_one() -> None:
 
 def test_a_silent_first_server_does_not_count_as_an_empty_host() -> None:
     """Its ports do not answer and its disk cannot be read: nothing may be concluded."""
-    silent = facts("zk1", HostPort("10.0.0.1", 2181), srvr=Outcome.TIMEOUT, disk=Outcome.TIMEOUT)
+    silent = facts("zk1", HostPort("10.0.0.1", 2181), srvr=FactOutcome.TIMEOUT, disk=FactOutcome.TIMEOUT)
     refused(FakeSurvey((silent, *BARE.without(1).servers), ALONE), OURS, "R5", 4)

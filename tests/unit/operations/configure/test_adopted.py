@@ -6,7 +6,7 @@ from tests.support.surveys import healthy, host
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.hosts import STOPPED
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.configure.diff import WantedFiles
 from zkprov.operations.configure.plan import ComparedHost, Drift, configure_plan, files_to_write
 from zkprov.plan.plan import Refusal
@@ -16,7 +16,7 @@ def drift_without_password(wanted: str) -> Drift:
     health = healthy(3).health()
     listed = host(1, foreign_config_manager=STOPPED)
     assert health.topology.live is not None
-    there = Fact("files", Outcome.OK, Installed({"zoo.cfg": f"tickTime=2000\n{SUPER_DIGEST}=sealed\n"}))
+    there = Fact("files", FactOutcome.OK, Installed({"zoo.cfg": f"tickTime=2000\n{SUPER_DIGEST}=sealed\n"}))
     member = health.topology.live.get(1)
     facts = health.topology.member(1)
     seen = ComparedHost(listed, member, facts, there, WantedFiles({"zoo.cfg": wanted}))

@@ -24,7 +24,7 @@ from zkprov.model.errors import BadInput, UnreachableError
 from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.model.release.release import Release
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.installed import read_local_installed, read_remote_installed
 from zkprov.operations.configure.diff import Kind, WantedFiles, drift_of, flags_in, settings_in, unit_settings
 
@@ -112,7 +112,7 @@ def test_a_file_without_flags_need_not_be_there() -> None:
     assert drift_of(WantedFiles({"jvm_flags": "\n# none\n"}), Installed({})) == ()
     (found,) = drift_of(WantedFiles({"jvm_flags": "-Xmx1g\n"}), Installed({}))
     assert (found.kind, found.restart) == (Kind.MISSING, True)
-    assert drift_of(WantedFiles({"jvm_flags": "-Xmx1g\n"}, stands_in=frozenset({"jvm_flags"})), Installed({})) == ()
+    assert drift_of(WantedFiles({"jvm_flags": "-Xmx1g\n"}, optional=frozenset({"jvm_flags"})), Installed({})) == ()
 
 
 def test_jvm_flags_are_parsed_into_names_and_values() -> None:
@@ -196,13 +196,13 @@ class Odd(Here):
     ],
 )
 def test_an_odd_answer_is_a_fact(tmp_path: Path, answer: Any) -> None:
-    assert read_remote_installed(Odd(answer), InventoryHost("zk1", "zk1"), SEAL).outcome is Outcome.JUNK
+    assert read_remote_installed(Odd(answer), InventoryHost("zk1", "zk1"), SEAL).outcome is FactOutcome.JUNK
 
 
 def test_a_host_that_is_not_reached_is_a_fact() -> None:
     lost = UnreachableError("no answer in time", outcome="timeout", place="zk1", remedy="try again")
     fact: Fact[Installed] = read_remote_installed(Odd(lost), InventoryHost("zk1", "zk1"), SEAL)
-    assert (fact.outcome, fact.detail) == (Outcome.TIMEOUT, "no answer in time (try again)")
+    assert (fact.outcome, fact.detail) == (FactOutcome.TIMEOUT, "no answer in time (try again)")
 
 
 # -- the unit

@@ -17,7 +17,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.servers import Questions
 from zkprov.model.cluster.server import ClientAddress, HostPort, Role
 from zkprov.model.survey.clients import UNEVEN, Clients, ServerSessions, client_lines, is_uneven
-from zkprov.model.survey.facts import ClientSession, Fact, Outcome, Survey
+from zkprov.model.survey.facts import ClientSession, Fact, FactOutcome, Survey
 from zkprov.operations.connect_string import after_change
 from zkprov.operations.connect_string.plan import client_addresses_differ
 
@@ -77,8 +77,8 @@ def after(take_survey: Callable[[], Any], limit_s: float = patient(30)) -> list[
 def test_counts_sessions_and_says_which_are_unknown() -> None:
     session = ClientSession(HostPort("10.0.0.9", 5000), "0x1")
     answers: list[Fact[tuple[ClientSession, ...]]] = [
-        *(Fact("cons", Outcome.OK, value=(session,) * count) for count in (143, 1, 160)),
-        Fact("cons", Outcome.CLOSED, detail="cons is not in 4lw.commands.whitelist"),
+        *(Fact("cons", FactOutcome.OK, value=(session,) * count) for count in (143, 1, 160)),
+        Fact("cons", FactOutcome.CLOSED, detail="cons is not in 4lw.commands.whitelist"),
     ]
 
     def take_survey() -> Survey:

@@ -12,14 +12,14 @@ from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, S
 from zkprov.model.errors import NotHealthyError, Unsafe
 from zkprov.model.survey.facts import Conf
 from zkprov.model.survey.ledger_entries import Retired
-from zkprov.operations.connect_string.plan import LastRun, Servers, Wanted, choose_servers, why_no_string
+from zkprov.operations.connect_string.plan import LastRun, Servers, WantedServers, choose_servers, why_no_string
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step, StepKind
 
-PLAIN = Wanted()
+PLAIN = WantedServers()
 
 
-def chosen(made: FakeSurvey, run: LastRun | None = None, wanted: Wanted = PLAIN) -> Servers:
+def chosen(made: FakeSurvey, run: LastRun | None = None, wanted: WantedServers = PLAIN) -> Servers:
     return choose_servers(made.health(), run, wanted)
 
 
@@ -63,7 +63,7 @@ def test_a_member_that_is_down_stays_with_a_warning() -> None:
 def test_observers_serve_clients_too() -> None:
     made = healthy(3, observers=(4,))
     assert ids(chosen(made)) == [1, 2, 3, 4]
-    found = chosen(made, wanted=Wanted(voters_only=True))
+    found = chosen(made, wanted=WantedServers(voters_only=True))
     assert ids(found) == [1, 2, 3] and found.left_out[0].reason == "it is an observer"
 
 
@@ -138,7 +138,7 @@ def line(number: int, host: str, client: ClientAddress | None, secure: ClientAdd
     return Server(number, (ServerAddress(host, 2888, 3888),), Role.PARTICIPANT, client, secure)
 
 
-def only(server: Server, wanted: Wanted = PLAIN, **settings: str) -> Servers:
+def only(server: Server, wanted: WantedServers = PLAIN, **settings: str) -> Servers:
     live = Members.of(server, version=VERSION)
     conf = Conf({"serverId": "1", **settings}, live)
     return chosen(ensemble(live, 1).having(1, conf=conf), wanted=wanted)
@@ -171,11 +171,11 @@ def test_tls_ports_where_plain_text_is_for_the_host_alone() -> None:
 def test_tls_ports_on_request_where_both_work() -> None:
     server = line(1, "zk1.example", ClientAddress(2181))
     assert not only(server, secureClientPort="2281").tls
-    assert only(server, Wanted(tls=True), secureClientPort="2281").listed[0].at == "zk1.example:2281"
-    known = Wanted(tls=True, secure_at={"zk1": HostPort("zk1.example", 2283)})
+    assert only(server, WantedServers(tls=True), secureClientPort="2281").listed[0].at == "zk1.example:2281"
+    known = WantedServers(tls=True, secure_at={"zk1": HostPort("zk1.example", 2283)})
     assert only(server, known).listed[0].at == "zk1.example:2283"
     with pytest.raises(NotHealthyError, match="no port for TLS"):
-        only(server, Wanted(tls=True), secureClientPort="-1")
+        only(server, WantedServers(tls=True), secureClientPort="-1")
 
 
 # -- the wrong ensemble, or none

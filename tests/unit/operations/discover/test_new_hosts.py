@@ -16,7 +16,7 @@ from zkprov.operations.discover.inventory_text import inventory_text
 from zkprov.operations.discover.plan import wrong_values
 from zkprov.operations.discover.releases import needed_releases
 from zkprov.operations.discover.request import USUAL
-from zkprov.operations.discover.values import Given, Member
+from zkprov.operations.discover.values import GivenAccess, Member
 
 pytestmark = pytest.mark.slow
 
@@ -87,7 +87,7 @@ def test_no_command_is_guessed(changes: dict[str, Any], why: str) -> None:
 def test_an_inventory_with_a_shared_unit_lacks_the_commands() -> None:
     found = members(unit="", supervised=Supervised(CONTROL, "zk"))
     listed = [(host, member) for (host, _), member in zip(inventory(unit="supervisor"), found, strict=True)]
-    wrong = {one.variable for one in wrong_values(listed, LIVE, Given(), USUAL)}
+    wrong = {one.variable for one in wrong_values(listed, LIVE, GivenAccess(), USUAL)}
     assert wrong == {"zkprov_start_command", "zkprov_stop_command", "zkprov_is_active_command"}
 
 

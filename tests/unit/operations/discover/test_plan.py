@@ -12,7 +12,7 @@ import yaml
 from tests.support.surveys import healthy, members, server
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, ServerAddress
-from zkprov.model.host.disk_facts import ListOnDisk
+from zkprov.model.host.disk_facts import ConfigOnDisk
 from zkprov.model.host.server_setup import HostSetup, OtherServer, ServerSetup
 from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.model.security.sasl import PROVIDER
@@ -21,7 +21,7 @@ from zkprov.operations.discover.matching import server_on
 from zkprov.operations.discover.plan import Draft, Wish, draft_of, wrong_values
 from zkprov.operations.discover.releases import ARCHIVE
 from zkprov.operations.discover.request import USUAL, unfit
-from zkprov.operations.discover.values import Given, Member, line_by_others, line_of, members_on_disks, named
+from zkprov.operations.discover.values import GivenAccess, Member, line_by_others, line_of, members_on_disks, with_names
 
 LIVE = members((1, 2, 3))
 ACCESS = {"ansible_user": "ops", "ansible_become": True}
@@ -119,7 +119,7 @@ def test_kafka_s_file_and_unit_are_not_for_new_servers():
 def test_a_member_has_the_address_that_the_others_know(own):
     def with_file(one):
         first = Server(1, (ServerAddress(own if one.my_id == 1 else "zk1.internal", 2888, 3888),))
-        return msgspec.structs.replace(one, acting=ListOnDisk(LIVE.with_server(first), "zoo.cfg"))
+        return msgspec.structs.replace(one, acting=ConfigOnDisk(LIVE.with_server(first), "zoo.cfg"))
 
     found = three(with_file)
     assert [line_by_others(m, found).address.host for m in found] == ["zk1.internal", "10.0.0.2", "10.0.0.3"]
@@ -209,15 +209,15 @@ def test_servers_of_this_machine_are_not_started_by_their_unit_s_name() -> None:
 
 def test_names_are_those_that_people_use() -> None:
     lines = [Server(n, (ServerAddress(f"zk{n}.example.com", 2888, 3888),)) for n in (1, 2)]
-    assert [m.name for m in named([Member("", line) for line in lines])] == ["zk1.example.com", "zk2.example.com"]
+    assert [m.name for m in with_names([Member("", line) for line in lines])] == ["zk1.example.com", "zk2.example.com"]
     by_address = [Member("", server(n), reach=f"10.0.0.{n}", host=HostSetup(hostname=f"db{n}")) for n in (1, 2)]
-    assert [m.name for m in named(by_address)] == ["db1", "db2"]
+    assert [m.name for m in with_names(by_address)] == ["db1", "db2"]
     silent = [by_address[0], msgspec.structs.replace(by_address[1], host=HostSetup(problem="refused"))]
-    assert [m.name for m in named(silent)] == ["db1", "10.0.0.2"]
+    assert [m.name for m in with_names(silent)] == ["db1", "10.0.0.2"]
     one_machine = [Member("", server(n, host="127.0.0.1"), host=HostSetup(hostname="laptop")) for n in (4, 7)]
-    assert [m.name for m in named(one_machine)] == ["zk4", "zk7"]
+    assert [m.name for m in with_names(one_machine)] == ["zk4", "zk7"]
     odd = [Member("", server(1), reach="10.0.0.1", host=HostSetup(hostname="{{ x }}"))]
-    assert named(odd)[0].name == "10.0.0.1"
+    assert with_names(odd)[0].name == "10.0.0.1"
 
 
 def test_of_several_servers_on_a_host_the_one_with_the_member_s_ports_is_meant() -> None:
@@ -230,8 +230,8 @@ def test_of_several_servers_on_a_host_the_one_with_the_member_s_ports_is_meant()
 
 
 def test_ports_that_cannot_be_seen_are_replaced_by_the_files() -> None:
-    mine = setup(2, ports=None, acting=ListOnDisk(LIVE, "zoo.cfg"))
-    others = setup(1, ports=None, acting=ListOnDisk(members((1, 2), host="10.9.9.9"), "zoo.cfg"))
+    mine = setup(2, ports=None, acting=ConfigOnDisk(LIVE, "zoo.cfg"))
+    others = setup(1, ports=None, acting=ConfigOnDisk(members((1, 2), host="10.9.9.9"), "zoo.cfg"))
     assert server_on(HostSetup((others, mine)), server(2), None) == mine
     assert members_on_disks([None, mine]) == LIVE
 
@@ -239,14 +239,14 @@ def test_ports_that_cannot_be_seen_are_replaced_by_the_files() -> None:
 @pytest.mark.parametrize(
     ("more", "client", "given", "posture"),
     [
-        ({}, "127.0.0.1", Given("ca.pem"), "tls"),
-        ({}, "127.0.0.1", Given(), "quorum-tls"),
-        ({}, None, Given("ca.pem"), "tls-optional"),
-        ({"ssl.quorum.keyStore.location": ""}, None, Given(), None),
+        ({}, "127.0.0.1", GivenAccess("ca.pem"), "tls"),
+        ({}, "127.0.0.1", GivenAccess(), "quorum-tls"),
+        ({}, None, GivenAccess("ca.pem"), "tls-optional"),
+        ({"ssl.quorum.keyStore.location": ""}, None, GivenAccess(), None),
     ],
 )
 def test_the_tls_mode_is_that_of_the_members(
-    more: dict[str, str], client: str | None, given: Given, posture: str | None
+    more: dict[str, str], client: str | None, given: GivenAccess, posture: str | None
 ) -> None:
     stores = {f"ssl.quorum.{kind}.location": f"/etc/zk/{kind}.pem" for kind in ("keyStore", "trustStore")}
     tls = {**SETTINGS, "sslQuorum": "true", "secureClientPort": "3181", **stores, **more}
@@ -268,7 +268,7 @@ def test_the_tls_mode_is_that_of_the_members(
 def test_a_sasl_user_is_the_super_user_only_if_the_servers_say_so() -> None:
     sasl = {**SETTINGS, "authProvider.sasl": PROVIDER, "superUser": "root"}
     found = three(lambda one: msgspec.structs.replace(one, settings=sasl))
-    shared = document(drafted(found, given=Given(sasl_user="zkprov")))[1]
+    shared = document(drafted(found, given=GivenAccess(sasl_user="zkprov")))[1]
     assert shared["zkprov_client_sasl"] is True and shared["zkprov_sasl_super"] is False
     assert any("--sasl-user" in gap.how for gap in drafted(found).gaps)
 
@@ -291,7 +291,9 @@ def inventory(**changes: Any) -> list[tuple[InventoryHost, Member]]:
 
 
 def wrong(**changes: Any) -> set[tuple[str, str, str]]:
-    return {(w.variable, w.inventory, w.running) for w in wrong_values(inventory(**changes), LIVE, Given(), USUAL)}
+    return {
+        (w.variable, w.inventory, w.running) for w in wrong_values(inventory(**changes), LIVE, GivenAccess(), USUAL)
+    }
 
 
 @pytest.mark.parametrize(
@@ -338,12 +340,12 @@ def test_a_link_to_the_configuration_is_right() -> None:
         for h, m in hosts
         if m.setup
     ]
-    assert wrong_values(linked, LIVE, Given(), USUAL) == ()
+    assert wrong_values(linked, LIVE, GivenAccess(), USUAL) == ()
 
 
 def test_a_host_with_wrong_ports_and_address_is_still_found() -> None:
     lost = InventoryHost("zk2", "old-name", client_port=1, quorum_port=2)
-    there = HostSetup((setup(2, acting=ListOnDisk(LIVE, "zoo.cfg")),), (OtherServer("/x/zoo.cfg", (1,)),))
+    there = HostSetup((setup(2, acting=ConfigOnDisk(LIVE, "zoo.cfg")),), (OtherServer("/x/zoo.cfg", (1,)),))
     assert line_of(lost, LIVE, there, None) == LIVE.get(2)
     assert line_of(lost, LIVE, HostSetup(), None) is None
     assert line_of(lost, LIVE, HostSetup(), 3) == LIVE.get(3)

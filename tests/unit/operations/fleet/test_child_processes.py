@@ -18,7 +18,7 @@ from tests.support.inventories import own_cache, write
 from tests.support.plans import plan
 from tests.unit.operations.fleet.test_plan import FLEET
 from zkprov.cli import zkprov
-from zkprov.engine.child_process import ChangeOutput, Child
+from zkprov.engine.child_process import ChangeOutput, ChildZkprov
 from zkprov.engine.journal.result import Result
 from zkprov.operations.fleet import change as fleet_change
 from zkprov.operations.fleet.change import EnsembleResult, Fleet, Planned
@@ -213,9 +213,9 @@ def test_running_processes_are_asked_to_stop_and_killed_if_they_do_not(
 def test_the_error_message_of_a_process_is_read(program, tmp_path: Path) -> None:
     said = "error: i.yml: 2 things are wrong:\\n  one\\n  two\\nnext   correct them\\n       then: zkprov status\\n"
     program(f"import sys; sys.stderr.write('a warning\\n{said}'); print('no json'); sys.exit(2)")
-    child = Child([], tmp_path / "c")
+    child = ChildZkprov([], tmp_path / "c")
     until = time.monotonic() + patient(20)
     while child.code is None and time.monotonic() < until:
         time.sleep(0.02)
-    assert child.code == 2 and child.said() == ChangeOutput() and child.events() == []
-    assert child.complaint() == ("i.yml: 2 things are wrong:; one; two", ("correct them", "then: zkprov status"))
+    assert child.code == 2 and child.messages() == ChangeOutput() and child.events() == []
+    assert child.read_error() == ("i.yml: 2 things are wrong:; one; two", ("correct them", "then: zkprov status"))

@@ -83,7 +83,7 @@ class TestWhichGroupsAreEnsembles:
         path = write(FLEET)
         found = read_fleet(path)
         assert [e.name for e in found.ensembles] == ["test", "beta", "alpha"], "as Ansible lists them"
-        assert all(e.inventory and e.inventory.path == path and not e.wrong and not e.canary for e in found.ensembles)
+        assert all(e.inventory and e.inventory.path == path and not e.error and not e.canary for e in found.ensembles)
         assert [h.name for h in found.ensembles[-1].inventory.hosts] == ["a1", "a2"] and not found.left_out
 
     def test_those_that_hosts_name_and_no_other_once_one_does(self, write) -> None:
@@ -135,7 +135,7 @@ class TestWhichGroupsAreEnsembles:
 
     def test_what_is_wrong_in_one_is_that_ones(self, write) -> None:
         found = read_fleet(write(FLEET + "\n[alpha:vars]\nzkprov_nonsense=1\n[test:vars]\nzkprov_canary=perhaps\n"))
-        told = {e.name: str(e.wrong) for e in found.ensembles if e.wrong}
+        told = {e.name: str(e.error) for e in found.ensembles if e.error}
         assert set(told) == {"alpha", "test"}
         assert "zkprov_nonsense" in told["alpha"] and "zkprov_canary" in told["test"]
 
@@ -155,8 +155,8 @@ class TestWhichGroupsAreEnsembles:
             "/d/b2",
         }
         found = read_fleet(write(template.replace("a1 zkprov_id=1", 'a1 zkprov_id=1 zkprov_unit="{{ nobody }}"')))
-        assert [e.name for e in found.ensembles if e.wrong] == ["alpha"] and "zkprov_unit" in str(
-            next(e.wrong for e in found.ensembles if e.wrong)
+        assert [e.name for e in found.ensembles if e.error] == ["alpha"] and "zkprov_unit" in str(
+            next(e.error for e in found.ensembles if e.error)
         )
 
 
@@ -335,7 +335,7 @@ class TestWaves:
         assert [len(w) for w in found] == [2, 2, 2, 1]
         assert [e.name for w in found for e in w] == [f"e{n}" for n in range(7)]
         assert [len(w) for w in waves(self.found(2), 4)] == [1, 1]
-        wrong = FleetEnsemble("x", wrong=BadInput("x"))
+        wrong = FleetEnsemble("x", error=BadInput("x"))
         assert [len(w) for w in waves([wrong, *self.found(1), wrong], 20)] == [3]
 
 

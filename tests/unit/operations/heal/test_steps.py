@@ -18,7 +18,7 @@ from zkprov.engine.journal.result import Result
 from zkprov.ensemble.hosts.server_files import as_static
 from zkprov.hosts.backups import DataHistory
 from zkprov.model.cluster.server import Server, ServerAddress
-from zkprov.model.survey.facts import Identity, Outcome
+from zkprov.model.survey.facts import FactOutcome, Identity
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal, why_sides_differ
 from zkprov.operations.heal.proposal import propose
@@ -75,7 +75,9 @@ def test_a_leaderless_server_with_another_history_is_a_side() -> None:
     young = Identity("/app", 0x100000002, 1_790_000_000_000)
     made = outage(identity=young)
     for i in (1, 2, 3):
-        made = made.looking(i).having(i, disk=disk_of(i, seven), config=Outcome.NOT_SERVING, conf=Outcome.NOT_SERVING)
+        made = made.looking(i).having(
+            i, disk=disk_of(i, seven), config=FactOutcome.NOT_SERVING, conf=FactOutcome.NOT_SERVING
+        )
     topology = topology_of(made.survey)
     disks = {f"zk{i}": DataHistory(old.path, old.czxid, old.ctime_ms, 0x2000000AA) for i in (1, 2, 3)}
     sides = with_disks(sides_of(topology), topology, {"zk1", "zk2", "zk3"}, disks)
@@ -177,15 +179,15 @@ def test_the_history_of_data_that_is_unreadable_or_has_no_permanent_znode(tmp_pa
     assert "damaged" in str(history(tmp_path, snapshot(("", 0, 0, 0)), damaged)["text"])
 
 
-@pytest.mark.parametrize("outcome", [Outcome.TIMEOUT, Outcome.DENIED])
-def test_a_disk_of_another_side_that_cannot_be_reached_is_refused(outcome: Outcome) -> None:
+@pytest.mark.parametrize("outcome", [FactOutcome.TIMEOUT, FactOutcome.DENIED])
+def test_a_disk_of_another_side_that_cannot_be_reached_is_refused(outcome: FactOutcome) -> None:
     refused = planned(outage().having(5, disk=found("disk", outcome)), keep="A")
     assert isinstance(refused, Refusal) and refused.rule == "R1" and refused.exit_code == 4
     assert any("--fenced zk5" in command for command, _ in refused.next)
 
 
 def test_a_disk_of_the_side_to_keep_that_cannot_be_copied_is_refused() -> None:
-    refused = planned(outage().having(2, disk=found("disk", Outcome.TIMEOUT)), keep="A")
+    refused = planned(outage().having(2, disk=found("disk", FactOutcome.TIMEOUT)), keep="A")
     assert isinstance(refused, Refusal) and (refused.rule, refused.exit_code) == ("R8", 4)
 
 

@@ -10,7 +10,7 @@ from zkprov.checks.health import check_health
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import Recovery
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.plan import BACKUPS, RECOVER, plan_recovery
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
@@ -28,7 +28,7 @@ def lost(*left: int, wiped: tuple[int, ...] = (), of: int = 5, made: FakeSurvey 
     made = made.down(*(i for i in every if i not in left and i not in wiped))
     made = made.down(*left, *wiped, disk=True)
     for i in wiped:
-        made = made.having(i, disk=Outcome.ABSENT)
+        made = made.having(i, disk=FactOutcome.ABSENT)
     return made
 
 

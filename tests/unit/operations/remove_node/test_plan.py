@@ -16,7 +16,7 @@ from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.operations.registry import HANDLERS
-from zkprov.operations.remove_node.plan import RemoveRequest, excused, plan_remove, why_not_remove
+from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove, why_not_remove
 from zkprov.plan.bounds import out_of_bounds
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step import StepKind
@@ -24,7 +24,7 @@ from zkprov.plan.step import StepKind
 
 def remove(made: FakeSurvey, *ids: int, **options: object) -> Plan | Refusal:
     request = RemoveRequest(PROVENANCE, Options(settle_s=0.0, **options), tuple(f"zk{i}" for i in ids))  # type: ignore[arg-type]
-    silent = excused([member_named(made.health().topology, f"zk{i}") for i in ids])
+    silent = excused_leavers([member_named(made.health().topology, f"zk{i}") for i in ids])
     return plan_remove(
         check_health(made.health().topology.survey, Purpose.CHANGE, excused=silent), inventory(20), request
     )

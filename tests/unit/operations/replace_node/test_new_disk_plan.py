@@ -11,7 +11,7 @@ from tests.support.plans import PROVENANCE
 from tests.support.surveys import FakeSurvey, disk_of, healthy, host, inventory
 from zkprov.checks.gates.own_disk import why_not_new, why_unread
 from zkprov.checks.verdict import Purpose
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.operations.registry import traits_of
 from zkprov.operations.replace_node.plan import NewDiskRequest, plan_new_disk
 from zkprov.plan.excused import excused_ids
@@ -23,7 +23,7 @@ def lost(made: FakeSurvey, server_id: int = 2, **disk: Any) -> FakeSurvey:
     """Down, with a disk that can be read; without `disk` there is nothing on it."""
     made = made.down(server_id, disk=True)
     if not disk:
-        return made.having(server_id, disk=Outcome.ABSENT)
+        return made.having(server_id, disk=FactOutcome.ABSENT)
     return made.having(server_id, disk=disk_of(server_id, made.live, active=False, **disk))
 
 
@@ -71,8 +71,10 @@ def test_the_files_of_another_server_are_no_new_disk() -> None:
     assert why_not_new(lost(made).topology.survey.by_name("zk2"), server) == ""
 
 
-@pytest.mark.parametrize("outcome", [Outcome.DENIED, Outcome.NOT_ASKED, Outcome.TIMEOUT, Outcome.ANOTHERS])
-def test_a_disk_that_was_not_read_does_not_count_as_new(outcome: Outcome) -> None:
+@pytest.mark.parametrize(
+    "outcome", [FactOutcome.DENIED, FactOutcome.NOT_ASKED, FactOutcome.TIMEOUT, FactOutcome.ANOTHERS]
+)
+def test_a_disk_that_was_not_read_does_not_count_as_new(outcome: FactOutcome) -> None:
     made = healthy(3).down(2).having(2, disk=outcome)
     assert why_unread(made.topology.survey.by_name("zk2"))
     server = made.live.get(2)

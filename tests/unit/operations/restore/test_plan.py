@@ -15,7 +15,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import History
 from zkprov.model.repair.backup import Backup, BackupContent
 from zkprov.model.repair.recovery import Recovery
-from zkprov.model.survey.facts import Identity, Outcome
+from zkprov.model.survey.facts import FactOutcome, Identity
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.plan import joins_of
@@ -108,7 +108,7 @@ def test_an_unreachable_member_must_be_confirmed_as_dead() -> None:
 
 
 def test_a_server_that_answers_cannot_be_confirmed_as_dead() -> None:
-    now = healthy(3).having(1, disk=Outcome.TIMEOUT)
+    now = healthy(3).having(1, disk=FactOutcome.TIMEOUT)
     refused(planned(now, dead={"zk1": "burnt"}), "zkprov cannot stop")
 
 
@@ -214,7 +214,7 @@ def test_a_former_member_that_belongs_to_another_ensemble_is_not_touched() -> No
 
 
 def test_a_running_member_without_folders_is_refused() -> None:
-    refused(planned(healthy(3).having(2, disk=Outcome.ABSENT)), "elsewhere than the inventory says")
+    refused(planned(healthy(3).having(2, disk=FactOutcome.ABSENT)), "elsewhere than the inventory says")
 
 
 def test_a_running_member_must_say_whether_it_serves() -> None:

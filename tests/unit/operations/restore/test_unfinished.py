@@ -12,7 +12,7 @@ from tests.support.surveys import OTHERS, disk_of, healthy, host, members, servi
 from tests.unit.operations.restore.test_plan import BACKUP, NAME, accepted, lost, planned, saved
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.repair.recovery import Recovery
-from zkprov.model.survey.facts import Outcome
+from zkprov.model.survey.facts import FactOutcome
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.first_host import lacking_notes, taken_by, with_taken
@@ -59,7 +59,7 @@ def test_another_backup_keeps_the_members_and_the_fences() -> None:
     other = saved(members=members((1, 2), version=1))
     made = accepted(planned(not_loaded, other, replaces=earlier))
     assert (made.base, made.others, made.restored_from.epoch) == (PLAN.base, ("zk2", "zk3"), 7)
-    first_dead = accepted(planned(EMPTY.having(1, disk=Outcome.TIMEOUT), replaces=earlier, dead={"zk1": "burnt"}))
+    first_dead = accepted(planned(EMPTY.having(1, disk=FactOutcome.TIMEOUT), replaces=earlier, dead={"zk1": "burnt"}))
     assert (first_dead.host, first_dead.run) == ("zk2", PLAN.run)
 
 

@@ -16,7 +16,7 @@ from click.testing import CliRunner
 
 from zkprov.cli import zkprov
 from zkprov.model.errors import BadInput, BusyError
-from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, Outcome, Why
+from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, ReplayOutcome, Why
 from zkprov.model.security.acls import ALL, ANYONE, READ, Right
 from zkprov.operations.salvage.conflicts import LiveZnode, PathHistory, decide
 from zkprov.operations.salvage.dead_letter_file import FORMAT, DeadLetterFile, write
@@ -140,7 +140,7 @@ def test_a_file_that_another_process_applies_is_busy(tmp_path: Path) -> None:
 def test_a_recorded_outcome_is_on_disk_at_once(tmp_path: Path) -> None:
     file = made(tmp_path / "f", LETTERS)
     with DeadLetterFile(file, to_apply=True) as found:
-        found.record(2, Outcome(Fate.BEGUN, "", 1.0, -1, -1, -1))
+        found.record(2, ReplayOutcome(Fate.BEGUN, "", 1.0, -1, -1, -1))
         code = (
             "from zkprov.operations.salvage.dead_letter_file import *; from pathlib import Path; "
             f"print(DeadLetterFile(Path({str(file)!r})).letter(2)[1].fate)"
@@ -185,7 +185,7 @@ SET = LETTERS[2]
 CREATE = LETTERS[0]
 DELETE = letter(4, Kind.DELETE, "/s", kept=KeptZnode(3, 0, 0), why=Why.DELETED_THERE)
 ACL = letter(5, Kind.ACL, "/s", acl=READ_ONLY, kept=KeptZnode(3, 0, 0), why=Why.CHANGED_THERE, last=sum_of(b"1"))
-NO = Outcome(Fate.OPEN)
+NO = ReplayOutcome(Fate.OPEN)
 
 
 def of(live: LiveZnode, **changes: Any) -> LiveZnode:
@@ -212,8 +212,8 @@ def of(live: LiveZnode, **changes: Any) -> LiveZnode:
         (SET, None, None, None, "the znode does not exist"),
         (SET, of(LIVE, mzxid=4), None, None, "it was changed since"),
         (SET, of(LIVE, mzxid=4, sum=sum_of(b"2")), None, None, "there already"),
-        (SET, of(LIVE, mzxid=9), None, Outcome(Fate.REPLAYED, mzxid=9), "do"),
-        (SET, of(LIVE, mzxid=9), None, Outcome(Fate.REPLAYED, mzxid=8), "it was changed since"),
+        (SET, of(LIVE, mzxid=9), None, ReplayOutcome(Fate.REPLAYED, mzxid=9), "do"),
+        (SET, of(LIVE, mzxid=9), None, ReplayOutcome(Fate.REPLAYED, mzxid=8), "it was changed since"),
         (DELETE, LIVE, None, None, "do"),
         (DELETE, None, None, None, "there already"),
         (DELETE, of(LIVE, mzxid=4), None, None, "it was changed since"),
@@ -227,7 +227,7 @@ def of(live: LiveZnode, **changes: Any) -> LiveZnode:
     ],
 )
 def test_a_write_is_replayed_only_on_the_version_that_it_changed(
-    what: DeadLetter, live: LiveZnode | None, parent: LiveZnode | None, previous: Outcome | None, said: str
+    what: DeadLetter, live: LiveZnode | None, parent: LiveZnode | None, previous: ReplayOutcome | None, said: str
 ) -> None:
     found = decide(what, NO, live, parent, PathHistory(previous))
     told = "do" if found.replay else found.reason if found.fate is Fate.CONFLICT else found.fate.value
@@ -239,8 +239,10 @@ def test_a_write_after_a_conflict_on_its_znode_is_a_conflict() -> None:
     assert decide(SET, NO, of(LIVE, sum=sum_of(b"2")), None, PathHistory(blocked=True)).fate is Fate.THERE
 
 
-def begun(live: LiveZnode | None) -> Outcome:
-    return Outcome(Fate.BEGUN, "", 0.0, *((-1, -1, -1) if live is None else (live.mzxid, live.version, live.aversion)))
+def begun(live: LiveZnode | None) -> ReplayOutcome:
+    return ReplayOutcome(
+        Fate.BEGUN, "", 0.0, *((-1, -1, -1) if live is None else (live.mzxid, live.version, live.aversion))
+    )
 
 
 @pytest.mark.parametrize(
@@ -286,7 +288,7 @@ def test_a_path_without_writes_is_an_error(tmp_path: Path) -> None:
     file = made(tmp_path / "stranded", LETTERS)
     inventory = tmp_path / "hosts.yml"
     with DeadLetterFile(file, to_apply=True) as letters:
-        letters.record(3, Outcome(Fate.REPLAYED))
+        letters.record(3, ReplayOutcome(Fate.REPLAYED))
         letters.check_matching(["/", "/a/", "/a/*", "/s"])
     with DeadLetterFile(made(tmp_path / "empty")) as letters:
         letters.check_matching(["/"])

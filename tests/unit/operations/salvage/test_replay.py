@@ -21,11 +21,11 @@ from tests.simulation.world.world import World
 from tests.support.surveys import FakeSurvey, healthy, outage
 from tests.unit.operations.salvage.test_dead_letter_file import READ_ONLY, letter, made
 from zkprov.checks.health import Condition
-from zkprov.engine.admission.write_access import not_paused
+from zkprov.engine.admission.write_access import check_not_paused
 from zkprov.ensemble import acls
 from zkprov.ensemble.write.znode_writes import CreateOfAnyKind
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, Unsafe
-from zkprov.model.repair.dead_letter import Fate, KeptZnode, Kind, Outcome, Why
+from zkprov.model.repair.dead_letter import Fate, KeptZnode, Kind, ReplayOutcome, Why
 from zkprov.model.security.acls import ALL, ANYONE, READ, Acl, Right
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.operations.salvage.replay import SAFETY_CHECK_S, ReplayedLetter, Replayer, safe_to_write
@@ -177,7 +177,7 @@ STORY = [
 ]
 
 
-def apply(client: Any, file: Path, only: Sequence[str] = ("/",), *, dry_run: bool = False) -> dict[int, Outcome]:
+def apply(client: Any, file: Path, only: Sequence[str] = ("/",), *, dry_run: bool = False) -> dict[int, ReplayOutcome]:
     heard: list[ReplayedLetter] = []
     with DeadLetterFile(file, to_apply=True) as letters:
         replayer = Replayer(letters, client, simulated_clock(), threading.Event(), lambda: None, dry_run=dry_run)
@@ -322,7 +322,7 @@ def test_nothing_is_written_to_an_ensemble_that_check_does_not_find_safe(
 
 def test_a_paused_ensemble_refuses_the_replay() -> None:
     scene = Scene("healthy 3")
-    not_paused(Operator(scene.world, "zk1").ledger)
+    check_not_paused(Operator(scene.world, "zk1").ledger)
     scene.play("zkprov pause --reason 'hands off'")
     with pytest.raises(BusyError, match=r"paused: .*hands off"):
-        not_paused(Operator(scene.world, "zk1").ledger)
+        check_not_paused(Operator(scene.world, "zk1").ledger)

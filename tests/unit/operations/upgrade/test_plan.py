@@ -50,11 +50,11 @@ def upgrade(
         Options(settle_s=0.0, **options),
         tuple(f.name for f in topology.members),
         target=Release.parse(target),
-        laid={
+        written_files={
             f"zk{i}": (*ALL, "3.9.4", "3.9.6", "3.9.98", "3.9.99", "3.10.0", "3.5.8", "3.9.2", "3.9.3")
             for i in range(1, 21)
         },
-        fixed=fixed or {},
+        unswitchable=fixed or {},
     )
     told = {i: frozenset({str(r)}) for i, r in running_releases(topology).items()}
     return plan_upgrade(check_health(topology.survey, Purpose.CHANGE, releases=told), inventory(20), request)

@@ -23,8 +23,8 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.connect.ssh.run_program import script_of
 from zkprov.hosts.local.processes import MAIN_CLASS
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Outcome
-from zkprov.observe.host.remote import RemoteLook, look_remote
+from zkprov.model.survey.facts import FactOutcome
+from zkprov.observe.host.remote import RemoteHostFacts, read_remote_host
 from zkprov.remote.process.server_owner import may_write
 
 
@@ -46,7 +46,7 @@ class Only(Here):
         return answer
 
 
-def run_there(tmp_path: Path, *, python: str = sys.executable, **changes: Any) -> RemoteLook:
+def run_there(tmp_path: Path, *, python: str = sys.executable, **changes: Any) -> RemoteHostFacts:
     """The look by a Python of its own, as a host's would be."""
 
     class Apart(Connections):
@@ -61,7 +61,7 @@ def run_there(tmp_path: Path, *, python: str = sys.executable, **changes: Any) -
             )
             return json.loads(done.stdout.partition(b"begin\n")[2])
 
-    return look_remote(Apart(), host(tmp_path, **changes))
+    return read_remote_host(Apart(), host(tmp_path, **changes))
 
 
 @pytest.mark.parametrize(
@@ -140,14 +140,14 @@ def test_the_flags_and_key_stores_of_a_running_server_are_read(tmp_path: Path) -
         process.stdout.readline()
         try:
             here = Here()
-            disk = look_remote(here, host(tmp_path)).disk.value
+            disk = read_remote_host(here, host(tmp_path)).disk.value
         finally:
             process.kill()
     assert disk is not None and disk.flags is not None and disk.stores.client_keys is not None
     assert disk.flags.settings == {"ssl.keyStore.location": f"{tmp_path}/keys.pem"}
     assert disk.flags.unseen == "more are in @more" and "c4nary" not in json.dumps(here.answer)
     assert (disk.stores.client_keys.missing, here.rounds) == (True, 2)
-    stopped = look_remote(Here(), host(tmp_path)).disk.value
+    stopped = read_remote_host(Here(), host(tmp_path)).disk.value
     assert stopped is not None and stopped.flags is None and stopped.active is False
 
 
@@ -160,19 +160,19 @@ def test_a_host_with_a_server_on_other_files_is_not_bare(tmp_path: Path) -> None
         try:
             said = f"a ZooKeeper server runs there on other/zoo.cfg (process {process.pid})"
 
-            def seen(**changes: Any) -> tuple[Outcome, str]:
+            def seen(**changes: Any) -> tuple[FactOutcome, str]:
                 here = Only(process.pid)
-                disk = look_remote(here, host(tmp_path, **changes)).disk
+                disk = read_remote_host(here, host(tmp_path, **changes)).disk
                 problems = " ".join(disk.value.problems) if disk.value else disk.detail
                 return disk.outcome, problems
 
-            assert seen()[0] is Outcome.ANOTHERS and said in seen()[1]
+            assert seen()[0] is FactOutcome.ANOTHERS and said in seen()[1]
             # by the inventory it is another ensemble's
-            assert seen(other_servers=(f"{tmp_path}/other/zoo.cfg",))[0] is Outcome.ABSENT
+            assert seen(other_servers=(f"{tmp_path}/other/zoo.cfg",))[0] is FactOutcome.ABSENT
             # data where ours would be, and no zoo.cfg
             lay(tmp_path, {"data/version-2/log.1": ""})
-            assert seen() == (Outcome.OK, f"{tmp_path}/conf/zoo.cfg: missing, and {said}")
-            disk = look_remote(Only(process.pid), host(tmp_path)).disk.value
+            assert seen() == (FactOutcome.OK, f"{tmp_path}/conf/zoo.cfg: missing, and {said}")
+            disk = read_remote_host(Only(process.pid), host(tmp_path)).disk.value
             assert disk is not None and disk.server_file == f"{tmp_path}/other/zoo.cfg"
             # it is beside one that is ours
             lay(tmp_path, {"conf/zoo.cfg": STATIC})
@@ -192,7 +192,7 @@ def test_a_file_of_flags_counts_if_the_server_has_read_it(tmp_path: Path, writte
         process.stdout.readline()
         try:
             here = Here()
-            found = look_remote(here, host(tmp_path)).disk.value.flags
+            found = read_remote_host(here, host(tmp_path)).disk.value.flags
         finally:
             process.kill()
     assert found.settings == ({"digest.enabled": "false"} if seen else {})

@@ -19,7 +19,7 @@ from zkprov.hosts.backup_programs import backup_program
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import MAIN_CLASS
 from zkprov.model.inventory.hosts import Access, InventoryHost
-from zkprov.observe.host.remote import look_remote
+from zkprov.observe.host.remote import read_remote_host
 from zkprov.remote.backup import actions as backup
 from zkprov.remote.backup import load as backup_load
 from zkprov.remote.process import server_owner, tcp_peers
@@ -68,7 +68,7 @@ def seen(host: InventoryHost) -> tuple[Any, ...]:
         "zoo_cfg": f"{host.config_dir}/zoo.cfg", "unit": host.unit, "user": host.user,
         "data_folders": [host.data_dir], "control": f"{host.config_dir}.control",
     }  # fmt: skip
-    look = look_remote(Here(), host)
+    look = read_remote_host(Here(), host)
     return (
         host_actions.answer({"act": "is_active", **arguments})["ok"],
         not host_actions.answer({"act": "at_rest", **arguments})["ok"],

@@ -23,9 +23,9 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import UnreachableError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Access, InventoryHost
-from zkprov.model.survey.facts import Fact, Outcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.disk import read_host
-from zkprov.observe.host.remote import RemoteLook, look_remote
+from zkprov.observe.host.remote import RemoteHostFacts, read_remote_host
 from zkprov.resources import program
 
 
@@ -67,11 +67,11 @@ def without_active(fact: Fact[Disk]) -> Fact[Disk]:
     return msgspec.structs.replace(fact, value=msgspec.structs.replace(fact.value, active=None, rooms=()))
 
 
-def same(tmp_path: Path, **changes: Any) -> RemoteLook:
+def same(tmp_path: Path, **changes: Any) -> RemoteHostFacts:
     """The look, after a check that it says what a reading of the files says."""
     here = Here()
     one = host(tmp_path, **changes)
-    look = look_remote(here, one)
+    look = read_remote_host(here, one)
     assert without_active(look.disk) == read_host(one)
     assert here.rounds == 1
     return look
@@ -82,9 +82,9 @@ def parametrized(test: Any) -> list[Any]:
 
 
 DISKS = [
-    *parametrized(cases.test_a_list_that_cannot_be_known_is_a_problem_with_its_place),
-    *parametrized(cases.test_what_is_odd_beside_a_known_list_is_told),
-    *parametrized(cases.test_a_next_that_an_earlier_server_left_is_told),
+    *parametrized(cases.test_an_unreadable_configuration_is_a_problem_with_its_place),
+    *parametrized(cases.test_problems_beside_a_readable_configuration_are_reported),
+    *parametrized(cases.test_a_next_file_that_an_earlier_server_left_is_reported),
     {},
     {"README": "x"},
     {"zoo.cfg": STATIC},
@@ -196,7 +196,7 @@ def test_the_program_and_a_local_read_agree_on_any_syntax_of_zoo_cfg(
     """Also where the program there does not see which file is meant: then it is asked for by its name."""
     lay(tmp_path / "conf", {"zoo.cfg": "".join("".join(line) for line in lines), "a": THREE, "b/myid": "4"})
     one = host(tmp_path)
-    assert without_active(look_remote(Here(), one).disk) == read_host(one)
+    assert without_active(read_remote_host(Here(), one).disk) == read_host(one)
 
 
 def test_a_file_that_only_we_see_is_fetched_by_its_name(tmp_path: Path) -> None:
@@ -208,7 +208,7 @@ def test_a_file_that_only_we_see_is_fetched_by_its_name(tmp_path: Path) -> None:
             return super().run(host, text, arguments, timeout_s=timeout_s)
 
     here = Blind()
-    assert without_active(look_remote(here, host(tmp_path)).disk) == read_host(host(tmp_path))
+    assert without_active(read_remote_host(here, host(tmp_path)).disk) == read_host(host(tmp_path))
     assert here.rounds == 2
 
 
@@ -217,7 +217,7 @@ def test_files_beyond_the_total_limit_are_not_sent(tmp_path: Path) -> None:
     lay(tmp_path / "conf", {"zoo.cfg": f"dynamicConfigFile=a\n{big}", "zoo.cfg.dynamic.next": big, "a": big})
     lay(tmp_path, {"data/myid": big})
     here = Here()
-    look = look_remote(here, host(tmp_path))
+    look = read_remote_host(here, host(tmp_path))
     assert len(json.dumps(here.answer)) < 4_000_000
     assert look.disk.value is not None
     assert any("myid: too large (990000 bytes)" in problem for problem in look.disk.value.problems)
@@ -232,8 +232,8 @@ def test_an_answer_of_another_shape_is_junk(tmp_path: Path, answer: Any) -> None
         def run(self, *_: Any, **__: Any) -> Any:
             return answer
 
-    fact = look_remote(Odd(), host(tmp_path)).disk
-    assert fact.outcome is Outcome.JUNK
+    fact = read_remote_host(Odd(), host(tmp_path)).disk
+    assert fact.outcome is FactOutcome.JUNK
     assert "invalid answer" in fact.detail
 
 
@@ -245,7 +245,7 @@ def test_an_invalid_error_number_is_junk(tmp_path: Path, number: int) -> None:
             answer["paths"][f"{tmp_path}/conf"] = {"errno": number}
             return answer
 
-    assert look_remote(Odd(), host(tmp_path)).disk.outcome is Outcome.JUNK
+    assert read_remote_host(Odd(), host(tmp_path)).disk.outcome is FactOutcome.JUNK
 
 
 @pytest.mark.parametrize(("after_s", "written"), [(-60.0, False), (0.1, False), (60.0, True), (None, None)])
@@ -263,7 +263,7 @@ def test_detects_a_zoo_cfg_that_was_written_after_the_server_started(
             answer["servers"] = [] if after_s is None else [server]
             return answer
 
-    disk = look_remote(Runs(), host(tmp_path)).disk.value
+    disk = read_remote_host(Runs(), host(tmp_path)).disk.value
     assert disk is not None and disk.written_since is written
 
 
@@ -276,7 +276,7 @@ def test_files_with_an_odd_content_are_a_problem(tmp_path: Path) -> None:
             answer["paths"][f"{tmp_path}/conf/zoo.cfg"]["data"] = "*"
             return answer
 
-    fact = look_remote(Odd(), host(tmp_path)).disk
+    fact = read_remote_host(Odd(), host(tmp_path)).disk
     assert fact.value is not None
     assert fact.value.problems[0] == f"{tmp_path}/conf/zoo.cfg: invalid answer"
 
@@ -284,12 +284,12 @@ def test_files_with_an_odd_content_are_a_problem(tmp_path: Path) -> None:
 def test_an_unreachable_host_is_reported_with_a_remedy(tmp_path: Path) -> None:
     class Gone(Connections):
         def run(self, host: InventoryHost, *_: Any, **__: Any) -> Any:
-            raise UnreachableError("no answer", outcome=Outcome.TIMEOUT.value, place=host.name, remedy="is it up?")
+            raise UnreachableError("no answer", outcome=FactOutcome.TIMEOUT.value, place=host.name, remedy="is it up?")
 
-    look = look_remote(Gone(), host(tmp_path))
+    look = read_remote_host(Gone(), host(tmp_path))
     assert (look.disk.source, look.disk.outcome, look.disk.detail) == (
         "disk@zk1",
-        Outcome.TIMEOUT,
+        FactOutcome.TIMEOUT,
         "no answer (is it up?)",
     )
     assert look.remedy == "is it up?"
@@ -305,5 +305,5 @@ def test_reads_the_run_in_the_fence(
     (tmp_path / "conf/zoo.cfg").write_text(STATIC)
     if text is not None:
         (tmp_path / "control/zk1/run").write_bytes(text)
-    disk = look_remote(Here(), host(tmp_path)).disk.value
+    disk = read_remote_host(Here(), host(tmp_path)).disk.value
     assert disk is not None and disk.fence == run

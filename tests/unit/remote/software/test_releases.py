@@ -175,10 +175,10 @@ def test_the_java_that_runs_the_server_must_run_the_release(monkeypatch: pytest.
     for major, enough in ((11, False), (17, True), (0, True)):
         monkeypatch.setattr(releases, "java_of", lambda path, major=major: {"path": path, "major": major})
         if enough:
-            releases.needs_java("/etc/zookeeper/zoo.cfg", "3.10.0", 17)
+            releases.check_java_version("/etc/zookeeper/zoo.cfg", "3.10.0", 17)
         else:
             with pytest.raises(Problem, match=r"is Java 11, and ZooKeeper .* needs Java 17"):
-                releases.needs_java("/etc/zookeeper/zoo.cfg", "3.10.0", 17)
+                releases.check_java_version("/etc/zookeeper/zoo.cfg", "3.10.0", 17)
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from tests.pace import in_time
 from tests.support.plans import plan
-from tests.support.runs import Told, whole
+from tests.support.runs import RunStory, finished_run
 from zkprov.engine.journal.events import Event
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
@@ -26,13 +26,13 @@ from zkprov.reports.run.timeline import timeline
 from zkprov.reports.schemas import schema
 
 
-def report(told: Told, state: State = State.DONE, **changed: Any) -> RunReport:
+def report(told: RunStory, state: State = State.DONE, **changed: Any) -> RunReport:
     return run_report(told.record(state, **changed), told.events, "journal.db")
 
 
 class TestWhole:
     def test_each_step_has_the_values_of_its_event(self) -> None:
-        made = report(whole())
+        made = report(finished_run())
         assert [s.ending for s in made.steps] == [Ending.DONE] * 4
         assert [t.took_s for s in made.steps for t in s.tries] == [1.25] * 4
         assert [t.pause_s for s in made.steps for t in s.tries] == [0.02, 0.02, 0.483, 0.02]
@@ -41,7 +41,7 @@ class TestWhole:
         assert "all 4 steps" in made.verdict and "483 ms" in made.verdict
 
     def test_moments_follow_leader_epoch_and_config(self) -> None:
-        told = whole()
+        told = finished_run()
         made = report(told)
         looks = [e.time for e in told.events if e.kind == "gates"]
         assert [(m.leader, m.epoch, m.config) for m in made.moments] == [(3, 7, "100000000"), (1, 8, "200000003")]
@@ -49,7 +49,7 @@ class TestWhole:
         assert (made.moments[0].until, made.moments[1].time, made.moments[1].until) == (looks[1], looks[2], looks[3])
 
     def test_reboots_are_listed_with_their_times(self) -> None:
-        told = Told().begin()
+        told = RunStory().begin()
         for number, host in enumerate(("zk1", "zk2", "zk3"), 1):
             told.step_begun(number).say("act", what=f"{host}: reboot", boot="b").say("act", what=f"{host}: start")
             if host == "zk1":
@@ -66,12 +66,12 @@ class TestWhole:
         assert [len(row.reboots) for row in timeline(made).steps] == [1, 1, 1, 0]
 
     def test_gates_have_their_last_summary(self) -> None:
-        made = report(whole())
+        made = report(finished_run())
         gate = next(g for g in made.gates if g.gate == "one leader")
         assert (gate.passed, gate.held_up, gate.said) == (4, 0, "one leader: 3 (epoch 7, followed by 1, 2)")
 
     def test_failing_gate_is_listed_as_a_stop(self) -> None:
-        told = Told().begin().step_begun(1)
+        told = RunStory().begin().step_begun(1)
         told.say("gate", gate="synced", verdict="fail", summary="4 is behind", evidence=["4: 656"]).gates().step_done()
         made = report(told)
         (stop,) = made.stops
@@ -81,20 +81,22 @@ class TestWhole:
         assert next(g for g in made.gates if g.gate == "synced").held_up == 1
 
     def test_report_names_operators_and_reason(self) -> None:
-        told = whole(Told(of=plan(options=msgspec.structs.replace(plan().options, reason="why", overrides={"R4": ""}))))
+        told = finished_run(
+            RunStory(of=plan(options=msgspec.structs.replace(plan().options, reason="why", overrides={"R4": ""})))
+        )
         made = report(told)
         assert (made.planned_by, made.carried_out_by) == ("you@here", ["you@here"])
         assert (made.reason, made.overrides) == ("why", {"R4": ""})
 
     def test_artifacts_list_backups_moved_data_and_the_journal(self) -> None:
-        told = Told().begin().step_begun(1).say("backup", name="2026-11-24-4f1c00", hosts={"zk1": "config"}, size=1)
+        told = RunStory().begin().step_begun(1).say("backup", name="2026-11-24-4f1c00", hosts={"zk1": "config"}, size=1)
         told.say("undo", what="zk4: stopped; its data was moved to /srv/set-aside")
         left = {(a.what, a.where) for a in report(told).artifacts}
         assert ("backup", "2026-11-24-4f1c00") in left and any("/srv/set-aside" in where for _, where in left)
         assert any(where == "journal.db" for _, where in left)
 
     def test_new_order_of_steps_has_its_reason(self) -> None:
-        told = Told().begin().say("turned", leader=2, steps=[])
+        told = RunStory().begin().say("turned", leader=2, steps=[])
         told.say("turned", leader=None, stuck=["zk1 is not in sync, so it is restarted first"], steps=[])
         assert [h.what for h in report(told).happenings] == [
             "server 2 leads now: the order of the remaining steps changed",
@@ -102,7 +104,7 @@ class TestWhole:
         ]
 
     def test_tasks_of_plays_are_counted_and_failed_ones_listed(self) -> None:
-        told = Told().begin().step_begun(1)
+        told = RunStory().begin().step_begun(1)
         for outcome in ("ok", "ok", "failed"):
             told.say("play", host="zk4", play="start", task="start it", outcome=outcome, changed=True)
         made = report(told)
@@ -112,7 +114,7 @@ class TestWhole:
 
 class TestAttempts:
     def test_killed_and_resumed_run_has_two_attempts(self) -> None:
-        told = Told().begin().step_begun(1).step_done().step_begun(2)
+        told = RunStory().begin().step_begun(1).step_done().step_begun(2)
         cut_off_at = told.events[-1].time
         told.resume(2).step_begun(2).step_done().ended()
         made = report(told)
@@ -127,11 +129,13 @@ class TestAttempts:
         assert in_time(made.took_s, 60), "the time between attempts is none of its own"
 
     def test_a_resume_does_not_put_the_config_back(self) -> None:
-        told = Told().begin().step_begun(1).gates(config="200000003").resume(1).step_begun(1).gates(config="200000003")
+        told = (
+            RunStory().begin().step_begun(1).gates(config="200000003").resume(1).step_begun(1).gates(config="200000003")
+        )
         assert [m.config for m in report(told).moments] == ["100000000", "200000003"]
 
     def test_undone_run_has_its_failed_step_and_what_was_undone(self) -> None:
-        told = Told().begin().step_begun(1).say("step.failed", 2.0, step="start 4", why="zk4: no room", gate="")
+        told = RunStory().begin().step_begun(1).say("step.failed", 2.0, step="start 4", why="zk4: no room", gate="")
         told.ended(State.UNDONE, 4, "Stopped at step 1.", undone="4 stopped", next=["zkprov status"])
         made = report(told, State.UNDONE, head=1)
         assert (made.steps[0].ending, made.steps[0].said, made.tone) == (Ending.FAILED, "zk4: no room", Tone.WARNING)
@@ -139,7 +143,7 @@ class TestAttempts:
         assert made.verdict.startswith("Not done")
 
     def test_abort_is_an_attempt_of_its_own(self) -> None:
-        told = Told().begin().step_begun(1)
+        told = RunStory().begin().step_begun(1)
         told.step = 0
         told.say("run.aborting", 9.0, head=1, by="third")
         # a release that had no event for the end of it
@@ -148,31 +152,33 @@ class TestAttempts:
         assert "Aborted at step 1" in made.verdict and made.carried_out_by == ["you@here", "third"]
 
     def test_plan_that_is_applied_again_has_two_attempts(self) -> None:
-        told = Told().begin().step_begun(1).say("step.failed", step="", why="x", gate="").ended(State.UNDONE, 4, "x")
-        whole(told)
+        told = (
+            RunStory().begin().step_begun(1).say("step.failed", step="", why="x", gate="").ended(State.UNDONE, 4, "x")
+        )
+        finished_run(told)
         made = report(told)
         assert [a.ending for a in made.attempts] == ["undone", "done"] and made.done == 4
 
     def test_open_step_is_running_or_cut_off_as_the_run_is(self) -> None:
-        told = Told().begin().step_begun(1)
+        told = RunStory().begin().step_begun(1)
         made = report(told, State.RUNNING, head=1, ended=None)
         assert (made.steps[0].ending, made.attempts[0].ending, made.tone) == (Ending.IN_HAND, "running", Tone.OPEN)
         assert report(told, State.STOPPED, head=1).steps[0].ending is Ending.CUT_OFF
 
     def test_run_without_events_has_no_attempts(self) -> None:
-        made = run_report(Told().record(State.RUNNING, head=1), (), "journal.db")
+        made = run_report(RunStory().record(State.RUNNING, head=1), (), "journal.db")
         assert made.attempts == [] and {s.ending for s in made.steps} == {Ending.NOT_REACHED}
 
 
 class TestPauses:
     def test_pause_that_outlasts_its_step_is_listed_once(self) -> None:
-        told = Told().begin().step_begun(1).pause(0.4, ago_s=0.4)
+        told = RunStory().begin().step_begun(1).pause(0.4, ago_s=0.4)
         told.step_done(took_s=1.0).pause(1.8, ago_s=1.401)
         (pause,) = report(told).pauses
         assert pause.lasted_s == 1.8
 
     def test_without_a_canary_no_pause_is_measured(self) -> None:
-        made = report(Told().begin().step_begun(1).step_done(pause_s=0.0))
+        made = report(RunStory().begin().step_begun(1).step_done(pause_s=0.0))
         assert made.pause_s is None and made.steps[0].tries[0].pause_s is None
 
 
@@ -180,13 +186,13 @@ class TestOlder:
     """A journal of a release whose events did not tell of looks and moments."""
 
     def test_old_journal_gives_a_report_without_surveys_and_pauses(self) -> None:
-        made = report(whole(old=True))
+        made = report(finished_run(old=True))
         assert made.done == 4 and made.pause_s == 0.483 and made.pauses == []
         assert not made.moments_told and made.moments[0].leader == 3
         assert {g.gate: g.said for g in made.gates} == {"one leader": "", "synced": ""}
 
     def test_old_journal_takes_the_config_from_its_acts(self) -> None:
-        told = Told().begin().step_begun(1).say("act", what="reconfig", from_config="200000003")
+        told = RunStory().begin().step_begun(1).say("act", what="reconfig", from_config="200000003")
         assert [m.config for m in report(told).moments] == ["100000000", "200000003"]
 
 
@@ -265,13 +271,13 @@ EVENTS = st.builds(
 @given(st.lists(EVENTS, max_size=12), st.sampled_from(State))
 def test_any_events_give_a_report(events: list[Event], state: State) -> None:
     """Those of a newer release, or of a damaged file: nothing of them ends in a traceback."""
-    made = run_report(Told().record(state), events, "journal.db")
+    made = run_report(RunStory().record(state), events, "journal.db")
     decoded = msgspec.json.decode(as_json(made), type=RunReport)
     assert len(decoded.steps) == 4 and decoded.events == len(events) and markdown(made)
 
 
 def test_what_is_printed_is_what_the_schema_describes() -> None:
-    printed = json.loads(as_json(report(whole())))
+    printed = json.loads(as_json(report(finished_run())))
     described = json.loads(schema("report"))["$defs"]["RunReport"]
     assert printed["format"] == 1 and printed.keys() == described["properties"].keys()
     assert set(described["required"]) <= printed.keys()
@@ -279,5 +285,5 @@ def test_what_is_printed_is_what_the_schema_describes() -> None:
 
 def test_plan_without_steps_gives_a_report() -> None:
     empty: Plan = plan(steps=())
-    told = Told(of=empty).begin().ended(headline="nothing to do")
+    told = RunStory(of=empty).begin().ended(headline="nothing to do")
     assert report(told).steps == [] and markdown(report(told))

@@ -17,7 +17,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from tests.support.plans import plan
-from tests.support.runs import Told, whole
+from tests.support.runs import RunStory, finished_run
 from zkprov.cli import zkprov
 from zkprov.engine.journal.store import Journal, Run
 from zkprov.model.errors import BadInput
@@ -67,14 +67,14 @@ class Page(HTMLParser):
         return " ".join(" ".join(self.texts).split())
 
 
-def made(told: Told, state: State = State.DONE, **changed: object) -> str:
+def made(told: RunStory, state: State = State.DONE, **changed: object) -> str:
     return page(run_report(told.record(state, **changed), told.events, "journal.db"))
 
 
-def hostile() -> Told:
+def hostile() -> RunStory:
     options = Options(overrides={"R4": EVIL}, reason=EVIL)
     told = (
-        Told(of=plan(ensemble=EVIL, made_by=EVIL, notes=(EVIL,), options=options, zkprov=EVIL))
+        RunStory(of=plan(ensemble=EVIL, made_by=EVIL, notes=(EVIL,), options=options, zkprov=EVIL))
         .begin(EVIL)
         .step_begun(1)
     )
@@ -87,12 +87,12 @@ def hostile() -> Told:
 
 class TestPage:
     def test_page_has_the_facts_of_the_report(self) -> None:
-        shown = Page(made(whole())).text
+        shown = Page(made(finished_run())).text
         for word in ("all 4 steps", "start zk4 as an observer", "483 ms", "200000003", "you@here", "journal.db"):
             assert word in shown, word
 
     def test_page_needs_no_other_resources(self) -> None:
-        text = made(whole())
+        text = made(finished_run())
         found = Page(text)
         assert not {tag for tag, _ in found.elements} & {
             "script",
@@ -139,7 +139,7 @@ class TestPage:
         assert len(ids) == len(set(ids))
 
     def test_each_colour_is_defined_for_light_dark_and_print(self) -> None:
-        text = made(whole())
+        text = made(finished_run())
         style = text.partition("<style>")[2].partition("</style>")[0]
         light, dark, printed = (
             set(re.findall(r"--([\w-]+): #", style.partition(begin)[2].partition("}")[0]))
@@ -153,7 +153,7 @@ class TestPage:
         assert made(hostile(), State.STOPPED) == made(hostile(), State.STOPPED)
 
     def test_run_without_events_has_a_page(self) -> None:
-        told = Told()
+        told = RunStory()
         shown = Page(page(run_report(told.record(State.RUNNING, head=1), (), "j"))).text
         assert "None was measured" in shown and "not reached" in shown
 
@@ -161,7 +161,7 @@ class TestPage:
         steps = tuple(
             Step(n, StepKind.RESTART, n, f"zk{n}", plan().base, plan().base, 1, ()) for n in range(1, MOST_ROWS + 201)
         )
-        told = Told(of=plan(steps=steps)).begin()
+        told = RunStory(of=plan(steps=steps)).begin()
         for number in range(1, len(steps) + 1):
             told.step_begun(number).gates(leader=number % 5, epoch=number)
             for _ in range(14):
@@ -188,7 +188,7 @@ def journal(tmp_path: Path) -> Iterator[Path]:
         [("4f1c00", "kafka", State.DONE), ("4f2d11", "kafka", State.UNDONE), ("9a0b22", "solr", State.STOPPED)]
     ):
         kind = "add" if number != 1 else "restart"
-        told = whole(Told(ident, plan(ident, ensemble, kind=kind)))
+        told = finished_run(RunStory(ident, plan(ident, ensemble, kind=kind)))
         if state is State.STOPPED:
             told.events.pop()
             told.ended(state, 3, "Stopped: two leaders.")
@@ -261,7 +261,7 @@ class TestOutputs:
     def test_a_full_disk_leaves_the_page_that_was_there(self, journal: Path, tmp_path: Path) -> None:
         """The limit on the size of files stands for it: the write is refused in the same way. SQLite itself needs 32 kB of it."""
         written = Journal(journal)
-        for event in Told().say("act", what="x" * 200).events * 300:
+        for event in RunStory().say("act", what="x" * 200).events * 300:
             written.record(event)
         written.close()
         there = tmp_path / "r.html"

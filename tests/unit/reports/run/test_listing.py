@@ -13,7 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 from tests.support.plans import plan
-from tests.support.runs import Told
+from tests.support.runs import RunStory
 from zkprov.cli import zkprov
 from zkprov.cli.change.runs import _print_json
 from zkprov.engine.journal.events import Event, rfc3339
@@ -23,7 +23,7 @@ from zkprov.engine.journal.store import Journal
 
 @pytest.mark.parametrize("count", [0, 1, 3])
 def test_streamed_json_equals_that_of_the_whole_list(count: int, capsys: pytest.CaptureFixture[str]) -> None:
-    runs = [Told().record(who=f'"ann"\n{n}') for n in range(count)]
+    runs = [RunStory().record(who=f'"ann"\n{n}') for n in range(count)]
     printed = []
 
     def each():

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.support.plans import plan
-from tests.support.runs import Told
+from tests.support.runs import RunStory
 from tests.unit.reports.run.test_build import EVENTS
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.store import State
@@ -17,14 +17,14 @@ from zkprov.reports.run.document import Ending
 from zkprov.reports.run.timeline import MOST_ROWS, Timeline, timeline
 
 
-def drawn(told: Told, state: State = State.DONE, **changed: object) -> Timeline:
+def drawn(told: RunStory, state: State = State.DONE, **changed: object) -> Timeline:
     return timeline(run_report(told.record(state, **changed), told.events, "journal.db"))
 
 
-def restarts(count: int) -> Told:
+def restarts(count: int) -> RunStory:
     base = plan().base
     steps = tuple(Step(n, StepKind.RESTART, 1, "zk1", base, base, 1, ()) for n in range(1, count + 1))
-    return Told(of=plan(kind="restart", steps=steps)).begin()
+    return RunStory(of=plan(kind="restart", steps=steps)).begin()
 
 
 def test_steps_leaders_and_pauses_are_where_their_times_are() -> None:
@@ -70,5 +70,5 @@ def test_any_events_give_a_timeline(events: list[Event], lasted_s: float) -> Non
     pause = Event(
         "2026-11-28T22:00:00.500Z", "4f1c00", 1, "pause", {"began": "2026-11-28T22:00:00Z", "lasted_s": lasted_s}
     )
-    found = timeline(run_report(Told().record(), [*events, pause], "journal.db"))
+    found = timeline(run_report(RunStory().record(), [*events, pause], "journal.db"))
     assert len(found.steps) == 4 and len(found.lanes) == 3

@@ -9,7 +9,7 @@ import pytest
 from tests.support.receivers import wait_for
 from tests.unit.runbooks.test_runs import Hand
 from zkprov.system.notify import lane as policy
-from zkprov.system.notify.failure import NO_ANSWER, Failure, Kind
+from zkprov.system.notify.failure import NO_ANSWER, Failure, FailureKind
 from zkprov.system.notify.lane import pause_after
 from zkprov.system.notify.message import Message, Summary
 from zkprov.system.notify.outbox import Outbox
@@ -18,8 +18,8 @@ from zkprov.system.notify.sender import KEPT_S, MOST, Sender
 
 TO = Receiver(("page",))
 OTHER = Receiver(("mail",))
-DOWN = Failure("down", Kind.UNREACHABLE)
-REFUSED = Failure("refused", Kind.REFUSED)
+DOWN = Failure("down", FailureKind.UNREACHABLE)
+REFUSED = Failure("refused", FailureKind.REFUSED)
 
 
 class Scene:
@@ -169,7 +169,7 @@ def test_a_later_process_gets_past_old_notifications_in_one_round(scene):
 
 
 def test_a_partial_delivery_is_reported_and_not_repeated(scene):
-    scene.fails = lambda *_: Failure("only some", Kind.PARTIAL)
+    scene.fails = lambda *_: Failure("only some", FailureKind.PARTIAL)
     scene.add("degraded")
     scene.add("unsafe")
     scene.send()

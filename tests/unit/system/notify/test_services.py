@@ -16,7 +16,7 @@ from zkprov.reports.monitoring import SHAKY_S, Changes
 from zkprov.reports.notifications import watch_message
 from zkprov.system.notify import service
 from zkprov.system.notify.attempt import deliver
-from zkprov.system.notify.failure import Kind
+from zkprov.system.notify.failure import FailureKind
 from zkprov.system.notify.message import Level, Message, Summary
 from zkprov.system.notify.receiver import receiver_of
 
@@ -108,10 +108,10 @@ def test_a_mail_is_plain_text_so_that_commands_can_be_copied():
 @pytest.mark.parametrize("more", [",gone@example.com", "&cc=gone@example.com"])
 def test_a_mail_that_one_recipient_gets_is_a_partial_delivery(more):
     with serving(MailServer()) as server:
-        assert send(server.address + more).kind is Kind.PARTIAL
+        assert send(server.address + more).kind is FailureKind.PARTIAL
         assert len(server.mails) == 1
         server.refuses = True
-        assert send(server.address + more).kind is not Kind.PARTIAL
+        assert send(server.address + more).kind is not FailureKind.PARTIAL
 
 
 def test_a_message_that_one_channel_gets_is_a_partial_delivery(hook):
@@ -121,7 +121,7 @@ def test_a_message_that_one_channel_gets_is_a_partial_delivery(hook):
 
     hook.answer = answer
     failure = send(f"{SLACK}/ops/gone")
-    assert (failure.kind, failure.cause) == (Kind.PARTIAL, "only some recipients got it: HTTP 404 Not Found")
+    assert (failure.kind, failure.cause) == (FailureKind.PARTIAL, "only some recipients got it: HTTP 404 Not Found")
 
 
 @pytest.mark.parametrize("address", [SLACK, PAGERDUTY, TEAMS])

@@ -18,7 +18,7 @@ from tests.support.receivers import MESSAGE, wait_for
 from zkprov.model.errors import BadInput
 from zkprov.system.notify.attempt import deliver
 from zkprov.system.notify.authorities import named_bundle
-from zkprov.system.notify.failure import Kind
+from zkprov.system.notify.failure import FailureKind
 from zkprov.system.notify.receiver import Receiver, receiver_of
 
 
@@ -66,7 +66,7 @@ def test_any_other_status_is_a_failure(hook, status, refused):
     hook.status = status
     failure = post(hook.url)
     assert failure.cause.startswith(f"HTTP {status} ")
-    assert (failure.kind is Kind.REFUSED) is refused
+    assert (failure.kind is FailureKind.REFUSED) is refused
 
 
 @pytest.mark.parametrize(("header", "pause_s"), [("120", 120), ("Wed, 21 Oct 2015 07:28:00 GMT", 0), ("soon", 0)])
@@ -142,7 +142,7 @@ def test_the_cause_is_named_without_the_address(hook, monkeypatch):
         closed.bind(("127.0.0.1", 0))
         address = f"http://me:secret@127.0.0.1:{closed.getsockname()[1]}"
         assert post(f"{address}/secret").cause == "connection refused"
-        assert post(address).kind is Kind.UNREACHABLE
+        assert post(address).kind is FailureKind.UNREACHABLE
         hook.answer = lambda out: out.write(b"secret\r\n\r\n")
         assert post(hook.url).cause == "the answer is not HTTP"
         monkeypatch.setenv("http_proxy", address)
@@ -177,7 +177,7 @@ def test_headers_that_trickle_are_cut_off(hook):
     stop = threading.Event()
     trickle = without_end(b"HTTP/1.1 200 OK\r\nX: ", b"x", ended)
     hook.answer = lambda out: stop.set() or trickle(out)
-    assert deliver(Receiver(webhook=hook.url), MESSAGE, stop).kind is Kind.UNANSWERED
+    assert deliver(Receiver(webhook=hook.url), MESSAGE, stop).kind is FailureKind.UNANSWERED
     wait_for(ended.is_set)
     assert post(hook.url, timeout_s=0.2).cause == "no answer"
 

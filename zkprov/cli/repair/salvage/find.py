@@ -100,12 +100,12 @@ def from_(args: SalvageFromArguments) -> None:
     from zkprov.ensemble.operator import operator_name
     from zkprov.live.line import working
     from zkprov.operations.heal.set_aside_disks import run_named
-    from zkprov.operations.salvage.salvage import check_can_be_made, find_disks, make
-    from zkprov.reports.salvage import SalvageDocument, show_made
+    from zkprov.operations.salvage.salvage import check_can_be_created, find_disks, make
+    from zkprov.reports.salvage import SalvageDocument, show_salvaged
 
     run = run_named(args.sources)
     paths = _paths_of_run(run, args) if run else _typed_paths(args)
-    check_can_be_made(paths.out)
+    check_can_be_created(paths.out)
     copies = _copy_from_hosts(paths, args.target)
     lost_disks, kept_disks = find_disks(paths.lost, paths.out, paths.kept, copies)
 
@@ -119,7 +119,7 @@ def from_(args: SalvageFromArguments) -> None:
 
     _record_as_salvaged(paths)
     document = SalvageDocument("from", str(paths.out), origin)
-    print_document(document, args.output, partial(show_made, target=typed_target()))
+    print_document(document, args.output, partial(show_salvaged, target=typed_target()))
 
 
 class _SalvagePaths(NamedTuple):

@@ -8,8 +8,8 @@ from tests.support.plans import PROVENANCE
 from tests.support.surveys import FakeSurvey, host, inventory
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.model.inventory.hosts import STOPPED
-from zkprov.operations.adopt.repair_findings import Digest, Rights, may_have_stranded_writes
-from zkprov.operations.adopt.repair_plan import RepairRequest, plan_repair
+from zkprov.operations.adopt.repair.findings import Digest, Rights, may_have_stranded_writes
+from zkprov.operations.adopt.repair.plan import RepairRequest, plan_repair
 from zkprov.plan.plan import Options, Plan, Refusal
 
 

@@ -20,9 +20,9 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import running_servers
 from zkprov.inventory.read import read_auth, read_inventory
 from zkprov.lab import ports
-from zkprov.lab.asked import open_or_create
 from zkprov.lab.fleet import default_lab
 from zkprov.lab.lab import Lab
+from zkprov.lab.open_or_create import open_or_create
 from zkprov.lab.outage import freeze, kill, make_outage, thaw, wipe
 from zkprov.lab.ready import mode
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError

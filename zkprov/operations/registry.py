@@ -10,8 +10,8 @@ from zkprov.engine.steps.waits import season, settle
 from zkprov.operations.add_node import steps as add_node
 from zkprov.operations.add_node.traits import ADD
 from zkprov.operations.adopt import steps as adopt
-from zkprov.operations.adopt.conversion_run import ConversionHandler, ConversionRun
-from zkprov.operations.adopt.repair_run import RepairRun
+from zkprov.operations.adopt.conversion.run import ConversionHandler, ConversionRun
+from zkprov.operations.adopt.repair.run import RepairRun
 from zkprov.operations.adopt.traits import ADOPT, CONVERT, REPAIR, REVERT
 from zkprov.operations.backup.steps import back_up
 from zkprov.operations.heal import runner as heal

@@ -20,7 +20,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.documents import GateRow, StatusDocument
 from zkprov.reports.run.document import Ending
-from zkprov.reports.run.events import RESUMED, RunReader, seconds_between
+from zkprov.reports.run.reader import RESUMED, RunReader, seconds_between
 from zkprov.reports.words import commented, next_lines
 
 CHANGES_PENDING = 10

@@ -94,7 +94,7 @@ def up(args: LabUpArguments) -> None:
     To rehearse a change on a busy ensemble, add --znodes and --load. The heap and the time limits of all servers then
     suit the data. `zkprov lab load` reports lost writes and the longest write pause.
     """
-    from zkprov.lab.asked import open_or_create
+    from zkprov.lab.open_or_create import open_or_create
     from zkprov.live.line import working
 
     data = lab_busy.data_of(args.znodes, args.znode_bytes)

@@ -127,10 +127,10 @@ def _plan(
 ) -> Recovery | Refusal:
     from zkprov.live.line import working
     from zkprov.model.repair.recovery import Recovery
+    from zkprov.operations.restore.arguments import OTHER_HISTORY, RestoreRequest
     from zkprov.operations.restore.plan import why_name_needed
     from zkprov.operations.restore.request import request_restore
     from zkprov.operations.restore.source import read_backup
-    from zkprov.operations.restore.wish import OTHER_HISTORY, RestoreRequest
 
     source = args.source
     with working("checking the backup"):

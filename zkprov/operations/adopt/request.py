@@ -15,12 +15,12 @@ from zkprov.inventory.super_user import super_settings
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.host.layout import Layout
 from zkprov.model.release.release import Release
-from zkprov.operations.adopt.conversion_request import request_conversion
+from zkprov.operations.adopt.conversion.request import request_conversion
 from zkprov.operations.adopt.findings import find_gaps, member_disks, members_behind
 from zkprov.operations.adopt.layout_plan import member_hosts, repairs_mixed_releases
 from zkprov.operations.adopt.layout_request import read_layouts
 from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt
-from zkprov.operations.adopt.repair_request import request_repair
+from zkprov.operations.adopt.repair.request import request_repair
 from zkprov.operations.adopt.revert_plan import RevertRequest, plan_revert
 from zkprov.operations.remove_node.request import live_members
 from zkprov.operations.restart.releases import accept_running

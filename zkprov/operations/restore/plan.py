@@ -30,6 +30,7 @@ from zkprov.model.survey.facts import Identity, Survey
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.recover.plan import first_server_under_proof, proof_text, refuse_second_leader
+from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.seats import (
     Seat,
     former_seats,
@@ -45,7 +46,6 @@ from zkprov.operations.restore.seats import (
     why_other_ensemble_on_host,
     why_wrong_files,
 )
-from zkprov.operations.restore.wish import RestoreRequest
 from zkprov.plan.plan import Refusal
 from zkprov.plan.server_lines import lost_address_notes
 from zkprov.proof import prove

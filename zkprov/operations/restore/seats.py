@@ -26,7 +26,7 @@ from zkprov.operations.recover.confirmations import (
     match_confirmations,
 )
 from zkprov.operations.recover.plan import newest_on
-from zkprov.operations.restore.wish import RestoreRequest
+from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.plan.plan import Refusal
 
 REACH_CLIENT_PORT = manual_step("let zkprov reach its client port; if the server hangs, stop it")

@@ -24,7 +24,7 @@ from zkprov.reports.run.document import (
     Tone,
     milliseconds,
 )
-from zkprov.reports.run.events import RunReader
+from zkprov.reports.run.reader import RunReader
 from zkprov.reports.run.reboots import reboots_of
 
 TONES = {State.DONE: Tone.GOOD, State.UNDONE: Tone.WARNING, State.ABORTED: Tone.WARNING, State.STOPPED: Tone.BAD}

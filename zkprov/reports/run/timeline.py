@@ -12,7 +12,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from zkprov.reports.run.document import Ending, Moment, Pause, RunReport, StepRow, Try, milliseconds
-from zkprov.reports.run.events import timestamp_of
+from zkprov.reports.run.reader import timestamp_of
 from zkprov.reports.run.reboots import reboots_text
 from zkprov.reports.run.time_axis import Axis
 from zkprov.reports.words import step_label

@@ -78,7 +78,7 @@ def test_other_exceptions_of_finalizers_are_hidden() -> None:
 )
 def test_an_interrupted_lab_command_says_what_is_left(tmp_path, words, said):
     code = (
-        "import os, signal, sys, time, zkprov.cli as cli, zkprov.cli.lab.demo as demo, zkprov.lab.asked as asked\n"
+        "import os, signal, sys, time, zkprov.cli as cli, zkprov.cli.lab.demo as demo, zkprov.lab.open_or_create as asked\n"
         "def stopped(*_, **__): os.kill(os.getpid(), signal.SIGINT); time.sleep(60)\n"
         "demo._tour = asked.make_or_open = stopped\n"
         f"sys.argv = {['zkprov', *words.split()]}\n"

@@ -10,7 +10,7 @@ from zkprov.engine.journal.event_kinds import RunBegun
 from zkprov.engine.journal.events import Event, Events
 from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.engine.journal.store import Journal, NotRecorded
-from zkprov.reports.run.events import RunReader
+from zkprov.reports.run.reader import RunReader
 
 
 class ManualClock:

@@ -13,8 +13,8 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.host.start_facts import ServerJar, StartFacts
 from zkprov.model.inventory.hosts import STOPPED
 from zkprov.model.survey.facts import Fact
-from zkprov.operations.adopt.repair_findings import Damage, lacks_config, to_stop_first
-from zkprov.operations.adopt.repair_plan import RepairRequest, plan_repair
+from zkprov.operations.adopt.repair.findings import Damage, lacks_config, to_stop_first
+from zkprov.operations.adopt.repair.plan import RepairRequest, plan_repair
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.start_checks import judge_planned, planned_starts, with_start_checks
 from zkprov.plan.step import StepKind

@@ -20,8 +20,8 @@ from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.recover.confirmations import Attested
 from zkprov.operations.recover.plan import joins_of
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
+from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.plan import plan_restore
-from zkprov.operations.restore.wish import RestoreRequest
 from zkprov.plan.plan import Refusal
 
 NAME = "20260301T000000Z-4f1c2a"

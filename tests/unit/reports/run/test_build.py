@@ -19,7 +19,7 @@ from zkprov.plan.run_state import State
 from zkprov.reports.documents import as_json
 from zkprov.reports.run.build import run_report
 from zkprov.reports.run.document import Ending, RunReport, Tone
-from zkprov.reports.run.events import timestamp_of
+from zkprov.reports.run.reader import timestamp_of
 from zkprov.reports.run.text import markdown
 from zkprov.reports.run.time_axis import Axis
 from zkprov.reports.run.timeline import timeline

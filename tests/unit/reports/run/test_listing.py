@@ -15,7 +15,7 @@ from click.testing import CliRunner
 from tests.support.plans import plan
 from tests.support.runs import RunStory
 from zkprov.cli import zkprov
-from zkprov.cli.change.runs import _print_json
+from zkprov.cli.inspect.history import _print_json
 from zkprov.engine.journal.events import Event, rfc3339
 from zkprov.engine.journal.process_lock import ProcessLock
 from zkprov.engine.journal.store import Journal

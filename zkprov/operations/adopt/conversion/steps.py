@@ -29,8 +29,8 @@ from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.adopt.conversion_plan import MYID
-from zkprov.operations.adopt.conversion_request import request_conversion
+from zkprov.operations.adopt.conversion.plan import MYID
+from zkprov.operations.adopt.conversion.request import request_conversion
 from zkprov.operations.adopt.steps import settings_of
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.start_checks import check_start

@@ -10,7 +10,7 @@ from zkprov.inventory.super_user import super_settings
 from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.survey.facts import ServerFacts, Survey
-from zkprov.operations.adopt.conversion_plan import ConversionRequest, plan_conversion
+from zkprov.operations.adopt.conversion.plan import ConversionRequest, plan_conversion
 from zkprov.operations.adopt.layout_request import read_layout
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance

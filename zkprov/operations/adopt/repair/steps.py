@@ -40,8 +40,8 @@ from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, manual_st
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.obstacles import COMMAND
-from zkprov.operations.adopt.repair_findings import has_dynamic_leader, lacks_config, smallest_quorum
-from zkprov.operations.adopt.repair_request import newest_history, super_digest
+from zkprov.operations.adopt.repair.findings import has_dynamic_leader, lacks_config, smallest_quorum
+from zkprov.operations.adopt.repair.request import newest_history, super_digest
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.start_checks import PlannedStart

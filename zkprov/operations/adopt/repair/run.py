@@ -23,8 +23,8 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, suggestion_lines
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.obstacles import COMMAND
-from zkprov.operations.adopt.repair_request import request_repair
-from zkprov.operations.adopt.repair_steps import RepairSteps
+from zkprov.operations.adopt.repair.request import request_repair
+from zkprov.operations.adopt.repair.steps import RepairSteps
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.run_state import State

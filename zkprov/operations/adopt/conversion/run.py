@@ -19,7 +19,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, manual_step, suggestion_lines
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.adopt.conversion_steps import ConversionSteps, serves_as_member
+from zkprov.operations.adopt.conversion.steps import ConversionSteps, serves_as_member
 from zkprov.operations.adopt.obstacles import COMMAND
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State

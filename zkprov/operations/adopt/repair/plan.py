@@ -41,7 +41,7 @@ from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.host_texts import group_by_text
 from zkprov.operations.adopt.obstacles import COMMAND, ONCE_FIXED, refuse_other_manager
 from zkprov.operations.adopt.plan import numbered
-from zkprov.operations.adopt.repair_findings import (
+from zkprov.operations.adopt.repair.findings import (
     Damage,
     Rights,
     find_damage,

@@ -17,7 +17,7 @@ from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost
 from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts, Srvr, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
-from zkprov.operations.adopt.conversion_plan import ConversionRequest, plan_conversion
+from zkprov.operations.adopt.conversion.plan import ConversionRequest, plan_conversion
 from zkprov.operations.registry import HANDLERS
 from zkprov.plan.bounds import out_of_bounds
 from zkprov.plan.plan import Options, Plan, Refusal

@@ -23,8 +23,8 @@ from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import ServerFacts, Survey
-from zkprov.operations.adopt.repair_findings import Digest, Rights, may_have_stranded_writes, right_config
-from zkprov.operations.adopt.repair_plan import RepairRequest, plan_repair
+from zkprov.operations.adopt.repair.findings import Digest, Rights, may_have_stranded_writes, right_config
+from zkprov.operations.adopt.repair.plan import RepairRequest, plan_repair
 from zkprov.operations.restart.start_rule import Extent
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance

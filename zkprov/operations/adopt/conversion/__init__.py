@@ -1,0 +1,1 @@
+"""Converts a standalone server into an ensemble of one."""

@@ -1,0 +1,1 @@
+"""Repairs an adopted ensemble after another program has written zoo.cfg."""

@@ -264,7 +264,7 @@ def upgraded(made: FakeSurvey, words: list[str], kind: type[SwitchRequest] = Upg
         tuple(s.name for s in topology.members),
         no_right=given.get("right", "").replace("_", " "),
         target=Release.parse(words[0]),
-        written_files={h.name: tuple(given.get("laid", "3.8.6,3.9.5").split(",")) for h in known},
+        installed={h.name: tuple(given.get("laid", "3.8.6,3.9.5").split(",")) for h in known},
     )
     health = check_health(topology.survey, Purpose.CHANGE, releases=told)
     if isinstance(request, DowngradeRequest):

@@ -136,7 +136,7 @@ def test_a_spare_is_empty_and_starts_only_after_its_installation(world: World) -
     assert (there.current, there.unit.path) == (entry.release, unit_path(entry))
     host.new_server.configure_and_start({"zoo.cfg": "dynamicConfigFile=/missing\n"}, FenceHolder(RUN))
     assert not host.service.is_active()
-    assert "/missing" in machines.first_failure(entry, 10).messages
+    assert "/missing" in machines.first_failure(entry, 10).said
 
 
 def test_a_switched_release_runs_after_the_next_start(world: World) -> None:

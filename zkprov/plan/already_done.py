@@ -69,7 +69,7 @@ def find_final_state(plan: Plan, health: Health, ran: str = "") -> FinalState | 
         danger=failed_safety_gate(health),
         weak=tuple(_weaknesses(plan, health, live)),
         lacks=tuple(_missing_records(plan, health.topology.survey, ledger, ran)),
-        messages=tuple(_describe_result(plan, health, ledger)),
+        results=tuple(_describe_result(plan, health, ledger)),
     )
 
 

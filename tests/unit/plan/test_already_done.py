@@ -132,7 +132,7 @@ def test_a_joiner_that_does_not_serve_does_not_count_as_done() -> None:
 
 def test_another_member_that_is_down_is_reported_and_the_plan_is_done() -> None:
     found = told(adding(), added().down(2, disk=True))
-    assert found.done and "degraded" in found.messages[0]
+    assert found.done and "degraded" in found.results[0]
 
 
 def test_a_plan_is_not_done_while_the_ensemble_is_unsafe() -> None:
@@ -161,7 +161,7 @@ def test_the_ensemble_is_recognized_by_its_history_or_by_the_run() -> None:
 
 def test_a_plan_whose_leaver_is_removed_and_retired_is_done() -> None:
     found = told(removing(), removed())
-    assert found.done and found.messages == ("zk2 was removed (set aside)",)
+    assert found.done and found.results == ("zk2 was removed (set aside)",)
     assert told(removing(), removed(retired=(gone(LEFT_BEHIND),))).done
     assert told(removing(), removed(retired=(gone(reason="run 77 by her"),))).done
 

@@ -73,7 +73,7 @@ def awaited_vote(topology: Topology, before: Members, after: Members, second: st
     proof = _prove_with(topology, second, ObservedConfig(wanted, f"{second}: the configuration of {voter.name}"))
     if not proof.safe:
         return f"cannot prove that only one quorum is possible with {after} on {second}: {proof.verdict} (R1)"
-    return AwaitedVote(voter.name, second, wanted=wanted, path=file.source, written_files=file.members.same_list(after))
+    return AwaitedVote(voter.name, second, wanted=wanted, path=file.source, is_written=file.members.same_list(after))
 
 
 def _prove_with(topology: Topology, name: str, config: ObservedConfig) -> prove.Proof:

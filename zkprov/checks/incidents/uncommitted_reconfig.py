@@ -122,7 +122,7 @@ def pending_reconfig(topology: Topology, name: str) -> PendingReconfig | None:
         before=before,
         after=after,
         acknowledging=acknowledging,
-        take_survey=looking,
+        looking=looking,
         missing=before.voters - running,
         promoted={server_id: facts.name for server_id, facts in promoted.items() if facts.serving},
         evidence=tuple(evidence),

@@ -113,7 +113,7 @@ def already_applied(ensemble: Ensemble, plan: Plan, survey: Survey, last_run: Ru
         state=State.DONE,
         exit_code=ExitCode.DONE,
         headline=f"nothing to do: plan {plan.id} has already been applied",
-        evidence=final.messages,
+        evidence=final.results,
         stands=f"members {plan.final}",
     )
 

@@ -43,11 +43,11 @@ def start_second_voter(run: PlanRun, step: Step, survey: Survey) -> Survey:
     host.fence.take(run.holder)
     run.events.step = step.number
     repair = f"start {vote.second}"
-    if not vote.written_files:
+    if not vote.is_written:
         repair = f"give {vote.second} its configuration {vote.wanted}, then {repair}"
     run.events.emit(Fixing(what=f"{vote.first} waits for a second voter: {repair}"))
     host.service.stop(STOP_S)
-    if not vote.written_files:
+    if not vote.is_written:
         host.files.rewrite_dynamic_file(vote.path, vote.text, run.holder)
     host.service.start()
 

@@ -178,6 +178,6 @@ def _state_of(leader: ServerFacts, pending: PendingReconfig) -> _LeaderState | N
         epoch=epoch_of(leader),
         zxid=leader.srvr.value.zxid,
         acknowledging=pending.acknowledging,
-        looking=pending.take_survey,
+        looking=pending.looking,
         missing=pending.missing,
     )

@@ -171,7 +171,7 @@ def _stop_children(children: Collection[ChildZkprov], kill_deadline: Deadline | 
 
 
 def _plan_result(name: str, child: ChildZkprov, file: Path) -> Planned:
-    output = child.messages()
+    output = child.read_document()
     code = child.code or ExitCode.DONE
     if output.refusal is not None or code != ExitCode.DONE:
         headline, next_lines = _why_failed(child)
@@ -192,7 +192,7 @@ def _result_without_run(planned: Planned) -> EnsembleResult:
 
 
 def _result_of(name: str, child: ChildZkprov) -> EnsembleResult:
-    output = child.messages()
+    output = child.read_document()
     code = child.code or ExitCode.DONE
     took_s = round(child.took_s, 1)
     if child.killed_by:
@@ -220,7 +220,7 @@ def _result_of(name: str, child: ChildZkprov) -> EnsembleResult:
 
 def _why_failed(child: ChildZkprov) -> tuple[str, tuple[str, ...]]:
     """The headline and the suggestions of its refusal, or else of its error message."""
-    refusal = child.messages().refusal
+    refusal = child.read_document().refusal
     if refusal is None:
         return child.read_error()
     return str(refusal), tuple(command or purpose for command, purpose in refusal.next)

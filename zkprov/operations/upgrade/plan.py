@@ -125,7 +125,7 @@ def _available_releases(inventory: Inventory, request: SwitchRequest) -> frozens
     """The releases that every host has, or can get from the inventory."""
     per_host = []
     for name in request.names:
-        releases = set(request.written_files.get(name, ()))
+        releases = set(request.installed.get(name, ()))
         if (host := inventory.host(name)) is not None:
             releases.update(host.releases)
         per_host.append(releases)

@@ -64,7 +64,7 @@ def _prepare_switch(
         no_right=missing.to_reconfigure,
         unrecorded=missing.to_write_ledger,
         target=wanted,
-        written_files=installed.by_host,
+        installed=installed.by_host,
         unswitchable=installed.unswitchable,
     )
     return request, health

@@ -39,7 +39,7 @@ def test_the_second_is_to_get_the_list_that_the_first_waits_with(first: Disk) ->
 def test_once_it_is_laid_only_the_start_is_missing() -> None:
     mine = msgspec.structs.replace(disk_of(2, BEFORE, active=False), acting=ConfigOnDisk(AFTER, PATH))
     found = told(scene(second=mine))
-    assert isinstance(found, AwaitedVote) and found.written_files
+    assert isinstance(found, AwaitedVote) and found.is_written
 
 
 OTHER = members((1, 2, 3), version=0x100000019)

@@ -39,7 +39,7 @@ STUCK = waiting(1, 2, 3).looking(1)
 def test_if_a_voter_looks_for_a_leader_the_promoted_server_is_to_be_restarted() -> None:
     found = pending(STUCK)
     assert found is not None and (found.to_restart, found.promoted) == ("zk4", {4: "zk4"})
-    assert (found.acknowledging, found.take_survey, found.missing) == ({2, 3}, {1}, frozenset())
+    assert (found.acknowledging, found.looking, found.missing) == ({2, 3}, {1}, frozenset())
     assert str(found) == (
         f"config {AFTER.version_hex} {{1,2,3,4}} waits to be committed, acknowledged only by zk2, zk3, which is no quorum of it; "
         "still looking for a leader: zk1"
@@ -95,7 +95,7 @@ def test_without_a_promotion_no_server_is_restarted() -> None:
 def test_a_voter_that_returns_without_the_new_configuration_gets_it_from_the_leader() -> None:
     made = waiting(2, 3, before=LEAVES, after=members((1, 2, 3, 4, 5), version=VERSION + 9)).looking(1).down(4)
     found = pending(made)
-    assert found is not None and not found.to_restart and found.missing == {4} and not found.take_survey
+    assert found is not None and not found.to_restart and found.missing == {4} and not found.looking
 
 
 NOTHING = {

@@ -217,5 +217,5 @@ def test_the_error_message_of_a_process_is_read(program, tmp_path: Path) -> None
     until = time.monotonic() + patient(20)
     while child.code is None and time.monotonic() < until:
         time.sleep(0.02)
-    assert child.code == 2 and child.messages() == ChangeOutput() and child.events() == []
+    assert child.code == 2 and child.read_document() == ChangeOutput() and child.events() == []
     assert child.read_error() == ("i.yml: 2 things are wrong:; one; two", ("correct them", "then: zkprov status"))

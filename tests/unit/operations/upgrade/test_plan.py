@@ -50,7 +50,7 @@ def upgrade(
         Options(settle_s=0.0, **options),
         tuple(f.name for f in topology.members),
         target=Release.parse(target),
-        written_files={
+        installed={
             f"zk{i}": (*ALL, "3.9.4", "3.9.6", "3.9.98", "3.9.99", "3.10.0", "3.5.8", "3.9.2", "3.9.3")
             for i in range(1, 21)
         },

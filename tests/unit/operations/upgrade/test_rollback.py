@@ -29,7 +29,7 @@ def downgrade(made: FakeSurvey, target: str) -> Plan | Refusal | None:
     names = tuple(f.name for f in topology.members)
     laid = {f"zk{i}": (*ALL, "3.9.1") for i in range(1, 21)}
     options = Options(settle_s=0.0, reason="why")
-    request = DowngradeRequest(PROVENANCE, options, names, target=Release.parse(target), written_files=laid)
+    request = DowngradeRequest(PROVENANCE, options, names, target=Release.parse(target), installed=laid)
     return plan_release_change(check_health(topology.survey, Purpose.CHANGE, releases=told), inventory(20), request)
 
 

@@ -8,9 +8,10 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.support.surveys import FakeSurvey, Outcome, disk_of, ensemble, members, serving
+from tests.support.surveys import FakeSurvey, disk_of, ensemble, members, serving
 from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote, is_second_vote
 from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
+from zkprov.model.survey.facts import FactOutcome
 
 BEFORE = members((1,), version=0x100000000)
 AFTER = members((1, 2), version=0x100000019)
@@ -20,7 +21,7 @@ PATH = "/etc/zookeeper/zoo.cfg.dynamic.100000000"
 def scene(first: Disk | None = None, second: Disk | None = None) -> FakeSurvey:
     """1 has the new list as `.next` and looks for a quorum; 2 is down, with the list that it followed under."""
     made = ensemble(BEFORE, 1).also(serving(2, BEFORE, 1)).looking(1).down(2, disk=True)
-    made = made.having(1, disk=first or disk_of(1, BEFORE, AFTER), config=Outcome.NOT_SERVING)
+    made = made.having(1, disk=first or disk_of(1, BEFORE, AFTER), config=FactOutcome.NOT_SERVING)
     return made.having(2, disk=second or disk_of(2, BEFORE, active=False))
 
 
@@ -47,7 +48,7 @@ CASES = {
     "1 serves": (ensemble(BEFORE, 1).also(serving(2, BEFORE, 1)), "zk1 serves"),
     "1 is stopped": (scene().down(1, disk=True), "zk1: the server is down; start it, because it has the data"),
     "1 was wiped": (scene(disk_of(1, BEFORE, AFTER, has_data=False)), "zk1: its disk is empty"),
-    "1 cannot be read": (scene().having(1, disk=Outcome.DENIED), "zk1: its configuration could not be read (disk: access denied)"),
+    "1 cannot be read": (scene().having(1, disk=FactOutcome.DENIED), "zk1: its configuration could not be read (disk: access denied)"),
     "1 heard nothing": (scene(disk_of(1, BEFORE)), "zk1 does not wait for a second voter: its configuration is {1}"),
     "1 heeds no .next": (
         scene(disk_of(1, BEFORE, AFTER, settings={"reconfigEnabled": "false"})),
@@ -59,7 +60,7 @@ CASES = {
         scene(disk_of(1, BEFORE, AFTER.at_version(0x0FFFFFFFF))),
         "zk1 does not wait for a second voter: its configuration is {1}",
     ),
-    "2 cannot be read": (scene().having(2, disk=Outcome.TIMEOUT), "zk2: its configuration could not be read (disk: no answer in time)"),
+    "2 cannot be read": (scene().having(2, disk=FactOutcome.TIMEOUT), "zk2: its configuration could not be read (disk: no answer in time)"),
     "2 was wiped": (scene(second=disk_of(2, BEFORE, has_data=False)), "zk2: its disk is empty"),
     "2 is 3": (scene(second=disk_of(3, BEFORE)), "zk2: its id is 3, but the new voter has id 2"),
     "2 has another list": (scene(second=disk_of(2, OTHER)), "zk2: its configuration is {1,2,3}, neither {1} nor {1,2}"),

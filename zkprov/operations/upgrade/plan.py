@@ -196,7 +196,7 @@ def unreadable_features(health: Health, target: Release) -> Iterator[tuple[str, 
         return
     for facts in health.topology.members:
         method = facts.disk.value.settings.get(COMPRESSION, "") if facts.disk.value else ""
-        if method.strip().lower() not in manual_step("none"):
+        if method.strip().lower() not in ("", "none"):
             what = f"{facts.name}: its snapshots are compressed ({COMPRESSION}={method}), which needs 3.6"
             yield what, UNCOMPRESSED
 

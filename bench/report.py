@@ -18,7 +18,7 @@ from pathlib import Path
 from tests.support.plans import plan
 from tests.support.runs import RunStory
 from zkprov.engine.journal.store import Journal
-from zkprov.plan.plan import ROLLING
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step, StepKind
 
@@ -34,7 +34,7 @@ def told(count: int) -> RunStory:
     three = plan().base
     members = max(1, count // PER_STEP)
     steps = tuple(Step(n, StepKind.RESTART, n, f"zk{n}", three, three, 1) for n in range(1, members + 1))
-    made = RunStory(of=plan(kind=ROLLING, steps=steps, joiners=())).begin()
+    made = RunStory(of=plan(kind=PlanKind.RESTART.value, steps=steps, joiners=())).begin()
     for number in range(1, members + 1):
         if number in (members // 3, members // 2):
             made.resume(number, after_s=3600)

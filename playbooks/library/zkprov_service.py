@@ -1,5 +1,5 @@
 #!/usr/bin/python
-# ruff: noqa: PTH110, PTH113
+# ruff: noqa: PTH113
 """Starts, stops or retires the server: its systemd unit, or any process that runs on its zoo.cfg.
 
 The function for each state returns whether anything has changed, or would change with `check`.

@@ -16,7 +16,7 @@ from tests.simulation.world.build import add_spare, config_of, healthy, inventor
 from tests.simulation.world.world import World
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ledger.store import LOCK, Ledger
+from zkprov.ensemble.ledger.store import LOCK, FirstEntries, Ledger
 from zkprov.ensemble.servers import SESSION_S
 from zkprov.ensemble.surveys.compare_trees import compare
 from zkprov.ensemble.write import reconfig
@@ -49,11 +49,13 @@ class Operator:
 
     def found_ledger(self) -> str:
         live = self.ledger.live()
-        return self.ledger.ensure(live, live.voters, {}, 900.0, confirmed=live.voters)
+        return self.ledger.ensure_created(FirstEntries(live, live.voters, {}, 900.0, confirmed=live.voters))
 
     def add_observer(self) -> reconfig.ReconfigReply:
         (joiner,) = config_of([add_spare(self.world, 4)]).servers
-        return reconfig.join(self.client, joiner.with_role(Role.OBSERVER), self.ledger.live(), clock=self.process.clock)
+        return reconfig.Reconfigurer(self.client, clock=self.process.clock).join(
+            joiner.with_role(Role.OBSERVER), self.ledger.live()
+        )
 
     def crash_at(self, point: str, name: str) -> None:
         machine = self.world.machines[name]
@@ -101,11 +103,14 @@ def test_a_failed_transaction_changes_nothing(world: World) -> None:
 def test_a_reconfig_is_applied_only_from_the_present_version(world: World) -> None:
     operator = Operator(world, "zk1")
     before = operator.ledger.live()
-    assert reconfig.why_no_reconfig(operator.client, before.servers[0], operator.process.clock) == ""
+    assert reconfig.Reconfigurer(operator.client, clock=operator.process.clock).find_blocker(before.servers[0]) is None
     assert operator.add_observer().answer is reconfig.Answer.APPLIED
     assert operator.process.points[-2:] == ["before reconfig", "after reconfig"]
     assert operator.ledger.live().observers == {4}
-    assert reconfig.leave(operator.client, 2, before, clock=operator.process.clock).answer is reconfig.Answer.REFUSED
+    assert (
+        reconfig.Reconfigurer(operator.client, clock=operator.process.clock).leave(2, before).answer
+        is reconfig.Answer.REFUSED
+    )
 
 
 @pytest.mark.parametrize(("fault", "observers"), [(faults.lose_answer, {4}), (faults.lose_request, set())])

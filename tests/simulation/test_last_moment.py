@@ -16,7 +16,7 @@ from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.engine.run.gates import GateFailed
 from zkprov.operations.add_node import steps as add_steps
-from zkprov.operations.restart.handover import hand_over
+from zkprov.operations.restart.handover import hand_over_and_stop
 from zkprov.plan.plan import Options
 
 INTENTION = "write /zkprov/run #9"
@@ -101,7 +101,7 @@ def test_only_a_lab_needs_no_digests_for_a_short_newcomer_period():
 def test_without_a_ledger_no_server_is_promoted():
     with pytest.raises(GateFailed) as failed:
         check_promotion(healthy(3, observers=(4,), identity=OTHERS), SEASON_S)
-    assert (failed.value.gate.gate, failed.value.gate.verdict) == ("R2 newcomers", Verdict.UNKNOWN)
+    assert (failed.value.gate.name, failed.value.gate.verdict) == ("R2 newcomers", Verdict.UNKNOWN)
 
 
 def test_after_a_lost_answer_a_fresh_survey_is_enough_to_stop_the_leader():
@@ -142,8 +142,7 @@ def hand_over_with(parts: Parts, *, ready_s: float = 0.0, has_stopped: bool = Fa
     if dead:
         parts.world.stop(parts.scene[dead])
     faults.lose_request(parts.world)
-    live = health.topology.live
-    hand_over(run, host, run.plan.steps[0], live, live.get(3), health)
+    hand_over_and_stop(run, host, run.plan.steps[0], health)
 
 
 def test_a_leader_whose_host_is_ready_late_hands_over_after_another_survey():

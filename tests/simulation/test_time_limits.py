@@ -162,7 +162,7 @@ def test_an_unanswered_check_of_rights_is_reported_instead_of_raised():
     parts = Parts()
     client = parts.client
     parts.scene.play("crash zk1, zk2, zk3")
-    assert reconfig.why_no_right(client) == "cannot check the right to reconfig: KazooTimeoutError"
+    assert str(reconfig.find_acl_blocker(client)) == "cannot check the right to reconfig: KazooTimeoutError"
 
 
 # -- the clients of a stopped server

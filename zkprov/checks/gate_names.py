@@ -30,7 +30,7 @@ class Gate(StrEnum):
     SAME_CONFIG = "same config"
     SAME_HISTORY = "same history"
     SASL = "sasl"
-    SASL_PASSWORDS = "sasl passwords"  # noqa: S105 - the name of a gate
+    SASL_PASSWORDS = "sasl passwords"
     SPARE = "spare"
     SYNCED = "synced"
     TREES = "trees"

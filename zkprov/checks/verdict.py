@@ -15,12 +15,10 @@ from zkprov.checks.gate_names import Gate
 from zkprov.model.errors import Remedy
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import (
-    NARROW_GAP,
-    WIDE_GAP,
     Suggestion,
     Suggestions,
     manual_step,
-    parse_suggestion,
+    parse_keeping_gaps,
     remedy_text,
 )
 
@@ -32,15 +30,6 @@ REPEAT = Suggestion("zkprov check", "repeat it in a few seconds")
 """What to do if the next survey may decide."""
 COMPARE_SIDES = Suggestion("zkprov heal --plan", "compare the sides; do not restart any server")
 OPEN_SRVR = manual_step("enable the AdminServer, or add srvr to 4lw.commands.whitelist")
-
-
-class NarrowSuggestion(Suggestion):
-    """A suggestion that documents have with two blanks between command and purpose, where others have four."""
-
-    __slots__ = ()
-
-    def line(self, gap: str = WIDE_GAP) -> str:
-        return super().line(NARROW_GAP)
 
 
 class Verdict(StrEnum):
@@ -86,7 +75,7 @@ class GateResult(msgspec.Struct, frozen=True):
     `rule`: the safety rule for which a step of a run asks this gate, if the result is to name it
     """
 
-    gate: Gate | str  # TRANSITION: use Gate
+    gate: Gate
     verdict: Verdict
     summary: str
     evidence: tuple[Evidence, ...] = ()
@@ -96,15 +85,11 @@ class GateResult(msgspec.Struct, frozen=True):
     next: Suggestions = ()
     warnings: tuple[Evidence, ...] = ()
     rule: Rule = Rule.NONE
-    remedy: str = ""  # TRANSITION: pass `next`. This field becomes a property: `remedy_text(self.next)`
 
-    def __post_init__(self) -> None:
-        # TRANSITION: keeps the field `remedy` and `next` the same
-        text = remedy_text(self.next)
-        if self.remedy and self.remedy != text:
-            msgspec.structs.force_setattr(self, "next", as_suggestions(self.remedy))
-        else:
-            msgspec.structs.force_setattr(self, "remedy", text)
+    @property
+    def remedy(self) -> str:
+        """`next` as text, with a line for each suggestion."""
+        return remedy_text(self.next)
 
     @property
     def name(self) -> str:
@@ -116,7 +101,7 @@ class GateResult(msgspec.Struct, frozen=True):
 
     def with_next(self, remedy: Remedy) -> GateResult:
         """The same result with other suggestions."""
-        return msgspec.structs.replace(self, next=as_suggestions(remedy), remedy="")  # TRANSITION: omit `remedy`
+        return msgspec.structs.replace(self, next=as_suggestions(remedy))
 
     @property
     def stops(self) -> bool:
@@ -185,16 +170,10 @@ def unknown_gate(
 
 def as_suggestions(remedy: Remedy) -> Suggestions:
     if isinstance(remedy, str):
-        return tuple(map(_parse_with_gap, remedy.splitlines()))
+        return parse_keeping_gaps(remedy)
     if isinstance(remedy, Suggestion):
         return (remedy,)
     return tuple(remedy)
-
-
-def _parse_with_gap(line: str) -> Suggestion:
-    """The suggestion in a line of text, which it gives back with the same gap."""
-    suggestion = parse_suggestion(line)
-    return suggestion if suggestion.line() == line else NarrowSuggestion(*suggestion)
 
 
 def first_danger(results: Iterable[GateResult]) -> GateResult | None:

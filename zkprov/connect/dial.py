@@ -35,7 +35,6 @@ Address = tuple[str, int]
 """An IP address and a port."""
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
-MAX_ANSWER = answer_size.MAX_ANSWER  # TRANSITION: use answer_size.MAX_ANSWER
 MAX_THREADS = 64
 MAX_DISKS = 32
 NO_TLS = "the port does not use TLS"

@@ -7,15 +7,14 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.cluster.topology import how_to_bring_back
+from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.health import check_health
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.suggestions import NarrowSuggestion, SuggestionsOrLines, from_lines
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import CONTROL
-from zkprov.model.suggestion import NARROW_GAP, manual_step, suggestion_lines
+from zkprov.model.suggestion import NARROW_GAP, NarrowSuggestion, Suggestions, suggestion_lines
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
@@ -41,9 +40,9 @@ class ServerState(NamedTuple):
     """The state of the server that a run was changing."""
 
     text: str = ""
-    needs: SuggestionsOrLines = ()
+    needs: Suggestions = ()
     """Commands for a member that is not as it was before the run. With any, `abort` ends with exit code 4."""
-    more: SuggestionsOrLines = ()
+    more: Suggestions = ()
     """Other commands."""
 
 
@@ -57,11 +56,11 @@ def aborted_result(run: ActiveRun, abort: Abort, state: ServerState) -> Result:
         now += f"; {state.text}"
     now += _fences_left(run, fenced, known)
 
-    commands = list(from_lines(state.needs))
+    commands = list(state.needs)
     if known:
         hosts = ", ".join(known)
         commands.append(NarrowSuggestion(f"make {hosts} reachable, then: zkprov abort", "cleans up there"))
-    commands += from_lines(state.more)
+    commands += state.more
     return Result(
         run=run.plan.id,
         state=State.ABORTED,
@@ -94,7 +93,7 @@ def with_missing_members(run: ActiveRun, result: Result) -> Result:
     # `start_members` has commands only for the servers whose client port is closed
     closed = [facts for facts in topology.members if facts.srvr.outcome is FactOutcome.REFUSED]
     if not suggestions or len(closed) < len(missing_ids):
-        suggestions = [manual_step(how_to_bring_back(topology, excused=topology.live.ids - missing_ids))]
+        suggestions = [suggest_bringing_back(topology, excused=topology.live.ids - missing_ids)]
     lines = suggestion_lines(suggestions, NARROW_GAP)
     return msgspec.structs.replace(result, next=(*lines, *result.next))
 

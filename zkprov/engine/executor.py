@@ -12,7 +12,7 @@ from typing import Any, Literal, NamedTuple
 
 import msgspec
 
-from zkprov.checks.cluster.overwritten import REPAIR
+from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.admission.write_access import WriteAccess
 from zkprov.engine.handler import Handler, UndoCause
@@ -23,7 +23,7 @@ from zkprov.engine.journal.store import Journal, NotRecorded
 from zkprov.engine.run.active_run import ActiveRun, RunContext, StepReport
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.signals import signal_error
-from zkprov.engine.run.suggestions import RunError, each_once, from_lines, suggestions_for, suggestions_then
+from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for, suggestions_then
 from zkprov.engine.run.texts import describe_stop, time_limit_evidence
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.steps.closing_events import emit_write_pauses
@@ -32,7 +32,7 @@ from zkprov.ensemble.servers import RunCanary
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, parse_suggestion, suggestion_lines
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, suggestion_lines
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import has_restarted_others, owning_step
@@ -42,7 +42,6 @@ from zkprov.plan.time_window import too_late
 from zkprov.system.clock import Clock
 
 UNKNOWN_STATE = "unknown: see zkprov status"
-REPAIR_ZOO_CFG = parse_suggestion(str(REPAIR))  # TRANSITION: make REPAIR a Suggestion, and use it
 
 
 def why_too_late(plan: Plan, number: int, until: float | None, clock: Clock, journal: Journal) -> str:
@@ -144,7 +143,7 @@ class Executor(ActiveRun):
             state=State.DONE,
             exit_code=ExitCode.DONE,
             headline=f"{headline}.",
-            next=suggestion_lines(from_lines(summary.next)),
+            next=suggestion_lines(summary.next),
             longest_pause_s=round(longest_pause_s, 3),
         )
 
@@ -316,10 +315,10 @@ class Executor(ActiveRun):
         self._try_record_stop(owning_step(self.plan, step).number)
 
         advice = failure.advice
-        alternatives = from_lines(self.handler.commands_without_dead(self, step))
+        alternatives = self.handler.commands_without_dead(self, step)
         if REPAIR_ZOO_CFG in advice:
             # `adopt` cannot repair zoo.cfg while this run is unfinished
-            advice = from_lines(self.handler.before_repair(self))
+            advice = self.handler.before_repair(self)
             alternatives = (ABORT, REPAIR_ZOO_CFG)
         if undone is not None:
             self.stands = ""
@@ -377,7 +376,7 @@ class Executor(ActiveRun):
         except ZkprovError:
             return _Remainder(UNKNOWN_STATE, commands=())
         as_before = ", as before" if live.same_list(self.plan.base) else ""
-        commands = from_lines(self.handler.left_to_do(self.plan, live))
+        commands = self.handler.left_to_do(self.plan, live)
         return _Remainder(f"members {live}{as_before}", commands)
 
     def _first_step_to_repeat(self, step: Step) -> Step:

@@ -14,13 +14,12 @@ from zkprov.engine.abort import Abort, ServerState, aborted_result
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.suggestions import SuggestionsOrLines
 from zkprov.engine.run.texts import server_name
 from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import ABORT, Suggestion
+from zkprov.model.suggestion import ABORT, Suggestion, Suggestions
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import plain_name
 from zkprov.plan.bounds import Bounds
@@ -72,7 +71,7 @@ class Summary(NamedTuple):
 
     text: str = ""
     """The end of the headline."""
-    next: SuggestionsOrLines = ()
+    next: Suggestions = ()
     """Commands for afterwards."""
 
 
@@ -93,7 +92,7 @@ class Handler:
         traits: Traits = DEFAULT_TRAITS,
         *,
         own_run: Callable[..., OwnRun] | None = None,
-        unfinished: Suggestion | str = "",  # TRANSITION: Suggestion | None
+        unfinished: Suggestion | None = None,
     ) -> None:
         """Keeps the arguments as attributes.
 
@@ -152,15 +151,15 @@ class Handler:
         """What remains of a failed step that was not undone, in words."""
         return run.stands
 
-    def left_to_do(self, plan: Plan, live: Members) -> SuggestionsOrLines:
+    def left_to_do(self, plan: Plan, live: Members) -> Suggestions:
         """The commands for what an undone run has not done."""
         return ()
 
-    def commands_without_dead(self, run: ActiveRun, step: Step) -> SuggestionsOrLines:
+    def commands_without_dead(self, run: ActiveRun, step: Step) -> Suggestions:
         """Commands that leave out a failed member, because `resume` would wait for it forever."""
         return ()
 
-    def before_repair(self, run: ActiveRun) -> SuggestionsOrLines:
+    def before_repair(self, run: ActiveRun) -> Suggestions:
         """The first advice if a gate finds an overwritten zoo.cfg. `adopt` cannot repair that while the run is unfinished."""
         return (ABORT,)
 

@@ -46,9 +46,9 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.ensemble.ledger.store import Ledger, RunDocument
 from zkprov.ensemble.surveys.moved_members import locate_moved_members, survey_at_present_ports
-from zkprov.ensemble.write import reconfig
 from zkprov.ensemble.write.endpoints import endpoints_of
-from zkprov.ensemble.write.reconfig_rights import rights_remedy
+from zkprov.ensemble.write.reconfig import Reconfigurer
+from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
 from zkprov.model.errors import BusyError, InterruptedRun, NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import RESUME, STATUS, Suggestion, suggestion_lines
@@ -171,11 +171,11 @@ class Runner:
         """Raises `NotHealthyError` if the plan needs a `reconfig`, and the ensemble would refuse one from this session."""
         if not plan.servers or not plan.reconfigures:
             return
-        if refused := reconfig.why_no_reconfig(access.client, plan.servers[0], self.clock):
+        if blocker := Reconfigurer(access.client, clock=self.clock).find_blocker(plan.servers[0]):
             raise NotHealthyError(
-                f"this ensemble cannot be changed from here: {refused}",
+                f"this ensemble cannot be changed from here: {blocker.why}",
                 place=plan.ensemble,
-                remedy=rights_remedy(refused, self.ensemble),
+                remedy=remedy_for_blocker(blocker, self.ensemble),
             )
 
     def _apply_with_lock(self, plan: Plan, access: WriteAccess) -> Result:

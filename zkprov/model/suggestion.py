@@ -24,6 +24,18 @@ class Suggestion(NamedTuple):
         return self.line()
 
 
+class NarrowSuggestion(Suggestion):
+    """A suggestion whose line has two blanks before the purpose, even among suggestions that have four.
+
+    Scripts read these lines in JSON documents, so each line keeps its gap.
+    """
+
+    __slots__ = ()
+
+    def line(self, gap: str = NARROW_GAP) -> str:
+        return super().line(NARROW_GAP)
+
+
 Suggestions = tuple[Suggestion, ...]
 
 
@@ -46,6 +58,15 @@ def parse_suggestion(line: str) -> Suggestion:
 def parse_suggestions(text: str) -> Suggestions:
     """One suggestion for each line."""
     return tuple(parse_suggestion(line) for line in text.splitlines())
+
+
+def parse_keeping_gaps(text: str) -> Suggestions:
+    """One suggestion for each line, which gives that line back with the same gap."""
+    suggestions = []
+    for line in text.splitlines():
+        suggestion = parse_suggestion(line)
+        suggestions.append(suggestion if suggestion.line() == line else NarrowSuggestion(*suggestion))
+    return tuple(suggestions)
 
 
 def remedy_text(suggestions: Iterable[Suggestion]) -> str:

@@ -21,13 +21,11 @@ from zkprov.model.errors import BadInput
 from zkprov.model.inventory.dependents import unsigned
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.facts import ClientSession, Digests, Fact, FactOutcome, LeaderView, Mode, Srvr, ZabState
-from zkprov.observe import http_response
 from zkprov.observe.four_letter_words import NOT_SERVING, excerpt, release_in
 from zkprov.observe.http_response import Headers, Response, read_response
 
 T = TypeVar("T")
 
-MAX_HEAD = http_response.MAX_HEAD  # TRANSITION: use http_response.MAX_HEAD
 TlsSource = Callable[[], ssl.SSLContext | None]
 """Makes the context for HTTPS; None if there is no authority to trust. Raises `BadInput`."""
 CLIENT_PORT = re.compile(r"(?:[^:]*|\[[^\]]*\]|(?:[0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}):([0-9]{1,5})")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from zkprov.engine.handler import Handler, StepHandler, nothing_to_undo, traits_in
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.steps.waits import season, settle
+from zkprov.model.suggestion import NarrowSuggestion
 from zkprov.operations.add_node import steps as add_node
 from zkprov.operations.add_node.traits import ADD
 from zkprov.operations.adopt import steps as adopt

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import StaleError
+from zkprov.model.suggestion import NarrowSuggestion
 from zkprov.plan.step import Step
 
 PLAN_AGAIN = NarrowSuggestion("zkprov abort", "then plan the change again")

@@ -32,17 +32,6 @@ REPAIRING_FORMAT = 5
 STARTING_FORMAT = 4
 REBOOTING_FORMAT = 2
 
-# TRANSITION: use PlanKind
-ROLLING = PlanKind.RESTART.value
-START = PlanKind.START.value
-RENEWAL = PlanKind.NEW_DISK.value
-REPAIR = PlanKind.REPAIR.value
-CONVERSION = PlanKind.CONVERT.value
-SET_ROLE = PlanKind.SET_ROLE.value
-SET_ADDRESS = PlanKind.SET_ADDRESS.value
-HEAL = PlanKind.HEAL.value
-SWITCHING = frozenset({PlanKind.UPGRADE, PlanKind.DOWNGRADE, PlanKind.REVERT})
-
 
 class Options(msgspec.Struct, frozen=True):
     """What the operator may set. Times are in seconds.
@@ -204,11 +193,6 @@ class Plan(msgspec.Struct, frozen=True):
         """Whether its joiner or leaver is a member before and after, which only gets a vote or gives it up."""
         acts = {step.kind for step in self.steps} - {StepKind.SETTLE}
         return acts in ({StepKind.PROMOTE}, {StepKind.DEMOTE})
-
-    @property
-    def rolls(self) -> bool:
-        # TRANSITION: use Traits.rolls
-        return self.kind in (PlanKind.RESTART, PlanKind.ADOPT, *SWITCHING)
 
     @property
     def servers(self) -> tuple[Server, ...]:

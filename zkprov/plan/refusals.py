@@ -13,20 +13,18 @@ from zkprov.checks.cluster.server_reports import client_of, expected_elsewhere
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.configuration import dynamic
-from zkprov.checks.gates.own_disk import how_to_correct_id, why_not_new, why_not_start
+from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_new, why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, parse_suggestion
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.names import listed
 from zkprov.plan.plan import Refusal
-
-Ways = tuple[tuple[str, str], ...]  # TRANSITION: use Suggestions
 
 AGAIN = "again, when this is fixed"
 AFTER_THAT = "again, after that"
@@ -159,11 +157,6 @@ def refuse_by_gate(gate: GateResult, command: str, starts: Suggestions = ()) -> 
     )
 
 
-def as_command(remedy: str) -> Suggestion:
-    # TRANSITION: use gate.next, or parse_suggestion
-    return parse_suggestion(remedy)
-
-
 def start_members(health: Health, ids: Set[int] | None = None) -> Suggestions:
     """How to start the members that are down, each as its disk requires. `ids`: consider only these members."""
     topology = health.topology
@@ -206,8 +199,8 @@ def _repair_before_start(health: Health, facts: ServerFacts, server: Server) -> 
         return (*_wait_for_newcomers(health, server), renew)
 
     disk = facts.disk.value
-    if correct_id := how_to_correct_id(facts.name, disk, server):
-        return (Suggestion(*correct_id),)
+    if correct_id := suggest_correcting_id(facts.name, disk, server):
+        return (correct_id,)
     if disk is not None and (why := why_not_start(disk, server)):
         return (manual_step(f"{facts.name} cannot be started: {why}"),)
     return ()

@@ -18,7 +18,6 @@ from zkprov.model.suggestion import (
     Suggestion,
     Suggestions,
     manual_step,
-    parse_suggestion,
 )
 from zkprov.model.survey.facts import Fact
 from zkprov.plan.kinds import PlanKind
@@ -158,8 +157,8 @@ def _unknown_notes(verdicts: Mapping[PlannedStart, StartVerdict]) -> Iterator[st
 
 def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Refusal:
     names = ", ".join(dict.fromkeys(start.host for start in failed))
-    remedies = dict.fromkeys(remedy for verdict in failed.values() for remedy in verdict.remedies)
-    suggestions = [parse_suggestion(remedy) for remedy in remedies]
+    distinct = dict.fromkeys(suggestion for verdict in failed.values() for suggestion in verdict.next)
+    suggestions = list(distinct)
 
     parts = {obstacle.part for verdict in failed.values() for obstacle in verdict.obstacles}
     only_release = parts == {StartPart.RELEASE}

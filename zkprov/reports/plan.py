@@ -10,13 +10,20 @@ from zkprov.checks.changes.data_size import DataSize, sync_s, write_s
 from zkprov.checks.dependents.kafka import grouped
 from zkprov.model.repair.split_brain import SideSeen
 from zkprov.model.text.durations import short_duration
-from zkprov.plan.plan import CONVERSION, RENEWAL, REPAIR, SET_ADDRESS, SET_ROLE, Plan
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 from zkprov.reports.heal import show_split
 from zkprov.reports.text import console, labelled, paragraph, table
 from zkprov.reports.words import counted, tolerated
 
-CHANGES = {RENEWAL: "new disk for", SET_ROLE: "change the role of", SET_ADDRESS: "change the address of"}
+ROLLING_KINDS = frozenset({PlanKind.RESTART, PlanKind.ADOPT, PlanKind.UPGRADE, PlanKind.DOWNGRADE, PlanKind.REVERT})
+"""The kinds with `Traits.rolls`. Reports cannot import the registry, so a test keeps the two the same."""
+CHANGES: dict[str, str] = {
+    PlanKind.NEW_DISK: "new disk for",
+    PlanKind.SET_ROLE: "change the role of",
+    PlanKind.SET_ADDRESS: "change the address of",
+}
 """What a plan does, if the name of its kind is not enough."""
 NOTICEABLE_S = 0.5
 
@@ -47,7 +54,7 @@ def show_plan(plan: Plan) -> None:
 
 def _starting_point(plan: Plan) -> str:
     """The end of a plan's first line."""
-    if plan.kind == CONVERSION:
+    if plan.kind == PlanKind.CONVERT:
         return " from a standalone server into an ensemble of one"
     if plan.split is not None:
         return ""  # a split has several leaders, and each side is named with its own
@@ -107,8 +114,9 @@ def has_tolerance(plan: Plan) -> bool:
 
     If voters restart, fewer are tolerated during the steps, and a note of the plan says how many.
     """
-    restarts_voters = plan.rolls and any(member.server.votes and member.up for member in plan.restarted)
-    return plan.kind != REPAIR and not restarts_voters
+    has_running_voter = any(member.server.votes and member.up for member in plan.restarted)
+    restarts_voters = plan.kind in ROLLING_KINDS and has_running_voter
+    return plan.kind != PlanKind.REPAIR and not restarts_voters
 
 
 def _side(side: SideSeen) -> str:
@@ -122,7 +130,7 @@ def _change(plan: Plan) -> str:
         return f"keep {_side(plan.split.kept)}, fence {', '.join(map(_side, plan.split.lost))}"
     new = ", ".join(joiner.host or str(joiner.server.id) for joiner in plan.joiners)
     old = ", ".join(leaver.host or str(leaver.server.id) for leaver in plan.leavers)
-    if new and old and plan.kind != SET_ROLE:
+    if new and old and plan.kind != PlanKind.SET_ROLE:
         return f"{plan.kind} {old} by {new}"
     others = [member.host or str(member.server.id) for member in plan.restarted]
     others += [member.host or str(member.server.id) for member in plan.moved]
@@ -161,7 +169,7 @@ def _proved(plan: Plan) -> Iterator[str]:
     if plan.split is not None:
         yield "Nothing is deleted: every disk is copied first."
         yield "Afterwards, zkprov salvage finds the writes that only another side accepted."
-    elif plan.kind == CONVERSION:
+    elif plan.kind == PlanKind.CONVERT:
         yield f"There is one short outage: no client is served while {plan.hosts[0]} restarts."
         yield "All data remains, and so do sessions whose timeout is longer than the outage."
     elif plan.states_proved:

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from zkprov.checks.cluster.topology import how_to_bring_back
-from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
+from zkprov.checks.cluster.absent_members import suggest_bringing_back
+from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.health import Health
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.reports.words import next_line
 
 
@@ -45,7 +46,7 @@ def about_repair(health: Health, repair: UnfinishedRepair) -> list[str]:
 def steps_before(health: Health, repair: UnfinishedRepair) -> list[str]:
     """What the operator must do before the run can continue."""
     if unread := unread_hosts(health.topology.survey, repair.hosts):
-        return how_to_reach(unread)
+        return list(suggestion_lines(suggest_reaching(unread)))
     if repair.needs_leader and not health.leaders:
-        return [how_to_bring_back(health.topology)]
+        return [suggest_bringing_back(health.topology).line()]
     return []

@@ -6,11 +6,12 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from zkprov.checks.changes.lost_quorum import not_serving, ways_to_quorum
+from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.topology import how_to_bring_back
-from zkprov.checks.cluster.unread_hosts import how_to_reach, unread_hosts
+from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.shell import shell_command
@@ -93,7 +94,7 @@ def _repairs_around_resume(health: Health, here: RunsHere) -> tuple[list[str], l
     unneeded = here.unneeded or frozenset()
     if not not_serving(topology) - unneeded:
         return [], []
-    bring_back = how_to_bring_back(topology, unneeded)
+    bring_back = suggest_bringing_back(topology, unneeded).line()
     if leader.stops or here.unneeded is None:
         return [], [f"if resume cannot continue: {bring_back}"]
     return [bring_back], []
@@ -108,4 +109,5 @@ def about_fences(health: Health, here: RunsHere) -> list[str]:
     if is_founding and not steps:
         steps = [next_line("zkprov bootstrap", "continues the bootstrap, which is unfinished")]
     needed = [facts.name for facts in survey.servers] if is_founding or here.needs_all_hosts else []
-    return [*how_to_reach(unread_hosts(survey, needed)), *steps]
+    reach_hosts = suggest_reaching(unread_hosts(survey, needed))
+    return [*suggestion_lines(reach_hosts), *steps]

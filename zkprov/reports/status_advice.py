@@ -5,9 +5,9 @@ from __future__ import annotations
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
 from zkprov.checks.changes.removed_servers import can_finish_removal
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.overwritten import REPAIR
+from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.server_reports import is_at
-from zkprov.checks.cluster.standalone import how_to_convert, lone_standalone, stopped_standalone
+from zkprov.checks.cluster.standalone import lone_standalone, stopped_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
@@ -47,7 +47,7 @@ def _about_incidents_and_repair(health: Health, here: RunsHere) -> list[str]:
 
 def _about_standalone_server(survey: Survey) -> list[str]:
     if lone := lone_standalone(survey):
-        return [how_to_convert(lone)]
+        return [suggest_conversion(lone).line()]
     if stopped := stopped_standalone(survey):
         return [f"start the standalone server on {stopped.name} manually"]
     return []
@@ -63,8 +63,8 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
     is_unsafe = health.condition is Condition.UNSAFE
     failing = [gate for gate in health.gates if gate.verdict is not Verdict.PASS and (gate.stops or gate.unsafe)]
     remedies = [gate.remedy for gate in failing if gate.remedy]
-    if REPAIR in remedies:
-        return [REPAIR]  # other advice would start servers with the wrong zoo.cfg
+    if any(gate.next == (REPAIR_ZOO_CFG,) for gate in failing):
+        return [REPAIR_ZOO_CFG.line()]  # other advice would start servers with the wrong zoo.cfg
     if not is_unsafe and (to_quorum := ways_to_quorum(topology)):
         return next_lines(to_quorum)
 

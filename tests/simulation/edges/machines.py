@@ -77,7 +77,7 @@ class SimulatedMachines:
     def has_hook(self, playbooks: Path | None, name: str) -> bool:
         return name in self._world.hooks
 
-    def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:  # noqa: PLR0913, PLR0917 - a hook, its variables and its limit
+    def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:
         return HostConnection(self._process, host).run_hook(f"{when}-{phase}")
 
     def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> None:

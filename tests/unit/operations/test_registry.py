@@ -7,6 +7,7 @@ import pytest
 from zkprov.operations.registry import HANDLERS
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.step import SPLIT_STEPS
+from zkprov.reports.plan import ROLLING_KINDS
 
 
 @pytest.mark.parametrize("kind", HANDLERS)
@@ -21,3 +22,7 @@ def test_steps_without_a_quorum_need_a_run_of_their_own(kind: str) -> None:
 
 def test_a_bootstrap_says_how_it_is_finished() -> None:
     assert str(HANDLERS["bootstrap"].unfinished) == "zkprov bootstrap  continues it"
+
+
+def test_reports_know_the_kinds_whose_traits_roll() -> None:
+    assert {kind for kind, handler in HANDLERS.items() if handler.traits.rolls} == ROLLING_KINDS

@@ -206,20 +206,20 @@ class TestTheRules:
 class TestWhatIsAsked:
     def test_a_join_sends_the_whole_configuration(self) -> None:
         client = RecordingClient()
-        reconfig.join(client, server(7), THREE_OF_TWO, seat=Seat(2))  # type: ignore[arg-type]
+        reconfig.Reconfigurer(client).join(server(7), THREE_OF_TWO, seat=Seat(2))  # type: ignore[arg-type]
         want = "\n".join(THREE_OF_TWO.with_server(server(7), Seat(2)).lines)
         assert client.asked == [(None, None, want, 0x100000000)]
 
     def test_a_removal_sends_the_whole_configuration(self) -> None:
         client = RecordingClient()
-        reconfig.leave(client, 3, THREE_OF_TWO)  # type: ignore[arg-type]
+        reconfig.Reconfigurer(client).leave(3, THREE_OF_TWO)  # type: ignore[arg-type]
         ((_, _, text, version),) = client.asked
         assert version == 0x100000000
         assert parse_members(text, "asked", 0).same_servers(THREE_OF_TWO.without(3).at_version(0))
 
     def test_without_groups_a_removal_sends_only_the_id(self) -> None:
         client = RecordingClient()
-        reconfig.leave(client, 3, members((1, 2, 3), version=9))  # type: ignore[arg-type]
+        reconfig.Reconfigurer(client).leave(3, members((1, 2, 3), version=9))  # type: ignore[arg-type]
         assert client.asked == [(None, "3", None, 9)]
 
     @pytest.mark.parametrize(
@@ -235,7 +235,7 @@ class TestWhatIsAsked:
     def test_a_request_must_change_exactly_one_server(self, after: Members) -> None:
         client = RecordingClient()
         with pytest.raises(ValueError):
-            reconfig.replace(client, THREE_OF_TWO, after, 3)  # type: ignore[arg-type]
+            reconfig.Reconfigurer(client).replace(THREE_OF_TWO, after, 3)  # type: ignore[arg-type]
         assert client.asked == []
 
 

@@ -12,17 +12,18 @@ import pytest
 from tests.support.plans import plan
 from tests.support.surveys import disk_of, ensemble, found, inventory, members
 from zkprov.checks.changes.removed_servers import can_finish_removal, was_checked_before
-from zkprov.checks.cluster.server_failure import remedy_for
+from zkprov.checks.cluster.server_failure import suggest_for_failure
 from zkprov.checks.gates.disk_space import stop_command
 from zkprov.engine.journal.plan_file import load_plan, save_plan
 from zkprov.model.errors import BadInput
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired, how_to_clear
 from zkprov.model.text.shell import WITHHELD
 from zkprov.observe.target import Target
 from zkprov.observe.znodes import InvalidEntry, RetiredDocument, decode
+from zkprov.operations.registry import traits_of
 from zkprov.plan.bounds import unsafe_name_in
-from zkprov.plan.commands import command_of
 from zkprov.plan.plan import Leaver
 from zkprov.reports.documents import status_document
 
@@ -104,7 +105,9 @@ def test_only_logs_of_the_server_are_moved() -> None:
     host = inventory(1).hosts[0]
     log = f"{host.data_log_dir}/version-2/log.1"
     failure = ServerFailure("", FailureKind.EMPTY_LOG, (log, "/etc/passwd"))
-    assert remedy_for(failure, host, has_quorum=True).startswith(f"mv {log} {host.data_log_dir}/  ")
+    assert remedy_text(suggest_for_failure(failure, host, has_quorum=True)).startswith(
+        f"mv {log} {host.data_log_dir}/  "
+    )
 
 
 def test_names_of_surveyed_servers_are_plain() -> None:
@@ -141,5 +144,5 @@ def test_refuses_plan_with_an_unsafe_host(host: str, tmp_path: Path) -> None:
 def test_reason_of_a_plan_stays_one_word() -> None:
     honest = plan()
     options = msgspec.structs.replace(honest.options, reason="a\n$(b)")
-    command = command_of(msgspec.structs.replace(honest, options=options))
+    command = traits_of(honest).command(msgspec.structs.replace(honest, options=options))
     assert command != WITHHELD and command.endswith(" --reason 'a $(b)'")

@@ -17,7 +17,8 @@ from zkprov.engine.journal.result import Result
 from zkprov.model.repair.split_brain import SideSeen, SideServer, Split, Weighed
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import Retired
-from zkprov.plan.plan import HEAL, ROLLING, Plan, Refusal, Restarted
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan, Refusal, Restarted
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step, StepKind
 from zkprov.reports import text
@@ -64,7 +65,12 @@ def split_plan() -> Plan:
     fences = tuple(Step(n, StepKind.FENCE, n + 2, f"zk{n + 2}", base, base, 1) for n in range(2, 6))
     steps = (Step(1, StepKind.FREEZE, 0, "", base, base, 1, hosts=("zk1",)), *fences)
     split = Split(sides, "B", "A", evidence, "heal-4f1c00")
-    return plan(kind=HEAL, joiners=(), steps=(*steps, Step(6, StepKind.CONFIRM, 0, "", base, base, 1)), split=split)
+    return plan(
+        kind=PlanKind.HEAL.value,
+        joiners=(),
+        steps=(*steps, Step(6, StepKind.CONFIRM, 0, "", base, base, 1)),
+        split=split,
+    )
 
 
 def document(made: FakeSurvey) -> StatusDocument:
@@ -176,7 +182,9 @@ class TestPlan:
         """The column has the state after each step, and the note the one during it."""
         note = "while a voter restarts, the ensemble tolerates no failure"
         restarted = (Restarted("zk1", server(1), up=True),)
-        shown = screen(lambda: show_plan(plan(kind=ROLLING, joiners=(), restarted=restarted, notes=(note,))))
+        shown = screen(
+            lambda: show_plan(plan(kind=PlanKind.RESTART.value, joiners=(), restarted=restarted, notes=(note,)))
+        )
         assert note in shown and shown.count("tolerates") == 1 and "1 failure" not in shown
         assert "members after" in shown and "proof" in shown
 

@@ -13,7 +13,6 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
-Ways = tuple[tuple[str, str], ...]  # TRANSITION: use Suggestions, once no caller mixes the result with bare pairs
 OLDER_DATA = "older-data"
 """The word for `--accept` with which a quorum is started although it may lack acknowledged writes."""
 
@@ -93,7 +92,7 @@ def start_command(topology: Topology, ids: Iterable[int]) -> str:
     return f"zkprov restart --only {names}"
 
 
-def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> Ways:
+def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> Suggestions:
     """What to do if starting `wanted` gives a quorum only with a voter whose data is in doubt."""
     doubtful = topology.names_of(doubts_about_data(topology))
     suggestions = [manual_step(f"make all data of {doubtful} readable; mount a disk that is missing")]
@@ -103,7 +102,7 @@ def ways_despite_doubts(topology: Topology, wanted: Iterable[int]) -> Ways:
     return (*suggestions, Suggestion(accepting, "only if that is impossible; acknowledged writes can be lost"))
 
 
-def ways_to_quorum(topology: Topology) -> Ways:
+def ways_to_quorum(topology: Topology) -> Suggestions:
     """What brings a quorum back. Empty if there is one, or if zkprov has no command for this state."""
     live = topology.live
     if live is None or not lacks_quorum(topology) or not any(facts.disk.value for facts in topology.members):
@@ -119,7 +118,7 @@ def ways_to_quorum(topology: Topology) -> Ways:
     return _replace_lost_data(topology, parts)
 
 
-def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberState]) -> Ways:
+def _start_a_quorum(topology: Topology, live: Members, parts: dict[int, MemberState]) -> Suggestions:
     """For an ensemble whose members that run or can be started are a quorum."""
     startable = ids_with(parts, MemberState.STARTABLE)
     doubtful = frozenset(doubts_about_data(topology))

@@ -47,9 +47,6 @@ class MemberPart(StrEnum):
     NO_MEMBER = "no member"
 
 
-NO_MEMBER = MemberPart.NO_MEMBER  # TRANSITION: use MemberPart.NO_MEMBER, or Leaver.is_member
-
-
 class Leaver(msgspec.Struct, frozen=True):
     """One of the servers to stop or remove.
 

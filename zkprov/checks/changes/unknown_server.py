@@ -6,10 +6,9 @@ It never proposes a similar name. The names of servers differ by one digit, so t
 from __future__ import annotations
 
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import NarrowSuggestion, manual_step
 
 MOST_NAMED = 5
 SHOW_SERVERS = NarrowSuggestion("zkprov status", "shows the name and the id of each server")

@@ -25,7 +25,6 @@ from zkprov.model.survey.facts import ServerFacts
 REPAIR_ZOO_CFG = Suggestion(
     "zkprov adopt", "repairs zoo.cfg; first stop the program that wrote it; do not restart a server"
 )
-REPAIR = REPAIR_ZOO_CFG.line()  # TRANSITION: use REPAIR_ZOO_CFG
 CONSEQUENCES = frozenset(
     {Gate.ONE_LEADER, Gate.MEMBERS_ANSWER, Gate.SAME_CONFIG, Gate.VOTING, Gate.SPARE, Gate.ONE_QUORUM}
 )

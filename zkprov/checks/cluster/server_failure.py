@@ -6,7 +6,7 @@ import re
 
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step, remedy_text
+from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step
 from zkprov.model.text.shell import shell_command
 
 DAMAGED = frozenset({FailureKind.LOG, FailureKind.SNAPSHOT, FailureKind.NO_SNAPSHOT, FailureKind.EPOCH})
@@ -66,12 +66,6 @@ def suggest_for_failure(
             steps.append(manual_step("otherwise its data is damaged:"))
         steps += _replace_data(host, has_quorum=has_quorum)
     return tuple(steps)
-
-
-def remedy_for(failure: ServerFailure, host: InventoryHost, *, has_quorum: bool, then: str = "") -> str:
-    # TRANSITION: use suggest_for_failure
-    following = (Suggestion(then),) if then else ()
-    return remedy_text(suggest_for_failure(failure, host, has_quorum=has_quorum, then=following))
 
 
 def _correction(failure: ServerFailure, host: InventoryHost) -> Suggestion | None:

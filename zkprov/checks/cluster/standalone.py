@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.server_reports import is_standalone
-from zkprov.checks.verdict import NarrowSuggestion
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import NarrowSuggestion, Suggestion
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.text.shell import shell_command
 
@@ -39,11 +38,6 @@ def suggest_conversion(facts: ServerFacts) -> Suggestion:
         return CONVERT
     discover = shell_command("zkprov discover --connect {}", str(facts.client))
     return NarrowSuggestion(discover, "writes an inventory, with which zkprov adopt converts the server")
-
-
-def how_to_convert(facts: ServerFacts) -> str:
-    # TRANSITION: use suggest_conversion
-    return suggest_conversion(facts).line()
 
 
 def _is_in_use(facts: ServerFacts) -> bool:

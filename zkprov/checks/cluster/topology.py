@@ -6,13 +6,13 @@ is the live one (`live_config.py`), and the standing of each server (`standing.p
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Set
+from collections.abc import Iterable
 from functools import cached_property
 
 import msgspec
 
 from zkprov.checks.cluster.last_result import keeps_last_result
-from zkprov.checks.cluster.live_config import live_config_of as live_list  # noqa: PLC0414 - TRANSITION: import it from there
+from zkprov.checks.cluster.live_config import live_config_of
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.standing import NO_ANSWER, Classification, StandingClassifier
 from zkprov.checks.cluster.standing import ServerStanding as ServerStanding  # noqa: PLC0414 - callers need both names
@@ -133,7 +133,7 @@ def topology_of(survey: Survey, live: Members | None = None) -> Topology:
 
 @keeps_last_result
 def _topology_of(survey: Survey, known: Members | None) -> Topology:
-    live = known if known is not None else live_list(survey)
+    live = known if known is not None else live_config_of(survey)
     if live is None:
         return _topology_without_config(survey)
 
@@ -166,10 +166,3 @@ def _topology_without_config(survey: Survey) -> Topology:
 def release_of(topology: Topology) -> str:
     """The release of the first member that reports one; empty if none does."""
     return next((facts.srvr.value.release for facts in topology.members if facts.srvr.value), "")
-
-
-def how_to_bring_back(topology: Topology, excused: Set[int] = frozenset()) -> str:
-    # TRANSITION: use absent_members.suggest_bringing_back
-    from zkprov.checks.cluster.absent_members import suggest_bringing_back
-
-    return suggest_bringing_back(topology, excused).line()

@@ -15,11 +15,6 @@ def suggest_reaching(names: Collection[str]) -> Suggestions:
     return (manual_step(f"make {', '.join(names)} reachable for zkprov"),)
 
 
-def how_to_reach(names: Collection[str]) -> list[str]:
-    # TRANSITION: use suggest_reaching
-    return [suggestion.line() for suggestion in suggest_reaching(names)]
-
-
 def unread_hosts(survey: Survey, names: Collection[str]) -> list[str]:
     """Those of the hosts whose files the survey could not read."""
     read = (FactOutcome.OK, FactOutcome.ABSENT, FactOutcome.NOT_ASKED)

@@ -266,6 +266,3 @@ def some(names: Sequence[str]) -> str:
     """The first names, and how many more there are."""
     more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
     return ", ".join(names[:SHOWN]) + more
-
-
-GATE = Gate.BROKERS  # TRANSITION: use Gate.BROKERS

@@ -264,6 +264,3 @@ def _uptime_s(facts: ServerFacts) -> float | None:
     """Seconds since the server's last start, election or change of role, including its sync; None if unknown."""
     uptime_ms = number_in(facts.mntr.value or {}, "zk_uptime")
     return None if uptime_ms is None else uptime_ms / 1000
-
-
-GATE = Gate.DIGESTS  # TRANSITION: use Gate.DIGESTS

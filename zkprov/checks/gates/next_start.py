@@ -110,6 +110,3 @@ def why_next_start_fails(topology: Topology, name: str, release: Release | None 
 def why_start_fails(disk: Disk, release: Release | None) -> tuple[str, ...]:
     """Why a server of `release` does not start with the files on `disk`, each as `file:line: reason`."""
     return tuple(f"{problem.place}: {problem.reason}" for problem in disk.start_problems if problem.stops(release))
-
-
-GATE = Gate.NEXT_START  # TRANSITION: use Gate.NEXT_START

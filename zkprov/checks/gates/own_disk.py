@@ -122,11 +122,6 @@ def suggest_correcting_id(name: str, disk: Disk | None, server: Server) -> Sugge
     return Suggestion(command, f"on {name}, if its data is its own, not a copy")
 
 
-def how_to_correct_id(name: str, disk: Disk | None, server: Server) -> tuple[str, str] | None:
-    # TRANSITION: use suggest_correcting_id
-    return suggest_correcting_id(name, disk, server)
-
-
 def how_to_find_server(disk: Disk | None, otherwise: str) -> str:
     """How zkprov can find the server.
 

@@ -10,12 +10,11 @@ import msgspec
 
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import Listener, Obstacle, StartFacts, StartPart
 from zkprov.model.release.release import Release
-from zkprov.model.suggestion import Suggestions, manual_step
+from zkprov.model.suggestion import NarrowSuggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Fact
 
 OLDEST_JAVA = 8
@@ -64,11 +63,6 @@ class StartVerdict(msgspec.Struct, frozen=True):
         if self.outdated_drop_in and not REPAIRED_BY_ADOPT.isdisjoint(parts):
             return (ADOPT, *suggestions)
         return suggestions
-
-    @property
-    def remedies(self) -> tuple[str, ...]:
-        # TRANSITION: use `next`
-        return tuple(suggestion.line() for suggestion in self.next)
 
 
 def sentence_of(obstacle: Obstacle) -> str:

@@ -69,7 +69,6 @@ class Shape(StrEnum):
 
 HEAL = Suggestion("zkprov heal --plan", "show the sides and the repair; changes nothing")
 NAME_DIFFERENCES = Suggestion("zkprov check --trees", "name the znodes that differ")
-TREES = NAME_DIFFERENCES.line()  # TRANSITION: use NAME_DIFFERENCES
 BESIDE_US = "do not (re)start any server: it could lose its data; keep clients off the side that you will not keep"
 
 
@@ -125,7 +124,7 @@ class Observations(msgspec.Struct, frozen=True):
     shut_s: float = 0.0
 
 
-_Dangers = Mapping[str, GateResult]
+_Dangers = Mapping[Gate, GateResult]
 """Gate → its result, for the gates that have found a danger."""
 
 

@@ -32,7 +32,7 @@ from zkprov.checks.gates.disk_space import stop_command
 from zkprov.checks.verdict import Evidence
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import ConfigOnDisk, Disk
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, suggestion_lines
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
 
@@ -166,11 +166,6 @@ def suggest_ending_wait(topology: Topology, pending: PendingReconfig) -> Suggest
             Suggestion("zkprov status", "show what else to do, if that did not help"),
         )
     return (Suggestion("zkprov check", "repeat it when all voters run"),)
-
-
-def repair_steps(topology: Topology, pending: PendingReconfig) -> tuple[str, ...]:
-    # TRANSITION: use suggest_ending_wait
-    return suggestion_lines(suggest_ending_wait(topology, pending))
 
 
 def _restart_manually(name: str, disk: Disk | None) -> Suggestion:

@@ -112,7 +112,7 @@ def _write_inventory(connect: Connect, args: DiscoverArguments) -> int:
     from zkprov.operations.discover.inventory_text import inventory_text
     from zkprov.operations.discover.plan import draft_of
     from zkprov.operations.discover.request import find_members, unfit
-    from zkprov.operations.discover.save import save_inventory
+    from zkprov.operations.discover.save import write_inventory
     from zkprov.reports.discover import new_document, show
 
     out = args.out
@@ -132,7 +132,7 @@ def _write_inventory(connect: Connect, args: DiscoverArguments) -> int:
 
     file_name = str(out) if out else None
     text = inventory_text(draft, file_name or "FILE")
-    replaced = save_inventory(text, draft, discovered, wish, out, overwrite=args.overwrite)
+    replaced = write_inventory(text, discovered, wish, out, overwrite=args.overwrite)
     document = new_document(draft, discovered.members, text, file_name, replaced)
     if args.output == "json":
         print_json(document)

@@ -51,13 +51,16 @@ def make_checked_plan(planner: Planner, change: ChangeInput, playbooks: Path | N
     """
     from zkprov.ensemble.hosts.host_pythons import check_pythons, hosts_of
     from zkprov.live.line import working
-    from zkprov.plan.plan import Refusal
+    from zkprov.operations.plan_checks import annotate_plan, check_plan
+    from zkprov.plan.plan import Plan, Refusal
 
     ensemble = change.ensemble
     check_journal(ensemble)
     ensemble.credentials.read_ahead(ensemble.tasks)
     with working("planning"):
-        outcome = _check_against_ensemble(ensemble, planner(change))
+        outcome = planner(change)
+        if isinstance(outcome, Plan):
+            outcome = check_plan(ensemble, outcome)
 
     if isinstance(outcome, Refusal):
         exit_refused(with_open_run(ensemble, outcome), change.output)
@@ -66,63 +69,10 @@ def make_checked_plan(planner: Planner, change: ChangeInput, playbooks: Path | N
         exit_nothing_to_do(ensemble, change.output)
     check_no_open_run(ensemble, outcome, needs_lock_now=needs_lock_now)
 
-    plan = _with_notes(ensemble, outcome, playbooks)
+    plan = annotate_plan(ensemble, outcome, playbooks)
     add_to_ci_reports(plan)
     check_pythons(ensemble, hosts_of(plan))
     return plan
-
-
-def _check_against_ensemble(ensemble: Ensemble, outcome: PlanningOutcome) -> PlanningOutcome:
-    """Pass a plan through each check in turn. A check may add to the plan, and the first refusal ends the checks."""
-    from zkprov.ensemble.surveys.brokers import check_brokers
-    from zkprov.operations.capacity import check_capacity
-    from zkprov.operations.clients import check_clients
-    from zkprov.operations.local_archives import check_archives
-    from zkprov.operations.start_checks import check_starts
-    from zkprov.plan.plan import Plan
-
-    checks = (check_archives, check_brokers, check_capacity, check_starts, _check_server_settings, check_clients)
-    for check in checks:
-        if not isinstance(outcome, Plan) or not outcome.steps:
-            break
-        outcome = check(ensemble, outcome)
-    return outcome
-
-
-def _check_server_settings(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
-    from zkprov.checks.cluster.topology import topology_of
-    from zkprov.operations.registry import traits_of
-    from zkprov.plan.server_settings import with_server_settings
-
-    survey = ensemble.surveys.last or ensemble.survey()
-    return with_server_settings(plan, topology_of(survey), traits_of(plan).command(plan))
-
-
-def _with_notes(ensemble: Ensemble, plan: Plan, playbooks: Path | None) -> Plan:
-    """The plan, with what it changes on the hosts, the notes about its releases, and the operator's hooks."""
-    from zkprov.plan.host_changes import with_host_changes
-    from zkprov.plan.release_notes import with_release_notes
-
-    plan = with_host_changes(plan, ensemble.inventory, ensemble.surveys.last, _joiners_without_unit(ensemble, plan))
-    plan = with_release_notes(plan)
-    if playbooks:
-        from zkprov.operations.hook_checks import check_hooks
-
-        plan = check_hooks(playbooks, plan)
-    return plan
-
-
-def _joiners_without_unit(ensemble: Ensemble, plan: Plan) -> set[str]:
-    """The new hosts that are reached over SSH, and are known to have no systemd unit of the operator."""
-    from zkprov.ensemble.hosts.host_files import read_jvms
-
-    hosts = (ensemble.inventory.host(joiner.host) for joiner in plan.joiners)
-    remote_names = [host.name for host in hosts if host is not None and host.connection != "local"]
-    if not remote_names:
-        return set()
-    jvms = read_jvms(ensemble, remote_names)
-    # a host that cannot be read reports no memory
-    return {name for name, jvm in jvms.items() if jvm.memory_kb and not jvm.own_unit}
 
 
 class WaitingPlanner:

@@ -9,6 +9,7 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.overall import Condition
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import ZkprovError
+from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.run_state import State
@@ -38,7 +39,7 @@ def runs_here(health: Health) -> RunsHere:
 
 
 def _read(journal: Journal, survey: Survey) -> RunsHere:
-    from zkprov.engine.admission.left_fences import remedy_without_plan
+    from zkprov.engine.admission.left_fences import continuation_without_plan
     from zkprov.engine.admission.open_run import find_open_run
     from zkprov.engine.resume.repair import can_repair, unneeded_members
     from zkprov.operations.registry import HANDLERS
@@ -47,7 +48,7 @@ def _read(journal: Journal, survey: Survey) -> RunsHere:
         return RunsHere(repair=repair)
     run = find_open_run(survey, journal, survey.ensemble, HANDLERS)
     if run is None:
-        has_no_plan = any(remedy_without_plan(holder, HANDLERS) for holder in fence_holders(survey).values())
+        has_no_plan = any(continuation_without_plan(holder, HANDLERS) for holder in fence_holders(survey).values())
         return RunsHere(fences=_remedies_of_fences(journal, survey), needs_all_hosts=has_no_plan)
 
     in_hand = journal.current_step(survey.ensemble)
@@ -96,10 +97,10 @@ def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | 
 
 def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
     from zkprov.engine.admission.left_fences import (
+        continuation_without_plan,
         is_rebuild,
         last_attempt_of_ended,
         remedy_of_unknown_run,
-        remedy_without_plan,
     )
     from zkprov.operations.registry import HANDLERS
 
@@ -109,8 +110,8 @@ def _remedies_of_fences(journal: Journal, survey: Survey) -> dict[str, str]:
         if serves and is_rebuild(holder):
             # this machine has no unfinished restore, so `backup restore` would begin a new one
             remedies[name] = remedy_of_unknown_run(holder, name)
-        elif remedy := remedy_without_plan(holder, HANDLERS):
-            remedies[name] = f"{remedy}: run {holder} is unfinished"
+        elif continuation := continuation_without_plan(holder, HANDLERS):
+            remedies[name] = f"{remedy_text(continuation)}: run {holder} is unfinished"
         elif last_attempt_of_ended(holder, survey, journal, HANDLERS) is None:
             remedies[name] = remedy_of_unknown_run(holder, name)
         elif serves:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BusyError, ZkprovError
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, parse_suggestion
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ def with_open_run(ensemble: Ensemble, refusal: Refusal) -> Refusal:
     """The refusal, which names an unfinished run first if there is one. A second leader is more urgent than that."""
     from zkprov.checks.health import check_health
     from zkprov.cli.running.runs_here import runs_here
-    from zkprov.plan.refusals import as_command, name_open_run
+    from zkprov.plan.refusals import name_open_run
     from zkprov.reports.run_advice import repairs_before_resume
 
     survey = ensemble.surveys.last
@@ -46,7 +46,7 @@ def with_open_run(ensemble: Ensemble, refusal: Refusal) -> Refusal:
     if any(not split.weak and not split.foreign for split in splits):
         return refusal
     repairs = () if run.running else repairs_before_resume(health, runs_here(health))
-    return name_open_run(refusal, run, tuple(map(as_command, repairs)))
+    return name_open_run(refusal, run, tuple(map(parse_suggestion, repairs)))
 
 
 def check_journal(ensemble: Ensemble, *, own_runs: bool = True) -> None:

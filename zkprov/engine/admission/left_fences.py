@@ -9,12 +9,11 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.engine.admission.open_run import begins_without_quorum
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.store import Journal
-from zkprov.engine.run.suggestions import from_lines
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE
-from zkprov.model.suggestion import Suggestions, remedy_text
+from zkprov.model.suggestion import Suggestions
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.run_state import OPEN_STATES
@@ -26,12 +25,7 @@ def continuation_without_plan(holder: str, handlers: Mapping[str, Handler]) -> S
     if not dash or command not in handlers:
         return ()
     continuation = handlers[command].unfinished
-    return from_lines([continuation]) if continuation else ()
-
-
-# TRANSITION: use continuation_without_plan
-def remedy_without_plan(holder: str, handlers: Mapping[str, Handler]) -> str:
-    return remedy_text(continuation_without_plan(holder, handlers))
+    return (continuation,) if continuation else ()
 
 
 def is_rebuild(holder: str) -> bool:

@@ -8,14 +8,13 @@ from zkprov.checks.cluster.zoo_cfg_digests import digests, renewed
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.engine.journal.result import Result
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.server_files import render_joiner
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.hosts.own_files import same_own_files
 from zkprov.model.errors import NotHealthyError, StaleError, Unsafe
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import STATUS, Suggestion
+from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.already_done import FinalState, find_final_state, other_releases, why_other_history
 from zkprov.plan.plan import Plan

@@ -12,7 +12,6 @@ from zkprov.checks.gates.configuration import unchangeable_config
 from zkprov.engine.journal.event_kinds import Fixing, WaitingForLock
 from zkprov.engine.journal.events import Events
 from zkprov.engine.run.active_run import RunContext
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.texts import paused_text
 from zkprov.ensemble import lock
 from zkprov.ensemble.ledger.requests import PATIENCE_S
@@ -22,6 +21,7 @@ from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BusyError
+from zkprov.model.suggestion import NarrowSuggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.server_settings import shortest_session_s
 from zkprov.plan.run_state import OPEN_STATES

@@ -10,7 +10,7 @@ import msgspec
 
 from zkprov.engine.journal.event_body import EventBody
 from zkprov.engine.journal.event_body import Value as Value  # noqa: PLC0414 - part of `Event`
-from zkprov.engine.journal.event_kinds import BODY_OF_KIND, ReaderLost, RecoveryBegun, WritesCounted
+from zkprov.engine.journal.event_kinds import BODY_OF_KIND, ReaderLost
 from zkprov.engine.journal.logged_events import log_event
 from zkprov.model.errors import ZkprovError
 
@@ -56,23 +56,19 @@ class Events:
         finally:
             self._waived = before
 
-    def emit(self, body: EventBody | str, /, **evidence: Value) -> None:
+    def emit(self, body: EventBody) -> None:
         """Raises the `ZkprovError` of a reader, except in `ignoring_lost_events`."""
-        if isinstance(body, str):  # TRANSITION: use emit(EventBody)
-            kind = body
-            _check_fits_struct(kind, evidence)
-        else:
-            kind = body.kind()
-            evidence = body.to_evidence()
+        kind = body.kind()
+        evidence = body.to_evidence()
         event = Event(time=rfc3339(self._now()), run=self.run, step=self.step, kind=kind, evidence=evidence)
         log_event(self.step, kind, evidence)
         for why in self._send_to_readers(event):
             self.emit(ReaderLost(why=why))
 
-    def try_emit(self, body: EventBody | str, /, **evidence: Value) -> None:
+    def try_emit(self, body: EventBody) -> None:
         """Like `emit`, but never raises `ZkprovError`. If the journal has failed, the next `emit` ends the run."""
         with contextlib.suppress(ZkprovError):
-            self.emit(body, **evidence)  # TRANSITION: use try_emit(EventBody)
+            self.emit(body)
 
     def _send_to_readers(self, event: Event) -> list[str]:
         """Returns the reason for each reader that failed and was removed."""
@@ -90,23 +86,6 @@ class Events:
                 self._readers.remove(reader)
                 reasons.append(str(getattr(error, "strerror", None) or error or type(error).__name__))
         return reasons
-
-
-# TRANSITION: use emit(EventBody), and delete this function
-def _check_fits_struct(kind: str, evidence: dict[str, Value]) -> None:
-    """Raises `TypeError` unless a struct would give the same keys, in the same order."""
-    body: EventBody
-    try:
-        if kind == WritesCounted.kind():
-            body = WritesCounted.from_evidence(evidence)
-        elif kind == RecoveryBegun.kind() and tuple(evidence) == RecoveryBegun.__struct_fields__:
-            body = msgspec.convert(msgspec.to_builtins(evidence), RecoveryBegun)
-        else:
-            body = msgspec.convert(msgspec.to_builtins(evidence), BODY_OF_KIND[kind])
-    except msgspec.ValidationError as error:
-        raise TypeError(f"event {kind} does not fit its struct: {error}") from None
-    if list(body.to_evidence()) != list(evidence):
-        raise TypeError(f"event {kind} does not fit its struct: {list(evidence)}")
 
 
 def rfc3339(seconds: float) -> str:

@@ -10,10 +10,9 @@ import msgspec
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.handler import handler_of
 from zkprov.engine.resume.run_origin import as_recorded, same_change, why_unconfirmed
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ledger.store import RUN, Ledger, RunDocument
 from zkprov.model.errors import BadInput, BusyError
-from zkprov.model.suggestion import RESUME, STATUS, Suggestion
+from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.bounds import Bounds, misplaced_server, out_of_bounds
 

@@ -9,17 +9,17 @@ from __future__ import annotations
 import contextlib
 
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
-from zkprov.checks.cluster.topology import how_to_bring_back, topology_of
+from zkprov.checks.cluster.absent_members import suggest_bringing_back
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.former_release import next_start_differs, restore_former_start
 from zkprov.engine.steps.other_release import report_other_release
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError
-from zkprov.model.suggestion import STATUS, Suggestions, manual_step
+from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestions
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan, Restarted
@@ -154,4 +154,4 @@ def _suggestions_for_quorum(run: PlanRun) -> Suggestions:
     """What the operator can do to bring the quorum back, by a new survey."""
     topology = topology_of(run.ensemble.survey(clients=False))
     commands = tuple(NarrowSuggestion(command, purpose) for command, purpose in ways_to_quorum(topology))
-    return commands or (manual_step(how_to_bring_back(topology)),)
+    return commands or (suggest_bringing_back(topology),)

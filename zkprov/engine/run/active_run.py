@@ -17,6 +17,7 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger, RunDocument
 from zkprov.ensemble.servers import RunCanary
+from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 from zkprov.model.suggestion import RESUME, Suggestion
@@ -61,7 +62,7 @@ class StepReport(NamedTuple):
 class BaseRun:
     """Any run, also one without a plan: it has an ensemble and a clock, and a signal ends it."""
 
-    again: Suggestion | str = RESUME  # TRANSITION: Suggestion
+    again: Suggestion = RESUME
     """The command that continues it."""
 
     def __init__(self, context: RunContext, attempt: int = 0) -> None:
@@ -158,7 +159,7 @@ class PlanRun(BaseRun):
         began = self.clock.monotonic()
         self.events.emit(StepBegun(step=step.name, title=step.title, host=step.host))
         self.record_intent(step)
-        report = StepReport(*self.act(step))  # TRANSITION: no StepReport(*…)
+        report = self.act(step)
         took_s = self.clock.monotonic() - began
 
         done = StepDone(
@@ -181,7 +182,7 @@ class PlanRun(BaseRun):
         """Called before a step begins. Returns the step to run, because the order may change."""
         return step
 
-    def act(self, step: Step) -> tuple[str, float]:  # TRANSITION: StepReport
+    def act(self, step: Step) -> StepReport:
         """Runs a step."""
         raise NotImplementedError
 
@@ -230,6 +231,11 @@ class ActiveRun(PlanRun):
         """The state of the server that is being changed, in words; empty once that server is complete."""
         self.hosts_to_restart: list[str] = []
         """Hosts that got their former files back after another client had started the server with the new ones."""
+
+    @property
+    def reconfigurer(self) -> Reconfigurer:
+        """Sends reconfigs through the run's session. After a signal, it no longer waits for an answer."""
+        return Reconfigurer(self.client, self.stop, self.clock)
 
     def checkpoint(self) -> None:
         """Raises `InterruptedRun` after a signal, or while the ensemble is paused."""

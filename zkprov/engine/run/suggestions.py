@@ -2,26 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
 from zkprov.engine.run.gates import GateFailed
 from zkprov.model.errors import InterruptedRun, UnreachableError, ZkprovError
-from zkprov.model.suggestion import NARROW_GAP, Suggestion, Suggestions, manual_step, parse_suggestion, remedy_text
+from zkprov.model.suggestion import (
+    Suggestion,
+    Suggestions,
+    manual_step,
+    parse_keeping_gaps,
+    remedy_text,
+)
 
 RunError = ZkprovError | GateFailed
 """An error that a step is expected to raise. Any other exception is a crash."""
-
-
-class NarrowSuggestion(Suggestion):
-    """A suggestion whose line has two blanks before the purpose, even among suggestions that have four.
-
-    Scripts read these lines in JSON documents, so each line keeps its gap.
-    """
-
-    __slots__ = ()
-
-    def line(self, gap: str = NARROW_GAP) -> str:
-        return super().line(NARROW_GAP)
 
 
 def suggestions_for(error: RunError) -> Suggestions:
@@ -34,7 +28,7 @@ def suggestions_for(error: RunError) -> Suggestions:
     if remedy_text(error.next) == error.remedy:
         return error.next
     # the remedy is a text with narrow gaps, such as one from a host
-    return tuple(_parse_with_gap(line) for line in error.remedy.splitlines())
+    return parse_keeping_gaps(error.remedy)
 
 
 def suggestions_then(error: RunError, *following: Suggestion) -> Suggestions:
@@ -57,17 +51,3 @@ def mentions(suggestions: Iterable[Suggestion], command: str) -> bool:
 def each_once(*suggestions: Suggestion) -> Suggestions:
     """The suggestions without repetitions, in their order."""
     return tuple(dict.fromkeys(suggestions))
-
-
-def _parse_with_gap(line: str) -> Suggestion:
-    suggestion = parse_suggestion(line)
-    return suggestion if suggestion.line() == line else NarrowSuggestion(*suggestion)
-
-
-SuggestionsOrLines = Sequence[Suggestion | str]  # TRANSITION: use Suggestions
-
-
-def from_lines(
-    items: SuggestionsOrLines,
-) -> Suggestions:  # TRANSITION: handlers return Suggestions; then unwrap each call
-    return tuple(_parse_with_gap(item) if isinstance(item, str) else item for item in items)

@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
-from zkprov.checks.verdict import GateResult
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import RunError, suggestions_for
-from zkprov.model.errors import ZkprovError
-from zkprov.model.suggestion import remedy_text
+from zkprov.engine.run.suggestions import RunError
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 
@@ -56,9 +52,8 @@ def describe_stop(plan: Plan, step: Step, error: RunError) -> StopText:
 
     gate = error.gate
     reason = gate.summary.rstrip(".")
-    rule = _rule_of(gate)
-    if rule and f"({rule})" not in reason:
-        reason += f" ({rule})"
+    if gate.rule and f"({gate.rule})" not in reason:
+        reason += f" ({gate.rule})"
     evidence = tuple(line for line in gate.lines if line != gate.summary)
     return StopText(_stop_headline(plan, step, reason), evidence)
 
@@ -72,19 +67,6 @@ def time_limit_evidence(error: RunError) -> tuple[str, ...]:
 
 def _stop_headline(plan: Plan, step: Step, reason: str) -> str:
     return f"Stopped at step {step.number} of {len(plan.steps)}: {reason.rstrip('.')}."
-
-
-def _rule_of(gate: GateResult) -> str:  # TRANSITION: use gate.rule, when no call site has the rule in the gate's name
-    match = re.match(r"R\d+\b", gate.name)
-    return match[0] if match else ""
-
-
-def stop_text(plan: Plan, step: Step, why: GateResult | str) -> StopText:  # TRANSITION: use describe_stop
-    return describe_stop(plan, step, GateFailed(why) if isinstance(why, GateResult) else ZkprovError(why))
-
-
-def remedy_of(problem: RunError) -> str:  # TRANSITION: use suggestions_for
-    return remedy_text(suggestions_for(problem))
 
 
 def paused_text(reason: str) -> str:

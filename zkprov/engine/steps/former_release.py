@@ -27,10 +27,6 @@ def next_start_differs(host: Host, step: Step, former: str, run: str) -> bool:
     return bool(former) and host.releases.current() != former
 
 
-def restore_next_start(host: Host, step: Step, former: str, live: Members, run: str, attempt: int) -> None:  # noqa: PLR0913, PLR0917 - TRANSITION: use restore_former_start
-    restore_former_start(host, step, former, live, FenceHolder(run, attempt))
-
-
 def restore_former_start(host: Host, step: Step, former: str, live: Members, holder: FenceHolder) -> None:
     """Makes the next start the same as before the step. No server may run. `live`: the present configuration."""
     if step.layout == CURRENT:

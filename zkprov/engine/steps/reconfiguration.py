@@ -45,7 +45,7 @@ def send_reconfig(run: ActiveRun, step: Step, want: Server, live: Members) -> No
     in_group = f" in {seat}" if seat is not None else ""
     what = f"reconfig joining {want.line}{in_group} from config {live.version_hex}"
     run.events.emit(Acting(what=what, from_config=live.version_hex))
-    outcome = reconfig.join(run.client, want, live, seat=seat, stop=run.stop, clock=run.clock)
+    outcome = run.reconfigurer.join(want, live, seat=seat)
     await_reconfig(run, step, outcome)
 
 

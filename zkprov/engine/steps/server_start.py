@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from zkprov.checks.cluster.server_failure import evidence_of, is_hopeless, remedy_for
+from zkprov.checks.cluster.server_failure import evidence_of, is_hopeless, suggest_for_failure
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.joiner import joiner_follows
@@ -19,7 +19,7 @@ from zkprov.ensemble.hosts.host_files import read_failure
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.step import Step
@@ -56,7 +56,7 @@ def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float
         if failure is not None and failure.said not in error.problem:
             host = run.ensemble.inventory_host(step.host)
             error.also("; ".join(evidence_of(failure, host)))
-            if remedy := remedy_for(failure, host, has_quorum=True):
+            if remedy := suggest_for_failure(failure, host, has_quorum=True):
                 error.remedy = remedy
         raise
     return began
@@ -125,7 +125,7 @@ class StartWatch:
     """Decides when to stop waiting for a server that was started, and says why.
 
     `since`: a time before its start; what it has logged from then on may be the cause
-    `then`: see `remedy_for`
+    `then`: see `suggest_for_failure`
     """
 
     gate = Gate.RESTART
@@ -133,7 +133,7 @@ class StartWatch:
     has_quorum = False
     """Whether the other members serve, so that this one can get their data."""
 
-    def __init__(self, run: BaseRun, host: Host, limit: TimeLimit, since: float, *, then: str = "") -> None:
+    def __init__(self, run: BaseRun, host: Host, limit: TimeLimit, since: float, *, then: Suggestions = ()) -> None:
         self.limit = limit
         self._run = run
         self._name = host.name
@@ -200,7 +200,7 @@ class StartWatch:
 
         from_log = [Evidence(self._name, line) for line in evidence_of(cause, host)]
         failed = msgspec.structs.replace(failed, evidence=(*failed.evidence, *from_log))
-        remedy = remedy_for(cause, host, has_quorum=self.has_quorum, then=self._then)
+        remedy = suggest_for_failure(cause, host, has_quorum=self.has_quorum, then=self._then)
         return failed.with_next(remedy) if remedy else failed
 
 

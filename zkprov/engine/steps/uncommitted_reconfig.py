@@ -17,11 +17,10 @@ from zkprov.checks.incidents.stuck_leader import SHUT_S
 from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import SURVEY_EVERY_S, PlanRun
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError
-from zkprov.model.suggestion import RESUME, STATUS, Suggestion
+from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.plan.step import Step, StepKind
 from zkprov.proof import prove

@@ -14,7 +14,6 @@ from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.start_meter import BacklogMeter
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.ensemble.surveys.next_digest import cause_digest
-from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import StaleError
@@ -41,7 +40,7 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, planned: Server) -
     run.fence(step.number)
     what = f"reconfig joining {planned.line} from config {live.version_hex}"
     run.events.emit(Undoing(what=what, from_config=live.version_hex))
-    outcome = reconfig.join(run.client, planned, live, seat=seat, stop=run.stop, clock=run.clock)
+    outcome = run.reconfigurer.join(planned, live, seat=seat)
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
         raise signal_error(remedy=(ABORT, Suggestion("zkprov resume", "continues it instead")))

@@ -419,10 +419,6 @@ class Ledger:
             lock.give_back(self._client, self._lock)
             self._lock = None
 
-    # TRANSITION: use ensure_created
-    def ensure(self, live: Members, voting: Set[int], disks: Mapping[int, str], season_s: float, **others: Any) -> str:
-        return self.ensure_created(FirstEntries(live, voting, disks, season_s, **others))
-
 
 def _member_path(server_id: int) -> str:
     return f"{MEMBERS}/{server_id}"

@@ -86,11 +86,3 @@ def _how_to_become_super_user(ensemble: Ensemble) -> str:
     if credential_of(ensemble.inventory) is not None:
         return remedy_text(CORRECT_PASSWORD)
     return GIVE_PASSWORD
-
-
-# TRANSITION: everything from here to the end of the file. Use `remedy_for_blocker`.
-
-
-def rights_remedy(refused: str, ensemble: Ensemble) -> str:
-    rejection = next((rejection for rejection in LASTING_REJECTIONS if rejection.value in refused), None)
-    return remedy_for_blocker(ReconfigBlocker(refused, rejection), ensemble)

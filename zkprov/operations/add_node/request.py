@@ -11,7 +11,6 @@ from zkprov.checks.changes.inventory_mismatch import inventory_mismatches
 from zkprov.checks.cluster.topology import release_of, topology_of
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, first_stop
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.hosts.reachability import members_on_hosts
@@ -23,7 +22,7 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import NarrowSuggestion, Suggestion, manual_step
 from zkprov.operations.add_node.from_members import take_from_members
 from zkprov.operations.add_node.members_release import refuse_without_archive, take_members_release
 from zkprov.operations.add_node.plan import AddRequest, plan_add

@@ -7,7 +7,6 @@ from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.undo import config_line_of
-from zkprov.ensemble.write import reconfig
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
@@ -69,7 +68,7 @@ def _remove_unless_voter(run: ActiveRun, step: Step) -> bool:
 def _request_removal(run: ActiveRun, server_id: int, live: Members) -> None:
     request = f"reconfig leaving {server_id} from config {live.version_hex}"
     run.events.emit(Undoing(what=request, from_config=live.version_hex))
-    outcome = reconfig.leave(run.client, server_id, live, stop=run.stop, clock=run.clock)
+    outcome = run.reconfigurer.leave(server_id, live)
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
         raise InterruptedRun("stopped by a signal", remedy=(ABORT, Suggestion("zkprov resume", "continues it instead")))

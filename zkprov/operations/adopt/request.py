@@ -9,7 +9,7 @@ from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.steady_health import steady_health
-from zkprov.ensemble.write.reconfig import why_no_right
+from zkprov.ensemble.write.reconfig import find_acl_blocker
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.inventory.super_user import super_settings
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
@@ -71,7 +71,8 @@ def _why_no_right(ensemble: Ensemble, topology: Topology, *, with_password: bool
     release = Release.read(release_of(topology))
     if release is None or release.has_reconfig:
         with acting_session(ensemble) as client:
-            return why_no_right(client)
+            blocker = find_acl_blocker(client)
+            return blocker.why if blocker else ""
     # such a release has no right to ask for, but its successor needs the digest
     lacks_digest = any(SUPER_DIGEST not in disk.settings for disk in member_disks(topology).values())
     return f"{release} cannot change members" if with_password and lacks_digest else ""

@@ -20,14 +20,13 @@ from zkprov.engine.journal.event_kinds import Acting, StepsReordered
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun, PlanRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import from_lines
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import agreement_text, live_of
 from zkprov.engine.steps.server_start import log_advice
-from zkprov.ensemble.write import reconfig
-from zkprov.ensemble.write.reconfig_rights import rights_remedy
+from zkprov.ensemble.write.reconfig import Reconfigurer
+from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
 from zkprov.hosts.host import Host
 from zkprov.inventory.super_user import super_settings
 from zkprov.model.cluster.members import Members
@@ -175,10 +174,10 @@ def adopt(run: ActiveRun, step: Step) -> str:
     """Check that all members agree on a dynamic configuration, and that zkprov may change it."""
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after, also=_why_not_dynamic)
     live = live_of(health)
-    if refused := reconfig.why_no_reconfig(run.client, live.servers[0], run.clock):
-        remedy = rights_remedy(refused, run.ensemble)
+    if blocker := Reconfigurer(run.client, clock=run.clock).find_blocker(live.servers[0]):
+        remedy = remedy_for_blocker(blocker, run.ensemble)
         raise GateFailed(
-            failed_gate(Gate.RIGHT_TO_RECONFIGURE, f"the members cannot be changed: {refused}", remedy=remedy)
+            failed_gate(Gate.RIGHT_TO_RECONFIGURE, f"the members cannot be changed: {blocker.why}", remedy=remedy)
         )
     run.record_intent(step)
     confirm_on_disks(run, health, live)
@@ -249,7 +248,7 @@ class AdoptHandler(RollingHandler):
         topology = topology_of(run.ensemble.survey(clients=False))
         if not_serving(topology):
             return (suggest_bringing_back(topology),)
-        return from_lines(super().before_repair(run))
+        return super().before_repair(run)
 
     def without_forgeries(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:
         hosts = {member.server.id: member.host for member in plan.restarted}

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.engine.run.active_run import BaseRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import NarrowSuggestion, mentions, suggestions_for
+from zkprov.engine.run.suggestions import mentions, suggestions_for
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.server_start import GLANCE_S, StartWatch
@@ -19,7 +19,7 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import InterruptedRun, NotHealthyError
-from zkprov.model.suggestion import STATUS, Suggestion, parse_suggestion
+from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import Mode
 from zkprov.plan.plan import Refusal
 
@@ -89,10 +89,8 @@ class FirstServerRun(BaseRun):
 
 
 @contextlib.contextmanager
-def resumable(again: Suggestion | str) -> Iterator[None]:  # TRANSITION: use Suggestion
+def resumable(again: Suggestion) -> Iterator[None]:
     """Raises InterruptedRun instead of NotHealthyError, because hosts may have changed. `again`: what continues."""
-    if isinstance(again, str):  # TRANSITION: use Suggestion
-        again = NarrowSuggestion(*parse_suggestion(again))
     try:
         yield
     except NotHealthyError as error:

@@ -14,7 +14,6 @@ from zkprov.checks.cluster.newcomers import disks_of
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import check_health
 from zkprov.engine.journal.result import Result
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.ensemble.write.write_session import ledger_writer
@@ -22,14 +21,13 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BusyError, NotHealthyError
-from zkprov.model.suggestion import RESUME, STATUS, Suggestion, manual_step, parse_suggestion
+from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion, manual_step, parse_suggestion
 from zkprov.operations.add_node.request import hosts_to_add, request_add
 from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_bootstrap
 from zkprov.plan.plan import Options, Refusal
 
 CONTINUE = NarrowSuggestion("zkprov bootstrap", "continues from here")
-AGAIN = CONTINUE.line()  # TRANSITION: use CONTINUE
 CHECK_AGAIN = NarrowSuggestion("zkprov bootstrap", "checks the hosts again")
 ADD_NODE = "zkprov add-node"
 

@@ -13,7 +13,6 @@ import msgspec
 from zkprov.checks.cluster.topology import release_of
 from zkprov.checks.gates.rendered_config import Violation, check_rendered_files
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_installed
 from zkprov.hosts.templates import render_host
@@ -23,6 +22,7 @@ from zkprov.model.config.secrets import Seal, shown, shown_beside
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHost
 from zkprov.model.release.release import Release
+from zkprov.model.suggestion import NarrowSuggestion
 from zkprov.operations.configure.assumed import assume, assume_release
 from zkprov.operations.configure.diff import FLAGS
 from zkprov.operations.configure.request import HostFiles, host_of, render_files

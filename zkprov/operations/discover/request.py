@@ -8,7 +8,6 @@ from typing import Any, NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.topology import ServerStanding, Topology, topology_of
-from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.templates import DEFAULTS, OF_VOTERS
 from zkprov.inventory.ansible import OPENINGS
@@ -18,7 +17,7 @@ from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.errors import NotHealthyError, Remedy
 from zkprov.model.host.server_setup import HostSetup
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import NarrowSuggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.shell import shell_command
 from zkprov.observe.host.server_setup import Wanted

@@ -9,7 +9,7 @@ from pathlib import Path
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.operations.discover.plan import Draft, Wish, WrongValue, wrong_values
+from zkprov.operations.discover.plan import Wish, WrongValue, wrong_values
 from zkprov.operations.discover.request import DiscoveredEnsemble
 
 BESIDE = ("group_vars", "host_vars")
@@ -49,13 +49,6 @@ def write_inventory(
         finally:
             unfinished.unlink(missing_ok=True)
     return replaced
-
-
-# TRANSITION: use write_inventory
-def save_inventory(  # noqa: PLR0913
-    text: str, _draft: Draft, found: DiscoveredEnsemble, wish: Wish, out: Path | None, *, overwrite: bool
-) -> tuple[WrongValue, ...]:
-    return write_inventory(text, found, wish, out, overwrite=overwrite)
 
 
 def _write_private(path: Path, text: str) -> None:

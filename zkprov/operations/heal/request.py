@@ -19,7 +19,6 @@ from zkprov.checks.incidents.recognize import Shape
 from zkprov.checks.incidents.sides import LETTERS, Side, by_data, sides_of
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.store import Journal
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.dependents import watch_brokers
@@ -28,7 +27,7 @@ from zkprov.hosts import backups
 from zkprov.hosts.backups import DataHistory
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.repair.split_brain import BY_DATA
-from zkprov.model.suggestion import STATUS, Suggestion
+from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion
 from zkprov.model.survey.facts import Identity, ServerFacts, Survey
 from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal

@@ -22,7 +22,6 @@ import msgspec
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, Run
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.write.write_session import acting_session
@@ -32,7 +31,7 @@ from zkprov.model.errors import BadInput, BusyError, NotHealthyError, Unreachabl
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import name_of
-from zkprov.model.suggestion import NARROW_GAP, RESUME, Suggestion, manual_step, suggestion_lines
+from zkprov.model.suggestion import NARROW_GAP, RESUME, NarrowSuggestion, Suggestion, manual_step, suggestion_lines
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.heal.plan import split_of
 from zkprov.operations.heal.proposal import histories_differ

@@ -8,10 +8,10 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.gates.own_disk import is_blank
-from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.repair.recovery import LostVoter
+from zkprov.model.suggestion import NarrowSuggestion
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
 

@@ -17,7 +17,6 @@ from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.hosts import backups
@@ -30,7 +29,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
 from zkprov.model.repair.recovery import UNFINISHED, Recovery, Survivor
-from zkprov.model.suggestion import STATUS, Suggestion, manual_step, suggestion_lines
+from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion, manual_step, suggestion_lines
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.operations.add_node.members_release import replace_host

@@ -11,7 +11,6 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import invalid_entries, is_ledger_known
 from zkprov.checks.cluster.topology import Topology, topology_of
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.operator import operator_name
@@ -20,7 +19,7 @@ from zkprov.hosts import data_copy
 from zkprov.hosts.removed_data import moved_folders
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import NarrowSuggestion, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, Retired, how_to_clear, how_to_delete_manually
 from zkprov.model.survey.used_folders import is_used
 from zkprov.model.text.printable import printable

@@ -11,8 +11,8 @@ from collections.abc import Sequence, Set
 
 import msgspec
 
+from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import (
-    NO_MEMBER,
     Reason,
     configuration_unknown,
     in_removal_order,
@@ -22,7 +22,6 @@ from zkprov.checks.changes.stop_or_remove import (
     why_may_be_up,
     why_vote_must_stay,
 )
-from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
@@ -322,7 +321,7 @@ class RemovePlanner:
 def _never_stopped(named: NamedServer, topology: Topology, inventory: Inventory) -> Leaver | None:
     """A server that was removed from the configuration, but never stopped. The plan finishes its removal."""
     host = inventory.host(named.name)
-    if named.part != NO_MEMBER or host is None:
+    if named.is_member or host is None:
         return None
     for retired in _retired_servers(topology):
         if retired.host == named.name and retired.fate == LEFT_BEHIND:

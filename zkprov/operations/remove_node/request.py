@@ -5,16 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zkprov.checks.changes.removed_servers import can_finish_removal
-from zkprov.checks.changes.stop_or_remove import NO_MEMBER, member_named, names_in_survey
+from zkprov.checks.changes.stop_or_remove import member_named, names_in_survey
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.health import check_health
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError
-from zkprov.model.suggestion import STATUS
+from zkprov.model.suggestion import STATUS, NarrowSuggestion
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
@@ -37,14 +36,14 @@ def members_leaving(ensemble: Ensemble, servers: Sequence[str]) -> tuple[tuple[s
     removed = []
     for server in servers:
         retired = _retired_named(ensemble, server)
-        if retired is not None and member_named(health.topology, server).part == NO_MEMBER:
+        if retired is not None and not member_named(health.topology, server).is_member:
             removed.append(retired)
         else:
             not_removed.append(server)
 
     names = names_in_survey(health, not_removed)
     for name in names:
-        if member_named(health.topology, name).part == NO_MEMBER:
+        if not member_named(health.topology, name).is_member:
             remedy = NarrowSuggestion(*SHOW_MEMBERS)
             raise BadInput(f"{name} is not a member of {live}", place=survey.ensemble, remedy=remedy)
     return tuple(names), tuple(removed)

@@ -20,14 +20,12 @@ from zkprov.engine.handler import Handler, StepHandler, Summary
 from zkprov.engine.journal.event_kinds import Acting, Draining
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of, send_reconfig
 from zkprov.engine.steps.undo import config_line_of
-from zkprov.ensemble.write import reconfig
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.paths import place_aside
@@ -36,7 +34,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, LedgerEntries, Retired
 from zkprov.model.text.durations import short_duration
 from zkprov.model.text.printable import printable
@@ -131,7 +129,7 @@ def _line_to_change(run: ActiveRun, step: Step, live: Members) -> Server | None:
 def _send_removal(run: ActiveRun, step: Step, live: Members) -> None:
     request = f"reconfig leaving {step.server} from config {live.version_hex}"
     run.events.emit(Acting(what=request, from_config=live.version_hex))
-    outcome = reconfig.leave(run.client, step.server, live, stop=run.stop, clock=run.clock)
+    outcome = run.reconfigurer.leave(step.server, live)
     await_reconfig(run, step, outcome)
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from zkprov.engine.composed_handler import ComposedHandler
-from zkprov.engine.run.suggestions import from_lines
 from zkprov.model.cluster.members import Members
 from zkprov.model.suggestion import Suggestion, Suggestions
 from zkprov.operations.add_node.steps import AddHandler
@@ -21,4 +20,4 @@ class ReplaceHandler(ComposedHandler):
         new = [joiner.host for joiner in plan.joiners if joiner.server.id not in live.ids]
         if old and new:
             return (Suggestion(f"zkprov replace-node {old[0]} {new[0]}"),)
-        return from_lines(super().left_to_do(plan, live))
+        return super().left_to_do(plan, live)

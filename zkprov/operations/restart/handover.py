@@ -50,11 +50,6 @@ def check_may_stop(run: ActiveRun, health: Health, step: Step) -> None:
     raise GateFailed(failed_gate(Gate.STOP, summary, rule=Rule(reason.rule), remedy=STATUS))
 
 
-# TRANSITION: use hand_over_and_stop
-def hand_over(run: ActiveRun, host: Host, step: Step, live: Members, meant: Server, health: Health) -> None:  # noqa: PLR0913, PLR0917
-    hand_over_and_stop(run, host, step, health)
-
-
 def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -> None:
     """Make the leader an observer and stop it. Meanwhile, the others make it a voter again.
 
@@ -101,7 +96,7 @@ def _take_vote(run: ActiveRun, step: Step, observer: Server, live: Members, stop
     run.events.emit(Acting(what=act, from_config=live.version_hex))
     run.stands = state
 
-    outcome = reconfig.join(run.client, observer, live, patience_s=BACK_S, stop=run.stop, clock=run.clock)
+    outcome = run.reconfigurer.join(observer, live, patience_s=BACK_S)
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     # the host stops the leader only after the reconfig, whose answer is often lost
     applied = outcome.answer is reconfig.Answer.APPLIED or _has_stopped(stopping)
@@ -175,7 +170,7 @@ def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: S
             if not now.same_list(as_observer):
                 return reconfig.ReconfigReply(reconfig.Answer.REFUSED, f"another client changed the members: {now}")
             left_s = max(0.1, deadline.left_s)
-            last = reconfig.join(run.client, meant, now, seat=seat, patience_s=left_s, stop=run.stop, clock=run.clock)
+            last = run.reconfigurer.join(meant, now, seat=seat, patience_s=left_s)
         if last.answer is not reconfig.Answer.APPLIED:
             run.clock.wait(run.stop, GLANCE_S)
     return last

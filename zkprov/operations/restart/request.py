@@ -14,7 +14,7 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.steady_health import steady_health
-from zkprov.ensemble.write.reconfig import NO_RIGHT, why_no_reconfig, why_no_right
+from zkprov.ensemble.write.reconfig import Reconfigurer, Rejection, find_acl_blocker
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
@@ -126,6 +126,12 @@ def missing_rights(ensemble: Ensemble, topology: Topology, *, hands_over: bool) 
         return MissingRights()
 
     with acting_session(ensemble) as client:
-        may_not_write = has_ledger and why_no_right(client) == NO_RIGHT
-        no_reconfig = why_no_reconfig(client, live.servers[0], ensemble.clock) if reconfigures else ""
-    return MissingRights(to_reconfigure=no_reconfig, to_write_ledger=NO_RIGHT if may_not_write else "")
+        acl_blocker = find_acl_blocker(client) if has_ledger else None
+        reconfigurer = Reconfigurer(client, clock=ensemble.clock)
+        reconfig_blocker = reconfigurer.find_blocker(live.servers[0]) if reconfigures else None
+
+    may_not_write = acl_blocker is not None and acl_blocker.rejection is Rejection.NO_RIGHT
+    return MissingRights(
+        to_reconfigure=reconfig_blocker.why if reconfig_blocker else "",
+        to_write_ledger=Rejection.NO_RIGHT.value if may_not_write else "",
+    )

@@ -134,7 +134,8 @@ class StartRun(QuorumlessRun):
 
     def _await(self, host: Host, is_ready: Callable[[ServerFacts], bool], since: float) -> None:
         """Raises `GateFailed` if the server exits, cannot succeed, or is not ready in time."""
-        watch = StartWatch(self, host, time_limit(self), since, then=self.traits.command(self.plan))
+        start_again = Suggestion(self.traits.command(self.plan))
+        watch = StartWatch(self, host, time_limit(self), since, then=(start_again,))
         while not is_ready(facts := self.ensemble.probes.ask(host.name)):
             watch.check(facts)
             self.pause(watch.limit.pause_s(SURVEY_EVERY_S))
@@ -181,7 +182,7 @@ class StartRun(QuorumlessRun):
             headline = f"Started {', '.join(self.plan.hosts)}, but the ensemble still has no quorum."
             result = msgspec.structs.replace(result, exit_code=ExitCode.NOT_HEALTHY, headline=headline)
 
-        suggestions = [Suggestion(*pair) for pair in ways_to_quorum(topology)] or [STATUS]
+        suggestions = ways_to_quorum(topology) or (STATUS,)
         return msgspec.structs.replace(
             result,
             unchecked=self.plan.unchecked,

@@ -31,7 +31,6 @@ from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import await_serving, log_advice, start_server
 from zkprov.engine.steps.undo import config_line_of
-from zkprov.ensemble.write import reconfig
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
@@ -375,7 +374,7 @@ def _restore_vote(run: ActiveRun, step: Step) -> None:
         if still_fresh_after_intent(run, step, deadline, health):
             what = f"reconfig joining {meant.line} from config {live.version_hex}"
             run.events.emit(Acting(what=what, from_config=live.version_hex))
-            outcome = reconfig.join(run.client, meant, live, seat=seat, stop=run.stop, clock=run.clock)
+            outcome = run.reconfigurer.join(meant, live, seat=seat)
             await_reconfig(run, step, outcome)
         present = config_line_of(run.plan, run.ledger.live(), step.server)
 

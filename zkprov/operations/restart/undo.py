@@ -13,7 +13,7 @@ from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
-from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
+from zkprov.engine.steps.former_release import next_start_differs, restore_former_start
 from zkprov.engine.steps.other_release import report_other_release
 from zkprov.engine.steps.server_start import serves_in_time
 from zkprov.engine.steps.undo import config_line_of, give_vote_back
@@ -164,7 +164,7 @@ def _stop_and_restore(run: ActiveRun, step: Step, changes: _HostChanges, survey:
         # this comes first, because it may return zoo.cfg to its place
         former = changes.former_release
         live = topology_of(survey).live or run.plan.base
-        restore_next_start(host, step, former, live, run.plan.id, run.attempt)
+        restore_former_start(host, step, former, live, run.holder)
         run.events.emit(Undoing(what=f"{step.host}: switched back to {former}"))
         restored.append(f"is back on {former}")
     if changes.files_written:

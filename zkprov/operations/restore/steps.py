@@ -17,7 +17,6 @@ from zkprov.checks.health import Health
 from zkprov.engine.admission.write_access import acting_on, check_not_paused, locked
 from zkprov.engine.journal.result import Result
 from zkprov.engine.resume.ledger_run import unfinished_run_error
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.runner import Runner
 from zkprov.hosts.backup_copies import BackupCopy, drop_received
 from zkprov.hosts.host import Host
@@ -25,7 +24,7 @@ from zkprov.hosts.paths import place_aside
 from zkprov.model.errors import BusyError, NotHealthyError, StaleError
 from zkprov.model.repair.backup import name_of
 from zkprov.model.repair.recovery import UNFINISHED, Recovery, Restore
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import NarrowSuggestion, Suggestion, manual_step
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.add_node.members_release import replace_host

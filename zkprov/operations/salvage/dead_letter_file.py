@@ -13,10 +13,10 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.engine.journal import database
 from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.repair.dead_letter import DeadLetter, Fate, KeptZnode, Kind, Origin, ReplayOutcome, Why
+from zkprov.model.suggestion import NarrowSuggestion
 from zkprov.model.text.shell import shell_command
 from zkprov.system.file_locks import try_lock
 

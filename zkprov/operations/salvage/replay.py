@@ -13,13 +13,12 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.verdict import NarrowSuggestion
 from zkprov.ensemble import acls
 from zkprov.ensemble.lock import lost_connection_errors
 from zkprov.ensemble.write import znode_writes
 from zkprov.model.errors import InterruptedRun, NotHealthyError, Unsafe
 from zkprov.model.repair.dead_letter import SETTLED, DeadLetter, Fate, Kind, ReplayOutcome
-from zkprov.model.suggestion import STATUS
+from zkprov.model.suggestion import STATUS, NarrowSuggestion
 from zkprov.operations.salvage.conflicts import CREATING, Decision, LiveZnode, PathHistory, conflict, decide
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.storage.acls import acl_of, vector_of

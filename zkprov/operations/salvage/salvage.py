@@ -127,19 +127,6 @@ def _origin_of(extraction: Extraction, who: str) -> Origin:
     )
 
 
-# TRANSITION: use start_extraction and write_stranded
-def make(  # noqa: PLR0913, PLR0917
-    side: list[DataFiles],
-    kept: KeptSide,
-    out: Path,
-    who: str,
-    say: Callable[[str], None],
-    beside: list[DataFiles],
-    server_logs: Sequence[Path],
-) -> Origin:
-    return write_stranded(start_extraction(SalvageDisks(side, beside), kept, server_logs, say), out, who)
-
-
 def kept_folder(folder: Path, *, logs: bool) -> KeptSide:
     """The kept side from a folder. Raises `BadInput`, with `logs` also if it has none: common writes would look stranded."""
     files = find(folder)

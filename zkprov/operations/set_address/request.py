@@ -6,7 +6,6 @@ from collections.abc import Sequence
 
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.verdict import GateResult, first_stop
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.operator import new_provenance
@@ -18,7 +17,7 @@ from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import NarrowSuggestion, Suggestion
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.operations.add_node.request import check_resolves, named_host
 from zkprov.operations.remove_node.request import live_members

@@ -15,7 +15,6 @@ from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
@@ -30,7 +29,7 @@ from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.errors import ZkprovError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import STATUS, Suggestion, manual_step
+from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion, manual_step
 from zkprov.operations.restart.steps import check_proofs
 from zkprov.operations.set_address.plan import former_variables, line_on_disk, why_not_now
 from zkprov.operations.set_address.undo import server_state, silent_places, undo_move

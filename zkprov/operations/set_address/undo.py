@@ -6,17 +6,15 @@ from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
-from zkprov.engine.run.suggestions import NarrowSuggestion
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.server_start import GLANCE_S, log_advice
 from zkprov.ensemble.hosts.reachability import listening_places
 from zkprov.ensemble.surveys.moved_members import locate_moved_members
-from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.errors import InterruptedRun
-from zkprov.model.suggestion import ABORT, Suggestion, manual_step
+from zkprov.model.suggestion import ABORT, NarrowSuggestion, Suggestion, manual_step
 from zkprov.operations.set_address.plan import former_variables, line_on_disk
 from zkprov.plan.plan import Moved
 from zkprov.plan.step import Step
@@ -68,7 +66,7 @@ def _describe_undone(step: Step, moved: Moved, *, was_moved_back: bool) -> str:
 def _request_former_line(run: ActiveRun, moved: Moved, live: Members) -> None:
     request = f"reconfig joining {moved.server.line} from config {live.version_hex}"
     run.events.emit(Undoing(what=request, from_config=live.version_hex))
-    outcome = reconfig.join(run.client, moved.server, live, stop=run.stop, clock=run.clock)
+    outcome = run.reconfigurer.join(moved.server, live)
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
         raise InterruptedRun("stopped by a signal", remedy=(ABORT, Suggestion("zkprov resume", "continues it instead")))

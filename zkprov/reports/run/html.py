@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 from zkprov.model.text.durations import short_duration
 from zkprov.model.text.printable import printable
-from zkprov.plan.plan import SWITCHING
+from zkprov.plan.kinds import PlanKind
 from zkprov.reports.run.document import RunReport, milliseconds
 from zkprov.reports.run.timeline import ending_text, timeline
 from zkprov.reports.writes import account_text
@@ -94,7 +94,7 @@ def options(report: RunReport) -> list[tuple[str, str]]:
         shown.append(("newcomer period", short_duration(chosen.season_s)))
     if report.kind in KINDS_WITH_LEAVERS:
         shown.append(("time for clients to disconnect", short_duration(chosen.drain_s)))
-    if report.kind in SWITCHING:
+    if report.kind in (PlanKind.UPGRADE, PlanKind.DOWNGRADE, PlanKind.REVERT):
         shown.append(("test time of the first server", short_duration(chosen.soak_s)))
     shown.append(("hand over leadership", "yes" if chosen.handover else "no"))
     shown.append(("backup first", "yes" if chosen.backup else "no"))

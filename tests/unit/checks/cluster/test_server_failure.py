@@ -2,16 +2,19 @@
 
 import pytest
 
-from zkprov.checks.cluster.server_failure import evidence_of, is_hopeless, remedy_for
+from zkprov.checks.cluster.server_failure import evidence_of, is_hopeless, suggest_for_failure
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import remedy_text
 from zkprov.remote.read.failure_kinds import FAILURE_KINDS
 
 HOST = InventoryHost("zk2", "10.0.0.2", data_dir="/data/zk", data_log_dir="/log/zk")
 
 
 def test_a_damaged_log_is_replaced_by_the_data_of_the_others():
-    abort, aside, back = remedy_for(ServerFailure("CRC", FailureKind.LOG), HOST, has_quorum=True).splitlines()
+    abort, aside, back = remedy_text(
+        suggest_for_failure(ServerFailure("CRC", FailureKind.LOG), HOST, has_quorum=True)
+    ).splitlines()
     assert abort == "zkprov abort"
     assert aside.startswith(
         "mv /data/zk/version-2 /data/zk/version-2.damaged && mv /log/zk/version-2 /log/zk/version-2.damaged    on zk2"
@@ -20,20 +23,22 @@ def test_a_damaged_log_is_replaced_by_the_data_of_the_others():
 
 
 def test_without_a_quorum_nothing_is_advised_that_needs_one():
-    assert "replace-node" not in remedy_for(ServerFailure("CRC", FailureKind.LOG), HOST, has_quorum=False)
+    assert "replace-node" not in remedy_text(
+        suggest_for_failure(ServerFailure("CRC", FailureKind.LOG), HOST, has_quorum=False)
+    )
 
 
 @pytest.mark.parametrize("while_loading", [False, True])
 def test_a_large_length_means_damage_only_in_its_own_files(while_loading):
     failure = ServerFailure("Unreasonable length", FailureKind.TOO_LARGE, while_loading=while_loading)
-    remedy = remedy_for(failure, HOST, has_quorum=True)
+    remedy = remedy_text(suggest_for_failure(failure, HOST, has_quorum=True))
     assert "-Djute.maxbuffer" in remedy.splitlines()[0] and ("mv " in remedy) is while_loading
 
 
 @pytest.mark.parametrize("kind", [kind for kind in FailureKind if kind])
 def test_each_known_kind_has_a_meaning_and_a_remedy(kind):
     failure = ServerFailure("an error", kind, ("/log/zk/version-2/log.1",))
-    assert len(evidence_of(failure, HOST)) == 2 and remedy_for(failure, HOST, has_quorum=True)
+    assert len(evidence_of(failure, HOST)) == 2 and remedy_text(suggest_for_failure(failure, HOST, has_quorum=True))
 
 
 def test_hosts_report_only_known_kinds():

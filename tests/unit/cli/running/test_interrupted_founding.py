@@ -5,7 +5,10 @@ from __future__ import annotations
 import pytest
 
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, UnreachableError
-from zkprov.operations.bootstrap.steps import AGAIN, resumable
+from zkprov.operations.bootstrap.first_server import resumable
+from zkprov.operations.bootstrap.steps import CONTINUE
+
+AGAIN = CONTINUE.line()
 
 
 @pytest.mark.parametrize(
@@ -20,8 +23,8 @@ from zkprov.operations.bootstrap.steps import AGAIN, resumable
     ],
 )
 def test_an_error_after_a_founding_has_begun_is_an_interruption(wrong: NotHealthyError, remedy: str) -> None:
-    with pytest.raises(InterruptedRun) as stopped, resumable(AGAIN):
+    with pytest.raises(InterruptedRun) as stopped, resumable(CONTINUE):
         raise wrong
     assert (str(stopped.value), stopped.value.remedy, stopped.value.exit_code) == ("zk2: not reached", remedy, 7)
-    with pytest.raises(BusyError), resumable(AGAIN):
+    with pytest.raises(BusyError), resumable(CONTINUE):
         raise BusyError("another has it")

@@ -13,8 +13,9 @@ from hypothesis import strategies as st
 from tests.support.surveys import VERSION, FakeSurvey, disk_of, ensemble, members
 from zkprov.checks.incidents import stuck_leader
 from zkprov.checks.incidents.recognize import Shape
-from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig, repair_steps
+from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig, suggest_ending_wait
 from zkprov.model.cluster.members import Members
+from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import FactOutcome
 
 BEFORE = members((1, 2, 3), (4,))
@@ -52,7 +53,7 @@ def test_if_a_voter_looks_for_a_leader_the_promoted_server_is_to_be_restarted() 
             (3, "acknowledges the new configuration"),
         )
     ]
-    resume, by_hand, check = repair_steps(STUCK.topology, found)
+    resume, by_hand, check = suggestion_lines(suggest_ending_wait(STUCK.topology, found))
     assert resume.startswith("zkprov resume    ") and check == "zkprov check"
     assert resume.endswith("it restarts zk4 and continues")
     assert by_hand.startswith("pkill -f /etc/zookeeper/zoo.cfg    on zk4, if there is no such run; then start it again")
@@ -62,7 +63,7 @@ def test_on_a_host_with_systemd_the_unit_is_restarted() -> None:
     disk = msgspec.structs.replace(disk_of(4, BEFORE, AFTER), unit="zookeeper")
     made = STUCK.having(4, disk=disk)
     found = pending(made)
-    assert found is not None and repair_steps(made.topology, found)[1].startswith(
+    assert found is not None and suggestion_lines(suggest_ending_wait(made.topology, found))[1].startswith(
         "systemctl restart zookeeper    on zk4, if there is no such run"
     )
 
@@ -78,7 +79,9 @@ def test_if_no_leader_can_be_elected_a_voter_must_come_back() -> None:
     away = STUCK.down(1, disk=True).down(4, disk=True)
     found = pending(away)
     assert found is not None and (found.missing, found.promoted, found.to_restart) == ({1}, {}, "")
-    assert repair_steps(away.topology, found)[0].startswith("start zk1 with the data that is there")
+    assert suggestion_lines(suggest_ending_wait(away.topology, found))[0].startswith(
+        "start zk1 with the data that is there"
+    )
 
 
 LEAVES = members((1, 2, 3, 4), version=VERSION)
@@ -89,7 +92,9 @@ def test_without_a_promotion_no_server_is_restarted() -> None:
     made = waiting(1, 2, 3, before=BEFORE, after=members((1, 2), version=VERSION + 9), leader=2).looking(1)
     found = pending(made, "zk2")
     assert found is not None and found.elects and not found.to_restart
-    assert repair_steps(made.topology, found) == ("zkprov check    repeat it when all voters run",)
+    assert suggestion_lines(suggest_ending_wait(made.topology, found)) == (
+        "zkprov check    repeat it when all voters run",
+    )
 
 
 def test_a_voter_that_returns_without_the_new_configuration_gets_it_from_the_leader() -> None:

@@ -100,14 +100,14 @@ def from_(args: SalvageFromArguments) -> None:
     from zkprov.ensemble.operator import operator_name
     from zkprov.live.line import working
     from zkprov.operations.heal.set_aside_disks import run_named
-    from zkprov.operations.salvage.salvage import check_can_be_created, find_disks, make
+    from zkprov.operations.salvage.salvage import check_can_be_created, find_disks, start_extraction, write_stranded
     from zkprov.reports.salvage import SalvageDocument, show_salvaged
 
     run = run_named(args.sources)
     paths = _paths_of_run(run, args) if run else _typed_paths(args)
     check_can_be_created(paths.out)
     copies = _copy_from_hosts(paths, args.target)
-    lost_disks, kept_disks = find_disks(paths.lost, paths.out, paths.kept, copies)
+    disks = find_disks(paths.lost, paths.out, paths.kept, copies)
 
     target = args.target
     if (run or copies) and args.kept is not None:
@@ -115,7 +115,9 @@ def from_(args: SalvageFromArguments) -> None:
         target = target._replace(selection=InventoryOptions())
     kept_side = _read_kept_side(args.kept, target, logs=True)
     with working("looking for stranded writes"):
-        origin = make(lost_disks, kept_side, paths.out, operator_name(args.made_by), _say, kept_disks, args.server_logs)
+        operator = operator_name(args.made_by)
+        extraction = start_extraction(disks, kept_side, args.server_logs, _say)
+        origin = write_stranded(extraction, paths.out, operator)
 
     _record_as_salvaged(paths)
     document = SalvageDocument("from", str(paths.out), origin)

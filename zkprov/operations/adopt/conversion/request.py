@@ -5,7 +5,7 @@ from __future__ import annotations
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.write.reconfig import why_no_right
+from zkprov.ensemble.write.reconfig import find_acl_blocker
 from zkprov.inventory.super_user import super_settings
 from zkprov.model.host.standalone import QuorumPorts
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
@@ -53,6 +53,7 @@ def _why_no_right(ensemble: Ensemble, facts: ServerFacts) -> str:
         return ""
     client = ensemble.clients.connect([facts.client or ensemble.inventory_host(facts.name).client])
     try:
-        return why_no_right(client)
+        blocker = find_acl_blocker(client)
+        return blocker.why if blocker else ""
     finally:
         ensemble.servers.disconnect(client)

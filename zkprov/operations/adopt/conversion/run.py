@@ -11,13 +11,21 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.suggestions import NarrowSuggestion, RunError, each_once, suggestions_for
+from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
 from zkprov.engine.run.texts import describe_stop, time_limit_evidence
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, manual_step, suggestion_lines
+from zkprov.model.suggestion import (
+    ABORT,
+    RESUME,
+    NarrowSuggestion,
+    Suggestion,
+    Suggestions,
+    manual_step,
+    suggestion_lines,
+)
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.conversion.steps import ConversionSteps, serves_as_member
 from zkprov.operations.adopt.obstacles import COMMAND

@@ -20,7 +20,7 @@ from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
-from zkprov.engine.steps.former_release import next_start_differs, restore_next_start
+from zkprov.engine.steps.former_release import next_start_differs, restore_former_start
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.server_start import GLANCE_S, StartWatch, log_advice
 from zkprov.hosts import backups
@@ -197,9 +197,7 @@ class ConversionSteps(QuorumlessRun):
                 host.service.stop(STOP_S)
                 self.files.forget_dynamic_config(self.plan.id, self.attempt)
             if is_switched:
-                restore_next_start(
-                    host, step, former_release_of(self.plan, step), self.plan.base, self.plan.id, self.attempt
-                )
+                restore_former_start(host, step, former_release_of(self.plan, step), self.plan.base, self.holder)
             host.files.put_back(self.holder, running=keeps_running)
             if MYID in step.files:
                 self.files.restore_myid(step.server, self.plan.id, self.attempt)

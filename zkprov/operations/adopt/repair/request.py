@@ -14,7 +14,7 @@ from zkprov.checks.health import check_health
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.lock import request_errors
-from zkprov.ensemble.write.reconfig import NO_RIGHT, why_no_right
+from zkprov.ensemble.write.reconfig import Rejection, find_acl_blocker
 from zkprov.inventory.super_user import USER, acting_credential, algorithm_of, hashed, super_settings
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import parse_members, version_from_file_name
@@ -166,10 +166,11 @@ def _ask_rights(ensemble: Ensemble, facts: ServerFacts) -> _ServerRights | None:
     except ZkprovError:
         return None
     try:
-        answer = why_no_right(client)
-        if answer not in ("", NO_RIGHT):
+        blocker = find_acl_blocker(client)
+        if blocker is not None and blocker.rejection is not Rejection.NO_RIGHT:
             return None
-        return _ServerRights(may_reconfigure=not answer, owns_ledger=is_closed and acls.may_write(client, acls.LEDGER))
+        owns_ledger = is_closed and acls.may_write(client, acls.LEDGER)
+        return _ServerRights(may_reconfigure=blocker is None, owns_ledger=owns_ledger)
     except request_errors():
         return None
     finally:

@@ -105,7 +105,7 @@ class Health(msgspec.Struct, frozen=True):
             return self.incidents[0].weak
         return self.condition is Condition.UNSAFE
 
-    def gate(self, name: str) -> GateResult:
+    def gate(self, name: Gate) -> GateResult:
         """The result of a gate that was asked."""
         return next(result for result in self.gates if result.gate == name)
 

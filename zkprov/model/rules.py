@@ -8,6 +8,8 @@ from enum import StrEnum
 class Rule(StrEnum):
     NONE = ""
     """For a refusal that no safety rule causes, such as one for an unknown host."""
+    FILES = "files"
+    """For a generated file that is broken in a way that no numbered rule covers."""
     ONE_QUORUM = "R1"
     """No two groups of servers can each elect a leader."""
     NEWCOMERS = "R2"

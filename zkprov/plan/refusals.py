@@ -37,7 +37,7 @@ SHOW_QUORUMS = Suggestion("zkprov prove", "shows which servers could elect a lea
 ADD_VOTER_FIRST = Suggestion("zkprov add-node HOST", "adds another voter first")
 
 
-def why_state_forbids(health: Health, command: str, unneeded: Set[str] = frozenset()) -> Refusal | None:
+def why_state_forbids(health: Health, command: str, unneeded: Set[Gate] = frozenset()) -> Refusal | None:
     """Refuse to change an ensemble that is unsafe, has a static configuration, or does not pass a gate.
 
     `unneeded`: the gates that this change does not need
@@ -255,7 +255,7 @@ def refuse_maybe_running(name: str, why: str, command: str) -> Refusal:
 def refusal_for(reason: Reason, command: str) -> Refusal:
     """The refusal for a reason not to stop or remove servers."""
     return Refusal(
-        rule=Rule(reason.rule),
+        rule=reason.rule,
         headline=f"{reason.what}.",
         evidence=reason.evidence,
         next=_suggestions_for(reason, command),

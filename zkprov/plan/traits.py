@@ -11,6 +11,7 @@ from enum import Flag, auto
 
 import msgspec
 
+from zkprov.checks.gate_names import Gate
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.plan import Plan
@@ -51,9 +52,9 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the plan may be applied to the same configuration at a later version."""
     keeps_files_while_static: bool = False
     """See `keeps_files`."""
-    never_needs: frozenset[str] = frozenset()
+    never_needs: frozenset[Gate] = frozenset()
     """The gates that may always fail."""
-    needs_only_to_reconfigure: frozenset[str] = frozenset()
+    needs_only_to_reconfigure: frozenset[Gate] = frozenset()
     """The gates that may fail unless the plan changes the configuration."""
 
     def command(self, plan: Plan) -> str:
@@ -66,7 +67,7 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
         # a plan from the ledger or a file has only plain names (`bounds.unsafe_name_in`), so none is read as an option
         return shell_command("zkprov {:text}", words)
 
-    def unneeded_gates(self, plan: Plan) -> frozenset[str]:
+    def unneeded_gates(self, plan: Plan) -> frozenset[Gate]:
         """The gates that may fail during the run of the plan."""
         if plan.reconfigures:
             return self.never_needs

@@ -81,7 +81,7 @@ class Reason(msgspec.Struct, frozen=True):
     `evidence`: one line for each value
     """
 
-    rule: str
+    rule: Rule
     what: str
     evidence: tuple[str, ...] = ()
 

@@ -39,7 +39,7 @@ class Violation(msgspec.Struct, frozen=True):
     `place`: file:line
     """
 
-    rule: str
+    rule: Rule
     place: str
     reason: str
 
@@ -105,16 +105,16 @@ def _violations(files: Mapping[str, str], expected: _Expected) -> Iterator[Viola
             f"a joiner must be an observer in its own configuration; server {server_id} is {own.role if own else 'not in it'}",
         )
     for name in sorted(files.keys() - KNOWN):
-        broken = Rule.EMPTY_JOINER if "initialize" in name else "files"
+        broken = Rule.EMPTY_JOINER if "initialize" in name else Rule.FILES
         yield Violation(broken, name, "no template may create this file")
     my_id = files.get("myid", "")
     if my_id.strip() != str(server_id) or not re.fullmatch(r"[0-9]+\n?", my_id):
-        yield Violation("files", "myid", f"must contain only {server_id}")
+        yield Violation(Rule.FILES, "myid", f"must contain only {server_id}")
     if ZOO_CFG not in files:
-        yield Violation("files", ZOO_CFG, "missing")
+        yield Violation(Rule.FILES, ZOO_CFG, "missing")
         return
     if files[ZOO_CFG].startswith(BYTE_ORDER_MARKS):
-        yield Violation("files", f"{ZOO_CFG}:1", "starts with a byte order mark, which hides the first setting")
+        yield Violation(Rule.FILES, f"{ZOO_CFG}:1", "starts with a byte order mark, which hides the first setting")
     try:
         cfg = parse_zoo_cfg(files[ZOO_CFG], ZOO_CFG)
     except BadInput as error:
@@ -133,13 +133,13 @@ def _check_sasl(files: Mapping[str, str], host: InventoryHost) -> Iterator[Viola
     if not host.has_sasl:
         return
     if not files.get(JAAS):
-        yield Violation("files", JAAS, "missing, but SASL is enabled")
+        yield Violation(Rule.FILES, JAAS, "missing, but SASL is enabled")
     if host.start_command:
         return
     rendered = files.get("jvm_flags", "").split()
     for flag in host.flags[len(host.jvm_flags) :]:
         if flag not in rendered:
-            yield Violation("files", "jvm_flags", f"{flag} is missing: the template must write all of host.flags")
+            yield Violation(Rule.FILES, "jvm_flags", f"{flag} is missing: the template must write all of host.flags")
 
 
 def _check_start(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> Iterator[Violation]:
@@ -151,17 +151,17 @@ def _check_start(files: Mapping[str, str], cfg: ZooCfg, expected: _Expected) -> 
     flags = flags_of(files.get("jvm_flags", "").splitlines()).settings
     for problem in start_problems(cfg, members, expected.server_id, flags):
         if problem.stops(expected.release):
-            yield Violation("files", problem.place, problem.reason)
+            yield Violation(Rule.FILES, problem.place, problem.reason)
     is_observer = expected.server_id in expected.wish.observers
     if not is_observer and expected.server_id > HIGHEST_WITH_TTL and has_extended_types({**flags, **cfg.settings}):
         what = f"with {EXTENDED_TYPES}, a server cannot lead if its id is above {HIGHEST_WITH_TTL}"
-        yield Violation("files", "myid", what)
+        yield Violation(Rule.FILES, "myid", what)
 
 
 def _check_settings(cfg: ZooCfg, host: InventoryHost, release: Release, live: Disk | None) -> Iterator[Violation]:
     for earlier, later in given_twice(cfg.lines):
         yield Violation(
-            "files", f"{ZOO_CFG}:{later.number}", f"{later.key} is there twice, first in line {earlier.number}"
+            Rule.FILES, f"{ZOO_CFG}:{later.number}", f"{later.key} is there twice, first in line {earlier.number}"
         )
     for required in _required_settings(host, release, live):
         actual = cfg.settings.get(required.key, required.default)
@@ -172,7 +172,7 @@ def _check_settings(cfg: ZooCfg, host: InventoryHost, release: Release, live: Di
         actual = cfg.settings.get(key, "")
         if actual != value:
             yield _wrong_value(
-                cfg, _Required(key, value, default="", rule="files", why=_why_required(key, host)), actual
+                cfg, _Required(key, value, default="", rule=Rule.FILES, why=_why_required(key, host)), actual
             )
     for key, rule in (("version", Rule.LIVE_CONFIG), ("oraclePath", Rule.ONE_QUORUM)):
         if key in cfg.settings:
@@ -185,7 +185,7 @@ class _Required(NamedTuple):
     key: str
     value: str
     default: str
-    rule: str
+    rule: Rule
     why: str
 
 
@@ -282,9 +282,11 @@ def _check_client_port(cfg: ZooCfg, host: InventoryHost, own: Server | None, liv
     kept = live.acting.members.get(own.id) if live and live.acting and own else own
     if kept is not None and kept.client is not None:
         if port is not None and port != str(kept.client.port):
-            yield Violation("files", place, f"clientPort must be {kept.client.port}, as in the server line, not {port}")
+            yield Violation(
+                Rule.FILES, place, f"clientPort must be {kept.client.port}, as in the server line, not {port}"
+            )
         if live is None and kept.client.port != host.client_port:
-            yield Violation("files", DYNAMIC, f"the client port must be {host.client_port}, as in the inventory")
+            yield Violation(Rule.FILES, DYNAMIC, f"the client port must be {host.client_port}, as in the inventory")
         return
     if live is not None:
         wanted = live.settings.get("clientPort")
@@ -293,7 +295,7 @@ def _check_client_port(cfg: ZooCfg, host: InventoryHost, own: Server | None, liv
     else:
         wanted = str(host.client_port)
     if port != wanted:
-        yield Violation("files", place, f"clientPort must be {wanted or 'unset'}, not {port or 'unset'}")
+        yield Violation(Rule.FILES, place, f"clientPort must be {wanted or 'unset'}, not {port or 'unset'}")
 
 
 def _check_jvm_flags(text: str) -> Iterator[Violation]:
@@ -301,7 +303,7 @@ def _check_jvm_flags(text: str) -> Iterator[Violation]:
         key = re.match(r"-D([^=\s]+)=", flag)
         if key and names_password(key[1]):
             yield Violation(
-                "files", f"jvm_flags:{number}", f"-D{key[1]}: all users of the host can see this secret with `ps`"
+                Rule.FILES, f"jvm_flags:{number}", f"-D{key[1]}: all users of the host can see this secret with `ps`"
             )
         elif flag and not flag.startswith("-"):
-            yield Violation("files", f"jvm_flags:{number}", "not a JVM flag: it does not begin with -")
+            yield Violation(Rule.FILES, f"jvm_flags:{number}", "not a JVM flag: it does not begin with -")

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Sequence
 from itertools import pairwise
 
+from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
 from zkprov.reports.terminal import Guarded
 
@@ -25,7 +26,7 @@ def print_error_document(words: Sequence[str], problem: str, remedy_lines: Seque
 
     headline = "; ".join(line.strip() for line in problem.splitlines() if line.strip())
     next_steps = tuple(manual_step(line) for line in remedy_lines)
-    print_json(ChangeDocument(refusal=Refusal("", headline, next=next_steps, exit_code=exit_code)))
+    print_json(ChangeDocument(refusal=Refusal(Rule.NONE, headline, next=next_steps, exit_code=exit_code)))
 
 
 def wants_json(words: Sequence[str]) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.ensemble.canary.numbers import Account
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.survey.clients import Clients
 from zkprov.plan.run_state import State
 
@@ -20,7 +21,7 @@ class Result(msgspec.Struct, frozen=True):
 
     run: str
     state: State
-    exit_code: int
+    exit_code: ExitCode
     headline: str
     evidence: tuple[str, ...] = ()
     undone: str = ""

@@ -76,7 +76,7 @@ class GateWaiter:
         self._stop = stop
 
         # What the run sets
-        self.unneeded: Set[str] = frozenset()
+        self.unneeded: Set[Gate] = frozenset()
         """The gates that may fail."""
         self.leaving: Set[int] = frozenset()
         """Servers that are being removed, which need not answer (R8)."""

@@ -167,7 +167,7 @@ def _breaks_rule(drift: Drift) -> Refusal | None:
     _, first_violation = violations[0]
     rule, _, _ = first_violation.partition(": ")
     return Refusal(
-        rule=rule,
+        rule=Rule(rule),
         headline="a generated configuration file breaks a rule.",
         evidence=tuple(f"{name}: {violation}" for name, violation in violations),
         next=(_SHOW_DIFFERENCES, _RESTART_AGAIN),

@@ -47,7 +47,7 @@ def check_may_stop(run: ActiveRun, health: Health, step: Step) -> None:
     if reason.rule == Rule.SPARE_VOTER and Rule.SPARE_VOTER in run.plan.options.overrides:
         return
     summary = "; ".join((reason.what, *reason.evidence))
-    raise GateFailed(failed_gate(Gate.STOP, summary, rule=Rule(reason.rule), remedy=STATUS))
+    raise GateFailed(failed_gate(Gate.STOP, summary, rule=reason.rule, remedy=STATUS))
 
 
 def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -> None:

@@ -80,7 +80,7 @@ def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
     overridden = Rule.SPARE_VOTER in run.plan.options.overrides
     if refusal := why_no_reboot([step.host], boots, overridden=overridden):
         what = "; ".join((refusal.headline, *refusal.evidence))
-        raise GateFailed(failed_gate(Gate.REBOOT, what, rule=Rule(refusal.rule), remedy=STATUS))
+        raise GateFailed(failed_gate(Gate.REBOOT, what, rule=refusal.rule, remedy=STATUS))
     assert isinstance(boot, Boot)  # noqa: S101 — otherwise it was refused
     return boot
 

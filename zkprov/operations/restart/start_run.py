@@ -128,9 +128,10 @@ class StartRun(QuorumlessRun):
         rest = Start(topology, live, later | {step.server}, read_extents(self.ensemble, topology))
         if refusal := why_step_could_lose_data(rest, step.server, earlier, plan.options.accepted):
             evidence = tuple(Evidence("", line) for line in refusal.evidence)
-            remedy = [Suggestion(*suggestion) for suggestion in refusal.next]
             summary = refusal.headline.rstrip(".")
-            raise GateFailed(failed_gate(Gate.DATA, summary, rule=Rule.EMPTY_JOINER, evidence=evidence, remedy=remedy))
+            raise GateFailed(
+                failed_gate(Gate.DATA, summary, rule=Rule.EMPTY_JOINER, evidence=evidence, remedy=refusal.next)
+            )
 
     def _await(self, host: Host, is_ready: Callable[[ServerFacts], bool], since: float) -> None:
         """Raises `GateFailed` if the server exits, cannot succeed, or is not ready in time."""

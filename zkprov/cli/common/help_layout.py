@@ -8,9 +8,9 @@ import textwrap
 
 import click
 
+from zkprov.cli.common.command_path import command_path
 from zkprov.cli.common.help_examples import examples_of
 from zkprov.cli.common.help_options import OptionGroup, option_groups
-from zkprov.cli.common.shared_options import command_path
 
 KEEPS_LINES = "\b"
 """Click's mark at the start of a paragraph that must not be wrapped."""

@@ -16,8 +16,8 @@ import click
 from zkprov.cli import LOOKING, SECTIONS
 from zkprov.cli.common.arguments import root_options
 from zkprov.cli.common.ci_reports import account
+from zkprov.cli.common.command_path import command_path
 from zkprov.cli.common.config_file import configured_value, path_in_use
-from zkprov.cli.common.shared_options import command_path
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.common.target_options import InventoryOptions, TargetOptions
 from zkprov.model.errors import BadInput

@@ -44,10 +44,3 @@ def _prepare_one(command: click.Command) -> None:
     """The place for everything that each command gets."""
     command.context_class = HelpContext
     add_verbose_option(command)
-
-
-def command_path(ctx: click.Context) -> tuple[str, ...]:
-    """The words after `zkprov`. A command that was called by an alias has its own name here."""
-    if ctx.parent is None:
-        return ()
-    return (*command_path(ctx.parent), ctx.command.name or "")

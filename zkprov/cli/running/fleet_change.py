@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn
 import click
 
 from zkprov.cli.common.ci_reports import account
+from zkprov.cli.common.command_path import command_path
 from zkprov.cli.common.confirm import accept_unknown, ask_to_apply
 from zkprov.cli.common.fleet_options import FleetSelection, fleet_options, selected_fleet
 from zkprov.cli.common.options import number_option, with_options
 from zkprov.cli.common.output import exit_with, print_json, warn
 from zkprov.cli.common.run_options import RunOptions
-from zkprov.cli.common.shared_options import command_path
 from zkprov.cli.common.signal_handler import SignalHandler
 from zkprov.cli.common.target_options import TargetOptions
 from zkprov.cli.running.child_command_lines import ChildCommandLines

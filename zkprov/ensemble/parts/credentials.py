@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from zkprov.connect.keyring import Credentials, Keyring
 from zkprov.connect.tls import Tls
-from zkprov.ensemble.hosts.ensemble_hosts import EnsembleHosts
+from zkprov.ensemble.parts.ensemble_hosts import EnsembleHosts
 from zkprov.inventory.identities import digest_of, known_identities
 from zkprov.inventory.super_user import acting_credential, credential_of
 from zkprov.model.cluster.server import HostPort

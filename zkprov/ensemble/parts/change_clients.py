@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from weakref import WeakSet
 
 from zkprov.connect.keyring import Keyring
-from zkprov.ensemble.credentials import OwnCredentials
+from zkprov.ensemble.parts.credentials import OwnCredentials
 from zkprov.ensemble.servers import Servers
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import unsigned

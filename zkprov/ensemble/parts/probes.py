@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
-from zkprov.ensemble.hosts.ensemble_hosts import EnsembleHosts
+from zkprov.ensemble.parts.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.servers import Questions, Servers
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.hosts import InventoryHost

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from functools import partial
 
 from zkprov.connect.tunnels import Tunnels
-from zkprov.ensemble.hosts.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.machines import DiskReader, Machines
-from zkprov.ensemble.surveys.recent_starts import RecentStarts
+from zkprov.ensemble.parts.ensemble_hosts import EnsembleHosts
+from zkprov.ensemble.parts.recent_starts import RecentStarts
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.ledger_entries import Retired

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.ensemble.surveys.recent_starts import KEPT_S, RecentStarts
+from zkprov.ensemble.parts.recent_starts import KEPT_S, RecentStarts
 from zkprov.model.host.disk_facts import Disk, ProcessFacts
 from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.survey.facts import Fact, FactOutcome

@@ -195,7 +195,8 @@ def test_a_notification_shows_no_part_of_its_webhook(log: Log, hook: Webhook) ->
 
 
 def test_a_create_of_any_kind_is_called_create() -> None:
-    assert request_text(znode_writes._request(znode_writes.CREATE_TTL, "/a", b"", (), 5, 1000)) == "create /a"
+    request = znode_writes.CreateOfAnyKind(znode_writes.CREATE_TTL, "/a", b"", [], flags=5, ttl=1000)
+    assert request_text(request) == "create /a"
 
 
 def test_changes_on_a_local_host_are_logged(log: Log, tmp_path: Path) -> None:
@@ -323,7 +324,7 @@ def test_an_unexpected_error_shows_its_traceback_without_secrets(log: Log, monke
 
 _IO = re.compile(
     r"subprocess\.(run|Popen|call|check_\w+)\(|socket\.(create_connection|getaddrinfo)\(|asyncio\.open_connection\("
-    r"|urlopen\(|requests\.(Session|Request|get|post)\(|KazooClient\(|ansible_runner\.run\("
+    r"|urlopen\(|\brequests\.(Session|Request|get|post)\(|KazooClient\(|ansible_runner\.run\("
 )
 _LOGGED_BY_CALLER = {
     "connect/ssh/connection.py",  # by connections.py

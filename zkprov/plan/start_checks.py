@@ -157,8 +157,7 @@ def _unknown_notes(verdicts: Mapping[PlannedStart, StartVerdict]) -> Iterator[st
 
 def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Refusal:
     names = ", ".join(dict.fromkeys(start.host for start in failed))
-    distinct = dict.fromkeys(suggestion for verdict in failed.values() for suggestion in verdict.next)
-    suggestions = list(distinct)
+    suggestions = list(dict.fromkeys(suggestion for verdict in failed.values() for suggestion in verdict.next))
 
     parts = {obstacle.part for verdict in failed.values() for obstacle in verdict.obstacles}
     only_release = parts == {StartPart.RELEASE}

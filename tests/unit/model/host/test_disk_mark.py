@@ -48,7 +48,7 @@ class TestMark:
             Path(folder, "version-2").mkdir()
             Path(folder, "version-2", "currentEpoch").write_text("1")
         assert self.seen(local) == (mark, False), "an older zkprov's mark, or a joiner's, is no wiped one"
-        assert local.data.mark_disk() == mark == local.mark_disk()
+        assert local.data.mark_disk() == mark == local.data.mark_disk()
         assert self.seen(local) == (mark, True)
 
     def test_deleted_data_files_count_as_another_disk(self, local: LocalHost, folders: set[Path]) -> None:

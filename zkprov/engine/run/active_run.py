@@ -70,7 +70,13 @@ class BaseRun:
         self.clock = context.clock
         self.stop = context.stop
         self.attempt = attempt
+        """0 for the first attempt. Each `resume`, `abort` and repeated `apply` counts up."""
         self._context = context
+
+    @property
+    def is_retry(self) -> bool:
+        """Whether there was an earlier attempt, which may have left files or a running server."""
+        return self.attempt > 0
 
     @property
     def meters(self) -> Meters:
@@ -194,6 +200,10 @@ class PlanRun(BaseRun):
         """Records that the run is at step `head`. Raises `InterruptedRun` if another process has taken the run over."""
         self.journal.advance(self.plan.id, head, self.plan)
 
+    def confirm_ownership(self, step: Step) -> None:
+        """Raises `InterruptedRun` if another process has taken the run over. Checks that by recording the run at `step`."""
+        self.fence(step.number)
+
     def ensure_alone(self) -> None:
         """Called before a host is changed while no member commits writes. Normally the lock of the ensemble is enough."""
 
@@ -255,6 +265,22 @@ class ActiveRun(PlanRun):
         This is a quorum write. After it, the outcome of every earlier request of this session is final.
         """
         self.ledger.advance(self.document(State.RUNNING, head))
+
+    def flush_session(self, step: Step) -> None:
+        """Returns when the outcome of every earlier request of this session is final. Records the run at `step` for that."""
+        self.fence(step.number)
+
+    def renew_intent(self, step: Step) -> None:
+        """Like `record_intent`, after a wait within `step`, during which another process may have taken the run over.
+
+        Raises `InterruptedRun` in that case. It also has the effect of `flush_session`.
+        """
+        self.record_intent(step)
+
+    def rewind_to(self, step: Step) -> None:
+        """Records an earlier step in the journal and in the ledger, so that `resume` begins with it."""
+        self.journal.advance(self.plan.id, step.number)
+        self.fence(step.number)
 
     def unfence(self, *, given_up: bool = False) -> tuple[str, ...]:
         """Removes the run's fence from every host. Returns the hosts that could not be reached and still have it.

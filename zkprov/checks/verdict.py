@@ -73,6 +73,7 @@ class GateResult(msgspec.Struct, frozen=True):
     `next`: what the operator can do about a result that is not a pass
     `warnings`: what is reported whatever the verdict, and stops nothing
     `rule`: the safety rule for which a step of a run asks this gate, if the result is to name it
+    `is_applicable`: False for a pass with nothing to check or report, such as `sasl` without SASL
     """
 
     gate: Gate
@@ -85,6 +86,7 @@ class GateResult(msgspec.Struct, frozen=True):
     next: Suggestions = ()
     warnings: tuple[Evidence, ...] = ()
     rule: Rule = Rule.NONE
+    is_applicable: bool = True
 
     @property
     def remedy(self) -> str:

@@ -15,7 +15,7 @@ from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.release.release import TABLE, Release
 from zkprov.model.survey.facts import Fact, Mode, ServerFacts
-from zkprov.model.survey.ledger_entries import GONE, LedgerEntries, Retired
+from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 
 NO_ID = -1
@@ -41,7 +41,7 @@ def servers_of(topology: Topology) -> tuple[ServerUnderProof, ...]:
 
     # data that was moved aside can be put back, and a removed server that still runs has its
     # configuration in memory
-    servers += [_retired(retired, ledger) for retired in retired_servers if retired.fate not in GONE]
+    servers += [_retired(retired, ledger) for retired in retired_servers if not retired.is_confirmed_gone]
 
     # confirmed as gone: it uses no configuration, even if one still names it, unless its id is in
     # use again
@@ -49,7 +49,7 @@ def servers_of(topology: Topology) -> tuple[ServerUnderProof, ...]:
     servers += [
         ServerUnderProof(_retired_name(retired), retired.id, gone=True)
         for retired in retired_servers
-        if retired.fate in GONE and retired.id not in ids_in_use
+        if retired.is_confirmed_gone and retired.id not in ids_in_use
     ]
     return with_unseen_voters(servers, ledger)
 

@@ -105,7 +105,7 @@ def why_unread(facts: ServerFacts | None) -> str:
         return "" if facts.disk.outcome is FactOutcome.ABSENT else str(facts.disk)
     if disk.active is None:
         return "cannot determine whether a server runs on its files"
-    return next((problem for problem in disk.problems if not problem.endswith(": missing")), "")
+    return disk.unexpected_problems[0] if disk.unexpected_problems else ""
 
 
 def suggest_correcting_id(name: str, disk: Disk | None, server: Server) -> Suggestion | None:

@@ -105,7 +105,10 @@ def _gate_result(
     if not any(server.quorum or server.clients for server in servers):
         # this says nothing about servers whose disks were not read
         warnings = [finding.evidence for finding in ignored_flags]
-        passed = "; ".join([NO_TLS, *map(str, warnings[:3]), *_unknown_flags(servers)])
+        remarks = [*map(str, warnings[:3]), *_unknown_flags(servers)]
+        if not remarks and not unread:
+            return _GATE.not_applicable(NO_TLS, required=required)
+        passed = "; ".join([NO_TLS, *remarks])
         return _GATE.result([], unread, passed=passed, required=required).with_warnings(warnings)
 
     # during a change to TLS, each of them must be able to use it, although some do not begin with it yet

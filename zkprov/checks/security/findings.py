@@ -18,7 +18,7 @@ from zkprov.checks.gates.members_to_check import (
     members_to_check,
     why_disk_unknown,
 )
-from zkprov.checks.verdict import Evidence, GateResult, gate_result, in_short, listed
+from zkprov.checks.verdict import Evidence, GateResult, Verdict, gate_result, in_short, listed
 from zkprov.model.cluster.server import WILDCARDS, Server
 from zkprov.model.host.certificates import GUARDS, Stores, client_tls, quorum_tls
 from zkprov.model.host.disk_facts import Disk
@@ -132,6 +132,12 @@ class SecurityGate(NamedTuple):
             if_unknown=_first_remedy(doubts) or self.how_to_read,
         )
         return result.with_warnings(warnings)
+
+    def not_applicable(self, summary: str, *, required: bool) -> GateResult:
+        """The pass of a gate that has nothing to check."""
+        return GateResult(
+            self.gate, Verdict.PASS, summary, sources=self.sources, required=required, is_applicable=False
+        )
 
 
 def _first_remedy(findings: Sequence[Finding]) -> Suggestions:

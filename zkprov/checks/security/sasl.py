@@ -86,7 +86,7 @@ def _gate_result(
     clients = any(client_sasl(server.settings) for server in servers)
     if not quorum and not clients:
         # the gate `certificates` reports disks that were not read
-        return _GATE.result(findings=[], unread=[], passed=NO_SASL, required=required)
+        return _GATE.not_applicable(NO_SASL, required=required)
 
     # FIPS mode comes first: if it is on, no other check matters
     findings = list(_fips_findings(servers))

@@ -147,6 +147,7 @@ class Disk(msgspec.Struct, frozen=True):
     `stores`: the key and trust stores that zoo.cfg names
     `unit`: the systemd service of the running server, if there is one
     `unit_differs`: whether the inventory names another unit
+    `missing_zoo_cfg`: set if there is no zoo.cfg, to the text in `problems` that says so
     `server_elsewhere`: set if there is no zoo.cfg and a server runs on another file, which is
         `server_file`
     `data_elsewhere`: set if zoo.cfg has the data in other folders than the inventory. Both are
@@ -190,6 +191,26 @@ class Disk(msgspec.Struct, frozen=True):
     unit_differs: bool = False
     withheld: Withheld = msgspec.field(default_factory=Withheld)
     fence: str = ""
+    missing_zoo_cfg: str = ""
+
+    @property
+    def unexpected_problems(self) -> tuple[str, ...]:
+        """`problems` without a zoo.cfg that is merely missing, as it is on every host that is not set up yet.
+
+        A missing zoo.cfg is not left out if a server runs on another file.
+        """
+        return tuple(problem for problem in self.problems if problem != self.missing_zoo_cfg)
+
+    def with_server_elsewhere(self, server_file: str, description: str) -> Disk:
+        """The disk with the finding that a server runs on `server_file`. Unchanged unless zoo.cfg is missing.
+
+        `description`: the finding in words, which are added to the problem of the missing zoo.cfg
+        """
+        if not self.missing_zoo_cfg:
+            return self
+        elsewhere = f"{self.missing_zoo_cfg}, and {description}"
+        problems = tuple(elsewhere if problem == self.missing_zoo_cfg else problem for problem in self.problems)
+        return msgspec.structs.replace(self, problems=problems, server_elsewhere=elsewhere, server_file=server_file)
 
     @property
     def own_unit(self) -> str:

@@ -23,6 +23,16 @@ class Jvm(msgspec.Struct, frozen=True):
     own_unit: bool = False
 
     @property
+    def was_read(self) -> bool:
+        """Whether the host answered. Every host that answers reports its memory."""
+        return bool(self.memory_kb)
+
+    @property
+    def has_operator_unit(self) -> bool:
+        """Whether the host has a unit that zkprov did not write. The host's answer names this `own_unit`."""
+        return self.own_unit
+
+    @property
     def max_buffer(self) -> str | None:
         """`jute.maxbuffer` of the server; None if no server was seen."""
         if self.flags is None:

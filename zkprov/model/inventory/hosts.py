@@ -248,7 +248,12 @@ class InventoryHost(msgspec.Struct, frozen=True):
     @property
     def installs_releases(self) -> bool:
         """Whether zkprov unpacks and links the releases of its server."""
-        return not self.is_local and not self.why_no_switch
+        return not self.is_local and self.can_switch_release
+
+    @property
+    def can_switch_release(self) -> bool:
+        """Whether the inventory lets zkprov choose the release of its server. If not, see `why_no_switch`."""
+        return not self.why_no_switch
 
     @property
     def why_no_switch(self) -> str:

@@ -148,7 +148,5 @@ class Recovery(msgspec.Struct, frozen=True):
 FENCE = "recover-"
 """Begins the fence of a recovery. The host of the first server follows."""
 RESTORE_FENCE = "restore-"
-RECOVERED = "recovered-"
-"""Begins the label of the folders that a recovery or restore has moved aside."""
 UNFINISHED = "recovery"
 """The kind of the journal's document for a recovery that has begun. Its key is the ensemble."""

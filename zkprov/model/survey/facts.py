@@ -282,20 +282,43 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
 
         Otherwise the id that a configuration gives to its address.
         """
-        if self.zabstate.value:
-            return self.zabstate.value.server_id
-        if self.conf.value and self.conf.value.server_id is not None:
-            return self.conf.value.server_id
+        if self._configured_id is not None:
+            return self._configured_id
         if self.disk.value and self.disk.value.my_id is not None:
             return self.disk.value.my_id
-        if self.mntr.value and self.mntr.value.get("zk_server_id", "").isdigit():
-            return int(self.mntr.value["zk_server_id"])
+        if self._mntr_id is not None:
+            return self._mntr_id
         if self.session.value is not None:
             # a session has only one byte of the id, which a joiner may share with a member
             expected = self.expected_id
             fits = expected is not None and session_byte(expected) == session_byte(self.session.value)
             return expected if fits else self.session.value
         return self.expected_id
+
+    @property
+    def reported_id(self) -> int | None:
+        """The id in the server's own answers. Unlike `id`, it ignores the disk and the expected id."""
+        for server_id in (self._configured_id, self._mntr_id, self.session.value):
+            if server_id is not None:
+                return server_id
+        return None
+
+    @property
+    def _configured_id(self) -> int | None:
+        """The id by zabstate, otherwise by conf."""
+        if self.zabstate.value:
+            return self.zabstate.value.server_id
+        return self.conf.value.server_id if self.conf.value else None
+
+    @property
+    def _mntr_id(self) -> int | None:
+        text = (self.mntr.value or {}).get("zk_server_id", "")
+        return int(text) if text.isdigit() else None
+
+    @property
+    def is_port_closed(self) -> bool:
+        """Whether the connection to its client port was refused: nothing listens, or the host is unreachable."""
+        return self.srvr.outcome is FactOutcome.REFUSED
 
     @property
     def accepts_no_clients(self) -> bool:

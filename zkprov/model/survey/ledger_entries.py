@@ -43,6 +43,10 @@ A disk with any other fate may still vote.
 """
 
 
+RECOVERED = "recovered-"
+"""Begins the label of the folders that a recovery or restore has moved aside."""
+
+
 ASIDE = "zkprov-aside."
 """Prefix of a folder within a mount point, for its former content. A mount point itself cannot be moved."""
 
@@ -67,6 +71,16 @@ class Retired(msgspec.Struct, frozen=True):
         """The end of the name that `remove-node` or `recover` gave the folder in `where`; empty if it has no such end."""
         labels = re.findall(rf"\.((?:retired-{self.id}|recovered)-[\w-]{{1,40}})(?=/|\Z)", self.where, re.ASCII)
         return labels[-1] if labels else ""
+
+    @property
+    def is_confirmed_gone(self) -> bool:
+        """Whether its disk is recorded as wiped or destroyed, so that it cannot vote any more."""
+        return self.fate in GONE
+
+    @property
+    def was_cleared_by_recovery(self) -> bool:
+        """Whether a recovery or a restore has moved its data aside, and has recorded its disk as gone."""
+        return self.is_confirmed_gone and self.label.startswith(RECOVERED)
 
     @property
     def flaw(self) -> str:

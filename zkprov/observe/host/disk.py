@@ -148,11 +148,13 @@ class _DiskReading:
         has_data = self._has_data(folders, data)
         initialize = self._has_initialize(folders, has_data=has_data)
         self._check_leftover_next(cfg)
+        missing_zoo_cfg = ""
         if cfg is None and not self._has_problem_with_zoo_cfg:
             is_empty = my_id is None and (self.flat or not has_data) and not initialize
             if is_empty and not self.problems:
                 return Fact(self.label, FactOutcome.ABSENT, detail=f"no {ZOO_CFG}, no myid and no data")
-            self.problems.append(f"{self._place(self.zoo_cfg)}: missing")
+            missing_zoo_cfg = f"{self._place(self.zoo_cfg)}: missing"
+            self.problems.append(missing_zoo_cfg)
 
         marks = self._marks(folders, has_data=has_data)
         history = History()
@@ -171,6 +173,7 @@ class _DiskReading:
             disk_id=marks.disk_id,
             data_marked=marks.data_marked,
             problems=tuple(self.problems),
+            missing_zoo_cfg=missing_zoo_cfg,
             data_elsewhere=self.data_elsewhere,
             stores=stores_of({**flags, **cfg.settings}, self.config, self.files) if cfg and not self.flat else Stores(),
             flags=self.flags,

@@ -273,13 +273,8 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
         fence=_fence_holder(answer.fence),
     )
 
-    missing = f"{host.zoo_cfg}: missing"
-    if others and server is None and missing in value.problems:
-        elsewhere = f"{missing}, and {others[0]}"
-        problems = tuple(elsewhere if p == missing else p for p in value.problems)
-        value = msgspec.structs.replace(
-            value, problems=problems, server_elsewhere=elsewhere, server_file=others[0].path
-        )
+    if others and server is None:
+        value = value.with_server_elsewhere(others[0].path, description=str(others[0]))
     return msgspec.structs.replace(disk, value=value)
 
 

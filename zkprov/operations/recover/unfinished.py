@@ -5,7 +5,8 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.checks.cluster.newcomers import SEASON_S
-from zkprov.model.repair.recovery import RECOVERED, Recovery
+from zkprov.model.repair.recovery import Recovery
+from zkprov.model.survey.ledger_entries import RECOVERED
 
 
 class UnfinishedRecovery(msgspec.Struct, frozen=True):

@@ -170,4 +170,4 @@ def test_a_command_that_runs_does_not_load_the_help() -> None:
         [sys.executable, "-c", code, "completion", "fish"], capture_output=True, text=True, check=True
     )
     assert "zkprov.cli.common.shared_options" in done.stdout
-    assert "zkprov.cli.help_" not in done.stdout
+    assert "zkprov.cli.common.help_" not in done.stdout

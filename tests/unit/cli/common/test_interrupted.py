@@ -80,7 +80,7 @@ def test_an_interrupted_lab_command_says_what_is_left(tmp_path, words, said):
     code = (
         "import os, signal, sys, time, zkprov.cli as cli, zkprov.cli.lab.demo as demo, zkprov.lab.open_or_create as asked\n"
         "def stopped(*_, **__): os.kill(os.getpid(), signal.SIGINT); time.sleep(60)\n"
-        "demo._tour = asked.make_or_open = stopped\n"
+        "demo._tour = asked.open_or_create = stopped\n"
         f"sys.argv = {['zkprov', *words.split()]}\n"
         "cli.main()"
     )

@@ -182,11 +182,10 @@ CLOSED = """
 import sys
 from pathlib import Path
 from tests.unit.remote.read.test_host_facts import host
-from zkprov.model.survey.facts import Outcome
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.errors import UnreachableError
-from zkprov.observe.host.key_stores import wished_stores
-keys = wished_stores(host(Path(sys.argv[1]), posture=TlsMode.QUORUM, key_store=sys.argv[1] + "/keys.pem")).quorum_keys
+from zkprov.observe.host.key_stores import inventory_stores
+keys = inventory_stores(host(Path(sys.argv[1]), posture=TlsMode.QUORUM, key_store=sys.argv[1] + "/keys.pem")).quorum_keys
 print(keys.problem, keys.missing)
 """
 

@@ -49,19 +49,19 @@ class Fake:
             (0, ChangeOutput(plan(ensemble=name))) if planning else self.ends.get(name, (0, ChangeOutput()))
         )
 
-    def said(self) -> ChangeOutput:
+    def read_document(self) -> ChangeOutput:
         return self._said
 
     def events(self) -> list[object]:
         return []
 
-    def complaint(self) -> tuple[str, tuple[str, ...]]:
+    def read_error(self) -> tuple[str, tuple[str, ...]]:
         return "it broke", ("zkprov status",)
 
 
 @pytest.fixture
 def fakes(monkeypatch: pytest.MonkeyPatch) -> type[Fake]:
-    monkeypatch.setattr(fleet_change, "Child", Fake)
+    monkeypatch.setattr(fleet_change, "ChildZkprov", Fake)
     monkeypatch.setattr(Fake, "started", [])
     monkeypatch.setattr(Fake, "ends", {})
     return Fake

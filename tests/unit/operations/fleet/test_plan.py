@@ -290,7 +290,7 @@ def test_an_unknown_canary_is_reported_before_anything_is_planned(write, monkeyp
     def never(*_: Any) -> None:
         raise AssertionError("a zkprov was started")
 
-    monkeypatch.setattr(fleet_change, "Child", never)
+    monkeypatch.setattr(fleet_change, "ChildZkprov", never)
     for arguments, words in (
         (("restart", "--all", "--canary", "delta", "--yes"), "'delta' is none of the ensembles to change"),
         (("restart", "--limit", "alpha", "--canary", "beta", "--yes"), "'beta' is none of the ensembles to change"),

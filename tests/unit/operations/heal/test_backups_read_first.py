@@ -78,7 +78,7 @@ def test_no_kept_server_is_stopped_if_a_configuration_cannot_be_written(
     saved.write_bytes(text)
     for host in hosts.values():
         # what is started again by then is no matter here
-        monkeypatch.setattr(host, "is_active", lambda: False)
+        monkeypatch.setattr(host.service, "is_active", lambda: False)
     made._correct_configuration(step(made, StepKind.ELECT))
     assert hosts.stopped == ["zk1", "zk2", "zk3"]
     assert "server.3" not in Path(hosts["zk3"].host.config_dir, "zoo.cfg").read_text()
@@ -128,4 +128,4 @@ def test_no_disk_is_moved_before_the_first_backup_is_checked(
     with pytest.raises(ZkprovError, match=WHY[wrong]) as stopped:
         recover_steps.RecoverRun(runner, begun, lambda _: None).recover()
     assert not isinstance(stopped.value, StaleError)
-    assert all(h.has_data() for h in hosts.values()), "each disk is where it was"
+    assert all(h.data.has_content() for h in hosts.values()), "each disk is where it was"

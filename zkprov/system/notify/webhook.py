@@ -107,13 +107,18 @@ def _judge(answer: requests.Response, url: str) -> Failure | None:
     """Decides by the status and the headers. The body is never read, because it may have no end."""
     if 200 <= answer.status_code < 300:
         return None
-    failure = status_failure(answer.status_code)
     if answer.is_redirect:
         target = _redirect_target(url, answer.headers["Location"])
         return Failure(f"HTTP {answer.status_code} redirects to {target}; name the final address")
-    with contextlib.suppress(KeyError, InvalidHeader, ValueError, OverflowError):
-        return Failure(failure.cause, pause_s=Retry().parse_retry_after(answer.headers["Retry-After"]))
-    return failure
+    return msgspec.structs.replace(status_failure(answer.status_code), pause_s=_retry_after_s(answer))
+
+
+def _retry_after_s(answer: requests.Response) -> float:
+    """The pause that the header `Retry-After` asks for; 0 if it is missing or invalid."""
+    try:
+        return Retry().parse_retry_after(answer.headers["Retry-After"])
+    except (KeyError, InvalidHeader, ValueError, OverflowError):
+        return 0.0
 
 
 def _redirect_target(url: str, location: str) -> str:

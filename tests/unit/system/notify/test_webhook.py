@@ -77,6 +77,14 @@ def test_retry_after_is_passed_on(hook, header, pause_s):
     assert (failure.cause, failure.pause_s) == ("HTTP 429 Too Many Requests", pause_s)
 
 
+@pytest.mark.parametrize("pause_s", [0, 120])
+def test_a_refusal_with_retry_after_is_still_a_refusal(hook, pause_s):
+    hook.status = 403
+    hook.headers = {"Retry-After": str(pause_s)}
+    failure = post(hook.url)
+    assert (failure.kind, failure.pause_s) == (FailureKind.REFUSED, pause_s)
+
+
 @pytest.mark.parametrize(
     ("written", "meant"),
     [("me:secret", "me:secret"), ("m%40e:s%2F%3A%C3%A4%25", "m@e:s/:ä%"), ("me:s@€", "me:s@€"), ("token", "token:")],

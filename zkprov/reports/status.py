@@ -11,7 +11,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.verdict import Verdict
 from zkprov.model.survey.facts import FactOutcome
-from zkprov.model.survey.ledger_entries import RECOVERED
+from zkprov.model.survey.ledger_entries import GONE, RECOVERED
 from zkprov.model.text.printable import printable
 from zkprov.reports.dependent_rows import dependent_text
 from zkprov.reports.documents import EnsembleRow, GateRow, IncidentRow, RetiredRow, SideRow, StatusDocument
@@ -96,7 +96,7 @@ def _retired_text(retired: RetiredRow, document: StatusDocument) -> str:
     if retired.fate == "wiped" and RECOVERED in retired.where:
         return f"the former data of {server}, moved to {retired.where}"
     is_member = any(row.id == retired.id and row.role in MEMBERS for row in document.servers)
-    if is_member and retired.is_confirmed_gone:
+    if is_member and retired.fate in GONE:
         server = f"the former disk of {server}"
     return ", ".join(filter(None, (server, retired.fate, retired.where)))
 

@@ -69,7 +69,7 @@ def ready_for(name: str, shape: Shape, *, release: str | None = None, home: Path
             release=needs.release or DEFAULT_RELEASE,
             static=needs.static is not False,
             settings={**needs.settings, **_QUICK_ELECTIONS},
-            names=needs.names,
+            names=needs.uses_host_names,
         )
         lab = Lab.from_spec(spec, home=home)
     elif misfit := next(misfits(lab, shape), None):
@@ -111,7 +111,7 @@ def _setting_misfits(host: InventoryHost, needs: Needs) -> Iterator[str]:
         actual = host.settings.get(key)
         if actual != needed:
             yield f"its zoo.cfg has no {key}" if actual is None else f"its zoo.cfg has {key}={actual}"
-    if needs.names and host.address == "127.0.0.1":
+    if needs.uses_host_names and host.address == "127.0.0.1":
         yield "its servers have no host names"
     if host.posture is not TlsMode.PLAIN or host.has_sasl:
         yield "it uses TLS or SASL"

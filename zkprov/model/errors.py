@@ -6,6 +6,7 @@ Each says what is wrong, where, and what to do next, and has its exit code.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from enum import Enum, auto
 
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Suggestion, Suggestions, parse_suggestions, remedy_text
@@ -78,15 +79,28 @@ class NotHealthyError(ZkprovError):
     exit_code = ExitCode.NOT_HEALTHY
 
 
+class Obstacle(Enum):
+    """What kept zkprov from a host, as far as a caller treats it differently."""
+
+    SUDO = auto()
+    """The login worked, but sudo needs a password or refuses."""
+    JUMP_HOST = auto()
+    """A jump host failed, and the message names it."""
+    OTHER = auto()
+
+
 class UnreachableError(NotHealthyError):
     """A host could not be reached over its connection.
 
-    `outcome`: the value of `facts.Outcome` for facts about this host.
+    `outcome`: the value of `FactOutcome` for facts about this host.
     """
 
-    def __init__(self, problem: str, *, outcome: str, place: str = "", remedy: Remedy = "") -> None:
+    def __init__(
+        self, problem: str, *, outcome: str, place: str = "", remedy: Remedy = "", obstacle: Obstacle = Obstacle.OTHER
+    ) -> None:
         super().__init__(problem, place=place, remedy=remedy)
         self.outcome = outcome
+        self.obstacle = obstacle
 
 
 class NoAnswerError(NotHealthyError):

@@ -45,7 +45,7 @@ def own_answers(servers: Sequence[ServerFacts]) -> list[ServerFacts]:
 def _serves_for(server: ServerFacts, facts: ServerFacts) -> bool:
     """Whether the AdminServer answers of `facts` belong to `server`."""
     zab = facts.zabstate.value
-    if zab is None or zab.client_port is None or facts.client is None or facts.srvr.outcome is not FactOutcome.REFUSED:
+    if zab is None or zab.client_port is None or facts.client is None or not facts.is_port_closed:
         return False
     at = HostPort(facts.client.host, zab.client_port)
     return (

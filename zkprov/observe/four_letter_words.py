@@ -35,10 +35,14 @@ class ReadOnly(ValueError):
     """A server without a quorum that serves only readers (`readonlymode.enabled`)."""
 
 
+def _could_begin_with(text: str, head: str) -> bool:
+    """Whether the whole answer may begin with `head`. A truncated answer may be shorter than `head`."""
+    return text.startswith(head) or head.startswith(text)
+
+
 def parse_srvr(text: str) -> Srvr:
     """Raises Incomplete for a truncated answer, ReadOnly, and ValueError for any other text."""
-    head = "Zookeeper version: "
-    if not text.startswith(head[: len(text)]):
+    if not _could_begin_with(text, "Zookeeper version: "):
         raise ValueError(f"not an answer to srvr: {excerpt(text)}")
     complete_lines = text.split("\n")[:-1]  # a line without its end may be truncated
     fields: dict[str, str] = {}
@@ -74,7 +78,7 @@ def parse_mntr(text: str) -> dict[str, str]:
 
     The answer has no end mark, so a cut between two lines is not noticed.
     """
-    if not text.startswith("zk_version\t"[: len(text)]):
+    if not _could_begin_with(text, "zk_version\t"):
         raise ValueError(f"not an answer to mntr: {excerpt(text)}")
     values = {key: value.rstrip("\r") for key, value in VALUE.findall(text)}
     if not text.endswith("\n") or "zk_server_state" not in values:
@@ -84,7 +88,7 @@ def parse_mntr(text: str) -> dict[str, str]:
 
 def parse_conf(text: str, place: str = "conf") -> Conf:
     """The settings, and the members unless the server is standalone. Raises Incomplete or ValueError."""
-    if not text.startswith("clientPort="[: len(text)]):
+    if not _could_begin_with(text, "clientPort="):
         raise ValueError(f"not an answer to conf: {excerpt(text)}")
     before, mark, membership = text.partition("membership: ")
     settings: dict[str, str] = {}
@@ -171,20 +175,21 @@ def excerpt(text: str) -> str:
     return ascii(text[:40])
 
 
-def classify(word: str, text: str, parse: Callable[[str], T]) -> T:
+def parse_or_raise(word: str, text: str, parse: Callable[[str], T]) -> T:
     """The parsed answer to `word`. Raises `Unanswered` with the outcome that fits."""
     if not text:
         raise Unanswered(FactOutcome.TRUNCATED, "closed the connection without an answer")
     if text.strip() == NOT_SERVING:
         raise Unanswered(FactOutcome.NOT_SERVING, "not currently serving requests: it has no quorum")
     if NOT_LISTED.match(text):
+        # CLOSED is about the question, which the server does not allow, and not about the connection
         raise Unanswered(FactOutcome.CLOSED, f"{word} is not in 4lw.commands.whitelist")
     try:
         return parse(text)
-    except Incomplete as half:
-        raise Unanswered(FactOutcome.TRUNCATED, f"incomplete answer: {half}") from None
-    except ReadOnly as why:
-        raise Unanswered(FactOutcome.NOT_SERVING, str(why)) from None
+    except Incomplete as error:
+        raise Unanswered(FactOutcome.TRUNCATED, f"incomplete answer: {error}") from None
+    except ReadOnly as error:
+        raise Unanswered(FactOutcome.NOT_SERVING, str(error)) from None
     except ValueError as error:
         raise Unanswered(FactOutcome.JUNK, str(error)[:300]) from None
 
@@ -200,6 +205,6 @@ async def ask(dialer: Dialer, at: HostPort, word: str, parse: Callable[[str], T]
             answer = await read_all(reader)
             if word == "srvr":
                 dialer.note_response_time(dialer.since() - asked)
-        return classify(word, answer.decode("utf-8", "replace"), parse)
+        return parse_or_raise(word, answer.decode("utf-8", "replace"), parse)
 
     return await dialer.fact(f"{word}@{at}", question)

@@ -15,7 +15,7 @@ from zkprov.connect.answer_size import MAX_ANSWER
 from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import Fact, FactOutcome
-from zkprov.observe.four_letter_words import VALUE, classify
+from zkprov.observe.four_letter_words import VALUE, parse_or_raise
 
 T = TypeVar("T")
 
@@ -115,7 +115,7 @@ class LongAnswers:
             finally:
                 if not answer.sent:
                     answer.reading.cancel()
-            return classify(word, text.decode("utf-8", "replace"), parse)
+            return parse_or_raise(word, text.decode("utf-8", "replace"), parse)
 
         return await dialer.fact(f"{word}@{at}", question)
 

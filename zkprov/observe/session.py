@@ -47,6 +47,7 @@ ERRORS = {
     -124: (FactOutcome.DENIED, "it demands authentication (enforce.auth.enabled, sessionRequireClientSASLAuth)"),
 }
 NO_NODE = -101
+NO_AUTH = -102
 AUTHENTICATION_REQUIRED = -124
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import Peer
-from zkprov.model.survey.facts import CONNECTED, FactOutcome, ServerFacts
+from zkprov.model.survey.facts import CONNECTED, ServerFacts
 from zkprov.observe.target import Target
 
 USUAL_PORT = 2181
@@ -103,5 +103,5 @@ class FailedGuesses:
         self.heard = frozenset(f.client for f in servers if f.client and only_client(f) and belongs_in_survey(f))
         for facts in servers:
             if facts.client is not None and only_connected(facts) and not facts.up:
-                slow = facts.srvr.outcome is not FactOutcome.REFUSED
+                slow = not facts.is_port_closed
                 self._until[facts.client] = time.monotonic() + (10 * AGAIN_S if slow else AGAIN_S)

@@ -24,7 +24,7 @@ from zkprov.model.survey.ledger_entries import Absent, LedgerEntries, LedgerMemb
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import is_plain_name, plain_name
 from zkprov.observe.four_letter_words import membership_of
-from zkprov.observe.session import Session
+from zkprov.observe.session import NO_AUTH, Session, ZooKeeperError
 from zkprov.observe.sessions import Sessions
 
 T = TypeVar("T")
@@ -262,16 +262,27 @@ async def read_ledger_fact(session: Session, dialer: Dialer) -> Fact[LedgerEntri
     fact = await dialer.fact(f"{LEDGER}@{session.at}", partial(read_ledger, session, problems))
     if fact.value is None or not problems:
         return fact
-    detail = "; ".join(str(p)[:300] for p in problems[:5])
-    if any(isinstance(p, NewerFormat) for p in problems):
-        # a ledger with entries of a newer zkprov must not be judged by this version
-        return Fact(fact.source, FactOutcome.JUNK, at=fact.at, detail=detail)
-    return Fact(fact.source, FactOutcome.OK, fact.value, fact.at, detail)
+
+    shown = problems[:5]
+    # a ledger with entries of a newer zkprov must not be judged by this version
+    is_newer = any(isinstance(problem, NewerFormat) for problem in problems)
+    return Fact(
+        source=fact.source,
+        outcome=FactOutcome.JUNK if is_newer else FactOutcome.OK,
+        value=None if is_newer else fact.value,
+        at=fact.at,
+        detail="; ".join(str(problem)[:300] for problem in shown),
+        has_forbidden_part=any(isinstance(problem, _ForbiddenEntry) for problem in shown),
+    )
 
 
 async def read_ledger(session: Session, problems: list[ValueError]) -> LedgerEntries:
     """Raises `Unanswered`, with ABSENT if there is no ledger. Entries that cannot be read are added to `problems`."""
     return await _LedgerReader(session, problems).read()
+
+
+class _ForbiddenEntry(ValueError):
+    """The ACL of an entry forbids zkprov to read it."""
 
 
 class _EnsembleEntry(NamedTuple):
@@ -337,7 +348,8 @@ class _LedgerReader:
         except Unanswered as reason:
             if reason.outcome is not FactOutcome.DENIED:
                 raise
-            self._problems.append(ValueError(reason.detail))
+            is_forbidden = isinstance(reason, ZooKeeperError) and reason.code == NO_AUTH
+            self._problems.append(_ForbiddenEntry(reason.detail) if is_forbidden else ValueError(reason.detail))
         return default
 
     async def _znode(self, path: str) -> tuple[bytes, Any] | None:

@@ -16,10 +16,10 @@ from zkprov.observe import four_letter_words
 from zkprov.observe.four_letter_words import (
     Incomplete,
     ReadOnly,
-    classify,
     parse_conf,
     parse_cons,
     parse_mntr,
+    parse_or_raise,
     parse_srvr,
 )
 
@@ -60,7 +60,7 @@ WORDS = sorted(PARSERS)
 
 def outcome(word: str, text: str) -> FactOutcome:
     try:
-        classify(word, text, PARSERS[word][0])
+        parse_or_raise(word, text, PARSERS[word][0])
     except Unanswered as reason:
         assert reason.detail and "\n" not in reason.detail
         return reason.outcome

@@ -22,8 +22,9 @@ from tests.support.peers import AMPLE_S, TIMEOUT_S, WORDS, Stubs, config, frame,
 from zkprov.connect.dial import Dialer
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.kafka import RegisteredBroker
-from zkprov.model.survey.facts import FactOutcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe import znodes
+from zkprov.observe.session import AUTHENTICATION_REQUIRED, NO_AUTH, ZooKeeperError
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
@@ -178,6 +179,28 @@ def test_sessions_are_kept_between_surveys_and_lost_ones_opened_again(stubs: Stu
         assert server.config.value is not None
         assert opened_sessions == 2
     assert sessions.own_ids == {f"{target.client.port << 24:#x}"}
+
+
+@pytest.mark.parametrize(("code", "is_forbidden"), [(NO_AUTH, True), (AUTHENTICATION_REQUIRED, False)])
+def test_a_ledger_entry_is_forbidden_only_if_its_acl_denies_it(code: int, is_forbidden: bool) -> None:
+    async def nothing(_: str) -> None:
+        return None
+
+    async def stat(path: str) -> Any:
+        return SimpleNamespace() if path == "/zkprov" else None
+
+    async def data(path: str) -> None:
+        if path == "/zkprov/ensemble":
+            raise ZooKeeperError(code, path)
+
+    async def fact(source: str, question: Any) -> Fact[Any]:
+        return Fact(source, FactOutcome.OK, await question())
+
+    session: Any = SimpleNamespace(at="zk1:2181", stat=stat, data=data, children=nothing, acl=nothing)
+    dialer: Any = SimpleNamespace(fact=fact)
+    ledger = asyncio.run(znodes.read_ledger_fact(session, dialer))
+    assert ledger.detail
+    assert ledger.has_forbidden_part is is_forbidden
 
 
 def test_a_ledger_whose_reading_is_cancelled_before_it_begins_prints_no_warning(

@@ -58,7 +58,7 @@ def _is_stopped(facts: ServerFacts) -> bool:
     A process whose port is closed counts as down: systemd starts a failing server again and again.
     """
     runs = facts.disk.value.active if facts.disk.value else None
-    is_down = runs is False or facts.srvr.outcome is FactOutcome.REFUSED
+    is_down = runs is False or facts.is_port_closed
     return is_down and not expected_elsewhere(facts)
 
 

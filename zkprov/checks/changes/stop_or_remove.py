@@ -32,7 +32,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
-from zkprov.model.survey.facts import FactOutcome, ServerFacts
+from zkprov.model.survey.facts import ServerFacts
 
 UNSAFE = "the ensemble is unsafe: "
 MOST_EVIDENCE = 8
@@ -284,7 +284,7 @@ def why_may_be_up(topology: Topology, leaver: Leaver) -> str:
     facts = topology.member(leaver.id) if leaver.id is not None else None
     if facts is not None and facts.serving:
         return "it serves"
-    if facts is not None and facts.srvr.outcome is FactOutcome.REFUSED:
+    if facts is not None and facts.is_port_closed:
         return ""
     silence = "it was not asked" if facts is None else str(facts.srvr)
 

@@ -242,6 +242,6 @@ def _what_is_missing(name: str, fact: Fact[Disk]) -> str:
     if fact.value is None:
         return f"{name}: {fact.detail or fact.outcome}"
     problems = list(fact.value.problems)
-    if fact.value.my_id is None and not any("myid" in problem for problem in problems):
+    if fact.value.my_id is None and not fact.value.is_myid_unusable:
         problems.insert(0, f"{name}/myid: missing")
     return "; ".join(problems) or f"{name}/zoo.cfg: no server lines"

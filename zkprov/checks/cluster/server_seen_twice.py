@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.checks.cluster.server_reports import client_of, own_config
-from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
+from zkprov.model.survey.facts import ServerFacts, Survey
 
 if TYPE_CHECKING:
     from zkprov.model.cluster.server import Server
@@ -35,7 +35,7 @@ def serves_at(facts: ServerFacts) -> Server | None:
     # the server itself writes a configuration with a version
     if disk.active is not True or (disk.written_since and not disk.acting.members.version):
         return None
-    if facts.serving or facts.srvr.outcome is not FactOutcome.REFUSED:
+    if facts.serving or not facts.is_port_closed:
         return None
 
     line = disk.acting.members.get(disk.my_id)

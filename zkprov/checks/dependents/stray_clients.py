@@ -20,13 +20,13 @@ OWN = 2
 """Connections of zkprov itself to a server: its session, and the one that asks for their number."""
 
 
-def clients_on_members(topology: Topology, look: ClientSurvey, excused: Set[int] = frozenset()) -> GateResult:
+def clients_on_members(topology: Topology, client_survey: ClientSurvey, excused: Set[int] = frozenset()) -> GateResult:
     """Whether no session that holds a znode of the dependents is on a server outside the configuration.
 
-    `look`: has the dependents
+    `client_survey`: has the dependents
     `excused`: ids of servers that the run has yet to stop
     """
-    holders = _holders_by_session(look)
+    holders = _holders_by_session(client_survey)
     outsiders = topology.with_standing(ServerStanding.JOINER, ServerStanding.ROGUE) if holders else ()
     failed = []
     unknown = []
@@ -54,10 +54,10 @@ def _may_have_clients(facts: ServerFacts) -> bool:
     return facts.serving and (facts.srvr.value is None or facts.srvr.value.connections > OWN)
 
 
-def _holders_by_session(look: ClientSurvey) -> Mapping[int, str]:
+def _holders_by_session(client_survey: ClientSurvey) -> Mapping[int, str]:
     """Session → the member or leader that holds a znode by it, for each system that may stop a run."""
     holders = dict[int, str]()
-    for dependent, state in look.systems:
+    for dependent, state in client_survey.systems:
         if dependent.watch is Watch.WARN:
             continue
         for session, (path, *_) in state.holders.items():

@@ -141,8 +141,8 @@ def stop_command(disk: Disk | None) -> str:
 
     zkprov cannot, because it writes to the ledger first, and nothing is committed without a quorum.
     """
-    if disk is not None and disk.own_unit:
-        return shell_command("systemctl stop {}", disk.own_unit)
+    if disk is not None and disk.unit_to_advise:
+        return shell_command("systemctl stop {}", disk.unit_to_advise)
     config_file = disk.acting.source if disk is not None and disk.acting is not None else ""
     folder, _, _ = config_file.rpartition("/")
     # zoo.cfg names the folder, and pkill reads it as a regular expression

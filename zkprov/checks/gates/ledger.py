@@ -10,8 +10,8 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
 from zkprov.model.errors import Remedy
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import NO_RIGHT, Fact, FactOutcome, ServerFacts
-from zkprov.model.survey.ledger_entries import HOW_TO_CREATE_FIRST_ENTRY, LedgerEntries, how_to_clear
+from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
+from zkprov.model.survey.ledger_entries import HOW_TO_CREATE_FIRST_ENTRY, LedgerEntries, how_to_clear, suggest_clearing
 
 UNREAD = Evidence("", "the ledger (/zkprov) could not be read on any member")
 TAKE_RIGHTS_BACK = manual_step(
@@ -60,10 +60,10 @@ def _is_empty(ledger: Fact[LedgerEntries]) -> bool:
 
 def _how_to_read(topology: Topology, *, has_first_entry: bool) -> Remedy:
     ledgers = [facts.ledger for facts in topology.members]
-    if any(ledger.outcome is FactOutcome.DENIED or NO_RIGHT in ledger.detail for ledger in ledgers):
+    if any(ledger.outcome is FactOutcome.DENIED or ledger.has_forbidden_part for ledger in ledgers):
         return TAKE_RIGHTS_BACK
     if invalid := invalid_entries(topology):
-        return how_to_clear(invalid[0])
+        return suggest_clearing(invalid[0])
     if not has_first_entry and any(map(_lacks_first_entry, ledgers)):
         return manual_step(HOW_TO_CREATE_FIRST_ENTRY)
     return Suggestion("zkprov check", "repeat it; if a newer zkprov has written the ledger, use that one")

@@ -76,7 +76,7 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
 def _other_port_in_line(server: Server, facts: ServerFacts) -> int | None:
     """The client port in the server's line, if another port was asked and nothing listens there."""
     endpoint = client_of(server)
-    if facts.srvr.outcome is not FactOutcome.REFUSED or endpoint is None or not facts.client:
+    if not facts.is_port_closed or endpoint is None or not facts.client:
         return None
     return endpoint.port if endpoint.port != facts.client.port else None
 

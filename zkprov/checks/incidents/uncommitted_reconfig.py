@@ -170,8 +170,8 @@ def suggest_ending_wait(topology: Topology, pending: PendingReconfig) -> Suggest
 
 def _restart_manually(name: str, disk: Disk | None) -> Suggestion:
     """How an operator restarts a server without zkprov."""
-    if disk is not None and disk.own_unit:
-        restart = shell_command("systemctl restart {}", disk.own_unit)
+    if disk is not None and disk.unit_to_advise:
+        restart = shell_command("systemctl restart {}", disk.unit_to_advise)
         return Suggestion(restart, f"on {name}, if there is no such run; all servers then elect a leader")
     purpose = f"on {name}, if there is no such run; then start it again (in a lab: zkprov lab up)"
     return Suggestion(stop_command(disk), purpose)

@@ -18,7 +18,7 @@ from zkprov.connect.ssh.config import SshTarget
 from zkprov.connect.ssh.errors import printable, unreachable
 from zkprov.connect.ssh.known_hosts import known_host
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.errors import UnreachableError
+from zkprov.model.errors import Obstacle, UnreachableError
 from zkprov.model.limits import TooLarge
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.environment import for_others
@@ -232,29 +232,26 @@ def _connect_through(target: SshTarget, via: SshConnection, deadline: Deadline) 
     import paramiko
     from paramiko.common import OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED
 
-    jump = f"jump host {via.target}"
+    def jump_host_error(outcome: FactOutcome, what: str, remedy: str = "") -> UnreachableError:
+        return unreachable(target, outcome, f"jump host {via.target} {what}", remedy, obstacle=Obstacle.JUMP_HOST)
+
     try:
         channel = via.transport.open_channel(
             "direct-tcpip", (target.host, target.port), ("127.0.0.1", 0), timeout=max(0.01, deadline.left_s)
         )
     except paramiko.ChannelException as error:
         if error.code == OPEN_FAILED_ADMINISTRATIVELY_PROHIBITED:
-            raise unreachable(
-                target,
-                FactOutcome.REFUSED,
-                f"{jump} does not allow connections to it",
-                "allow them with AllowTcpForwarding and PermitOpen in the jump host's sshd_config",
-            ) from None
-        raise unreachable(target, FactOutcome.REFUSED, f"{jump} does not reach it: {printable(error.text)}") from None
+            remedy = "allow them with AllowTcpForwarding and PermitOpen in the jump host's sshd_config"
+            raise jump_host_error(FactOutcome.REFUSED, "does not allow connections to it", remedy) from None
+        raise jump_host_error(FactOutcome.REFUSED, f"does not reach it: {printable(error.text)}") from None
     except (paramiko.SSHException, EOFError, OSError) as error:
         if deadline.is_over:
-            raise unreachable(target, FactOutcome.TIMEOUT, f"{jump} did not reach it in time") from None
+            raise jump_host_error(FactOutcome.TIMEOUT, "did not reach it in time") from None
         if isinstance(error, paramiko.SSHException) and via.transport.is_active():
             # if two channels fail at once, paramiko gives only one of them the reason
-            raise unreachable(target, FactOutcome.REFUSED, f"{jump} does not reach it") from None
-        raise unreachable(
-            target, FactOutcome.TRUNCATED, f"{jump} was lost: {printable(str(error)) or 'closed'}"
-        ) from None
+            raise jump_host_error(FactOutcome.REFUSED, "does not reach it") from None
+        reason = printable(str(error)) or "closed"
+        raise jump_host_error(FactOutcome.TRUNCATED, f"was lost: {reason}") from None
     return Carrier(channel)
 
 

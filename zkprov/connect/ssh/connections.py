@@ -30,7 +30,7 @@ from zkprov.connect.ssh.run_program import (
 from zkprov.connect.ssh.sudo import FindPassword, SudoLogins
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.errors import UnreachableError
+from zkprov.model.errors import Obstacle, UnreachableError
 from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.model.survey.facts import FactOutcome
@@ -354,10 +354,10 @@ class _Slot:
 def _at_jump_host(problem: UnreachableError) -> UnreachableError:
     """The problem of a jump host, as that of the host behind it. In a chain, only one jump host is named."""
     text = problem.problem
-    if not text.startswith("jump host"):
+    if problem.obstacle is not Obstacle.JUMP_HOST:
         where = f"{problem.place}: " if problem.place else ""
         text = f"jump host {where}{text}"
-    return changed(problem, text=text, place="")
+    return changed(problem, text=text, place="", obstacle=Obstacle.JUMP_HOST)
 
 
 def _login_text(target: SshTarget) -> str:

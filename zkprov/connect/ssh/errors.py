@@ -3,23 +3,36 @@
 from __future__ import annotations
 
 from zkprov.connect.ssh.config import SshTarget
-from zkprov.model.errors import UnreachableError
+from zkprov.model.errors import Obstacle, UnreachableError
 from zkprov.model.survey.facts import FactOutcome
 
 
-def unreachable(place: SshTarget | str, outcome: FactOutcome, problem: str, remedy: str = "") -> UnreachableError:
+def unreachable(
+    place: SshTarget | str, outcome: FactOutcome, problem: str, remedy: str = "", *, obstacle: Obstacle = Obstacle.OTHER
+) -> UnreachableError:
     """`place`: the host's name in the inventory, or the sshd where the login was tried."""
     where = place if isinstance(place, str) else f"{place.user}@{place}"
-    return UnreachableError(problem, outcome=outcome.value, place=where, remedy=remedy)
+    return UnreachableError(problem, outcome=outcome.value, place=where, remedy=remedy, obstacle=obstacle)
+
+
+def denied_by_sudo(host_name: str, problem: str, remedy: str) -> UnreachableError:
+    return unreachable(host_name, FactOutcome.DENIED, problem, remedy, obstacle=Obstacle.SUDO)
 
 
 def changed(
-    problem: UnreachableError, *, text: str = "", outcome: FactOutcome | None = None, place: str | None = None
+    problem: UnreachableError,
+    *,
+    text: str = "",
+    outcome: FactOutcome | None = None,
+    place: str | None = None,
+    obstacle: Obstacle | None = None,
 ) -> UnreachableError:
     """A copy of the problem, in which some parts may differ."""
     where = problem.place if place is None else place
     why = outcome.value if outcome else problem.outcome
-    return UnreachableError(text or problem.problem, outcome=why, place=where, remedy=problem.remedy)
+    return UnreachableError(
+        text or problem.problem, outcome=why, place=where, remedy=problem.remedy, obstacle=obstacle or problem.obstacle
+    )
 
 
 def printable(text: str) -> str:

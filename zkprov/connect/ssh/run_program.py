@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from zkprov.connect.answer_size import MAX_ANSWER
-from zkprov.connect.ssh.errors import printable, unreachable
+from zkprov.connect.ssh.errors import denied_by_sudo, printable, unreachable
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import PYTHON, InventoryHost
 from zkprov.model.survey.facts import FactOutcome
@@ -258,7 +258,7 @@ def _not_run(host: InventoryHost, status: int, message: str) -> UnreachableError
             "add -K, or set ansible_become_password; or add this line to sudoers there with visudo: "
             f"{line} (for status and plans; for changes see docs/security.md)"
         )
-        return unreachable(host.name, FactOutcome.DENIED, f"sudo requires a password, or refuses{why}", remedy)
+        return denied_by_sudo(host.name, f"sudo requires a password, or refuses{why}", remedy)
     if status == 127 or "not found" in message or "No such file" in message:
         python = access.python if access else "python3"
         if "sudo" in message:

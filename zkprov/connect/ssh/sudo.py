@@ -9,11 +9,10 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from zkprov.connect.ssh.errors import changed, unreachable
+from zkprov.connect.ssh.errors import changed, denied_by_sudo
 from zkprov.connect.ssh.run_program import PROMPT, CommandOutput, last_line
 from zkprov.model.errors import BadInput, UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost, SudoPassword
-from zkprov.model.survey.facts import FactOutcome
 
 FindPassword = Callable[[InventoryHost], SudoPassword | None]
 """Returns the password for a host, or None if the operator gave none. Raises `BadInput`."""
@@ -73,13 +72,13 @@ class SudoLogins:
             return self._find(host) if self._find else None
         except BadInput as error:
             problem = f"sudo requires a password, which cannot be read: {error.problem}"
-            raise unreachable(host.name, FactOutcome.DENIED, problem, error.remedy) from None
+            raise denied_by_sudo(host.name, problem, error.remedy) from None
 
 
 def _refusal(host: InventoryHost, answer: CommandOutput, password: SudoPassword) -> UnreachableError:
     if answer.prompts > 1:
         problem = f"sudo rejects the password from {password.source}"
-        return unreachable(host.name, FactOutcome.DENIED, problem, "correct the password")
+        return denied_by_sudo(host.name, problem, "correct the password")
     message = last_line(answer.error.replace(PROMPT.encode(), b""))
     remedy = "check the password, and allow the user in sudoers there; see docs/security.md"
-    return unreachable(host.name, FactOutcome.DENIED, f"sudo refuses: {message or 'it gave no reason'}", remedy)
+    return denied_by_sudo(host.name, f"sudo refuses: {message or 'it gave no reason'}", remedy)

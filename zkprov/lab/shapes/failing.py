@@ -28,6 +28,7 @@ _ANSWER_S = 2.0
 
 
 def full_disk_leader(scene: Scene) -> None:
+    """The leader's disk is full, while clients continue to write."""
     from kazoo.exceptions import KazooException, NodeExistsError
 
     leader = scene.leader()
@@ -82,7 +83,7 @@ def unresolvable_name(scene: Scene) -> None:
     leader = scene.await_leader(*first)
     scene.start(last)
     scene.await_log(leader, NOT_DESIGNATED)
-    scene.side("old", scene.old, "one leader, but it commits nothing: no writes, no new sessions", writes=False)
+    scene.record_side("old", scene.old, "one leader, but it commits nothing: no writes, no new sessions", writes=False)
 
 
 def _enable_reconfig(host: InventoryHost) -> None:
@@ -112,4 +113,6 @@ def pending_promotion(scene: Scene) -> None:
     scene.note(f"the leader, {leader.name}, closed its connection to {frozen.name}, which then continued")
     scene.until((Path(frozen.config_dir) / NEXT).exists, f"{frozen.name} has seen what was proposed", [frozen])
     all_servers = (*scene.old, new)
-    scene.side("old", all_servers, "one leader, but it commits nothing: no writes, no new sessions", writes=False)
+    scene.record_side(
+        "old", all_servers, "one leader, but it commits nothing: no writes, no new sessions", writes=False
+    )

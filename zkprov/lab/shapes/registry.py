@@ -121,7 +121,7 @@ _ALL = (
         what="A server whose own name did not resolve at its start becomes leader (3.8.3, ZOOKEEPER-4708).",
         why="All servers follow it, but it commits nothing: no writes, no new sessions.",
         make=failing.unresolvable_name,
-        needs=Needs(static=True, release="3.8.3", settings={"quorumListenOnAllIPs": "true"}, names=True),
+        needs=Needs(static=True, release="3.8.3", settings={"quorumListenOnAllIPs": "true"}, uses_host_names=True),
         after=Aftermath(leaders=1, commits=False),
     ),
     Shape(

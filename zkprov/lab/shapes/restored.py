@@ -22,6 +22,7 @@ _BACKUP = "before"
 
 
 def restored_founders(scene: Scene) -> None:
+    """Former members are restored from a backup after all of them were replaced, and elect a second leader."""
     new = scene.spares(3)
     restored = scene.old[:2]
     for host in restored:
@@ -36,8 +37,8 @@ def restored_founders(scene: Scene) -> None:
     scene.await_leader(*restored)
     scene.await_leader(*new)
     scene.note(f"restored {names(restored)} from the backup, and started them")
-    scene.side("members", new, "the present members")
-    scene.side("restored", restored, "former members: a quorum of their old configuration")
+    scene.record_side("members", new, "the present members")
+    scene.record_side("restored", restored, "former members: a quorum of their old configuration")
 
 
 def _replace_all(scene: Scene, new: Sequence[InventoryHost]) -> None:

@@ -15,12 +15,14 @@ EPOCH_LOOP = r"Leaders epoch, \d+ is less than accepted epoch, \d+"
 
 
 def static_3_5(scene: Scene) -> None:
+    """A rolling restart from three servers to five stops halfway, with a leader for each configuration."""
     old, new = _half_rolled(scene)
-    scene.side("old", old, "a quorum of the old configuration with three servers")
-    scene.side("new", new, "a quorum of the new configuration with five servers")
+    scene.record_side("old", old, "a quorum of the old configuration with three servers")
+    scene.record_side("new", new, "a quorum of the new configuration with five servers")
 
 
 def merged(scene: Scene) -> None:
+    """Both sides of `static_3_5` accept writes. Then the rolling restart is completed, and their data differs."""
     old, new = _half_rolled(scene)
     scene.write("new", new)
     scene.kill(*old)
@@ -31,16 +33,17 @@ def merged(scene: Scene) -> None:
     all_servers = (*old, *new)
     scene.await_leader(*all_servers)
     scene.note(f"restarted {names(old)} with the configuration of five too: now all follow one leader")
-    scene.side("one", all_servers, "one leader and one configuration, but different data", writes=False)
+    scene.record_side("one", all_servers, "one leader and one configuration, but different data", writes=False)
 
 
 def epoch_loop(scene: Scene) -> None:
+    """After the outage, the old members cannot follow the second leader, because its epoch is lower."""
     _restart_leader(scene, scene.old)
     scene.note("restarted the leader of the old ensemble, so that its epoch is higher")
     new = make_outage(scene.lab, scene.timeout_s)
     scene.await_leader(*new)
     scene.note(f"started {names(new)} together, with a static configuration of all seven servers")
-    scene.side("new", new, "a quorum of the configuration of seven, at the lower epoch")
+    scene.record_side("new", new, "a quorum of the configuration of seven, at the lower epoch")
     scene.kill(*scene.old)
     for host in scene.old:
         scene.edit_configuration(host, (*scene.old, *new))
@@ -48,10 +51,11 @@ def epoch_loop(scene: Scene) -> None:
     scene.note(f"restarted {names(scene.old)} with the configuration of all seven servers")
     # a server that missed a notification asks again after up to a minute, and logs nothing until then
     scene.until(lambda: sum(logged(host, EPOCH_LOOP) > 1 for host in scene.old) > 1, "they try to join again and again")
-    scene.side("old", scene.old, "have the acknowledged writes, but cannot join")
+    scene.record_side("old", scene.old, "have the acknowledged writes, but cannot join")
 
 
 def captured(scene: Scene) -> None:
+    """After the outage, old members follow the second leader, whose epoch is higher, and lose their data."""
     new = make_outage(scene.lab, scene.timeout_s)
     scene.await_leader(*new)
     scene.note(f"started {names(new)} together, with a static configuration of all seven servers")
@@ -68,8 +72,8 @@ def captured(scene: Scene) -> None:
         scene.await_leader(*new, host)
         scene.note(f"restarted {host.name} with the configuration of all seven; it follows the other leader")
     scene.until(lambda: not mode(last.client_port), f"{last.name} serves no more", [last])
-    scene.side("new", (*new, *followers), "the higher epoch, with most of the old members")
-    scene.side("old", [last], "the only one with the acknowledged writes, but no quorum")
+    scene.record_side("new", (*new, *followers), "the higher epoch, with most of the old members")
+    scene.record_side("old", [last], "the only one with the acknowledged writes, but no quorum")
 
 
 def _half_rolled(scene: Scene) -> tuple[list[InventoryHost], list[InventoryHost]]:

@@ -73,10 +73,10 @@ class Scene:
         for host in hosts:
             LocalHost(host).service.start()
 
-    def start_ensemble(self, new: Sequence[InventoryHost], members: Sequence[InventoryHost]) -> None:
-        """Start new servers with a dynamic configuration of `members`, and wait until one of them leads."""
+    def start_ensemble(self, new: Sequence[InventoryHost], *, configured_with: Sequence[InventoryHost]) -> None:
+        """Start new servers whose dynamic configuration has the servers `configured_with`, and wait until one of them leads."""
         for host in new:
-            write_files(host, founding.founders_files(host, members))
+            write_files(host, founding.founders_files(host, configured_with))
         self.start(*new)
         self.await_leader(*new)
 
@@ -137,7 +137,7 @@ class Scene:
         writer = next(writer for writer in self.writers if writer.name == name)
         await_writes(Path(writer.record), more, self.timeout_s)
 
-    def side(self, name: str, hosts: Sequence[InventoryHost], what: str, *, writes: bool = True) -> None:
+    def record_side(self, name: str, hosts: Sequence[InventoryHost], what: str, *, writes: bool = True) -> None:
         """Record servers that belong together. If their leader takes writes, a client starts to write to them."""
         leader = next((host.id for host in hosts if mode(host.client_port) in LEADS), None)
         has_writer = any(writer.name == name for writer in self.writers)

@@ -10,44 +10,46 @@ from zkprov.lab.shapes.scene import Scene
 
 
 class Needs(msgspec.Struct, frozen=True):
-    """The lab that a scenario needs.
-
-    `servers`: exactly that many first servers. `spares`: at least that many. `static`: whether the
-    configuration is static. None: either will do, and a new lab gets a static one. `release`: None:
-    any, and a new lab gets the default. `settings`: of zoo.cfg; None: not set. `names`: whether
-    `server.N` lines have names that each server resolves by a file of its own.
-    """
+    """The lab that a scenario needs."""
 
     servers: int = 3
+    """The exact number of first servers."""
     spares: int = 0
+    """The least number of spare hosts."""
     static: bool | None = False
+    """Whether the configuration is static. With None, either will do, and a new lab gets a static one."""
     release: str | None = None
+    """With None, any release will do, and a new lab gets the default."""
     settings: Mapping[str, str | None] = {}
-    names: bool = False
+    """Settings of zoo.cfg. A setting with the value None must not be set."""
+    uses_host_names: bool = False
+    """Whether the `server.N` lines have names, which each server resolves by a file of its own."""
 
 
 class Aftermath(msgspec.Struct, frozen=True):
-    """What is true after the incident, so that tests can ask the servers for it.
-
-    `leaders`: how many servers report that they lead or are standalone; None if that changes.
-    `lost`: acknowledged creates of the old side are missing on the side that serves. `differ`:
-    servers with the same leader have different trees. `logged`: a regular expression that a server
-    of a side without a leader logs again and again. `commits`: whether each leader can commit.
-    """
+    """What is true after the incident, so that tests can ask the servers for it."""
 
     leaders: int | None = 2
+    """How many servers report that they lead or are standalone; None if that changes."""
     lost: bool = False
+    """Whether acknowledged creates of the old side are missing on the side that serves."""
     differ: bool = False
+    """Whether servers with the same leader have different trees."""
     logged: str = ""
+    """A regular expression for what a server of a side without a leader logs again and again."""
     commits: bool = True
+    """Whether each leader can commit."""
 
 
 class Shape(msgspec.Struct, frozen=True):
-    """`make`: causes it, and waits for facts, never for a fixed time."""
+    """A scenario of `zkprov lab break`."""
 
     name: str
     what: str
+    """What is done to the ensemble, for the operator."""
     why: str
+    """Why that breaks the ensemble, for the operator."""
     make: Callable[[Scene], None]
+    """Causes the incident. It waits for facts, never for a fixed time."""
     needs: Needs = Needs()
     after: Aftermath = Aftermath()

@@ -147,6 +147,7 @@ class Disk(msgspec.Struct, frozen=True):
     `stores`: the key and trust stores that zoo.cfg names
     `unit`: the systemd service of the running server, if there is one
     `unit_differs`: whether the inventory names another unit
+    `is_myid_unusable`: whether myid cannot be read or has no server id, which `problems` also says
     `missing_zoo_cfg`: set if there is no zoo.cfg, to the text in `problems` that says so
     `server_elsewhere`: set if there is no zoo.cfg and a server runs on another file, which is
         `server_file`
@@ -192,6 +193,7 @@ class Disk(msgspec.Struct, frozen=True):
     withheld: Withheld = msgspec.field(default_factory=Withheld)
     fence: str = ""
     missing_zoo_cfg: str = ""
+    is_myid_unusable: bool = False
 
     @property
     def unexpected_problems(self) -> tuple[str, ...]:
@@ -213,7 +215,7 @@ class Disk(msgspec.Struct, frozen=True):
         return msgspec.structs.replace(self, problems=problems, server_elsewhere=elsewhere, server_file=server_file)
 
     @property
-    def own_unit(self) -> str:
+    def unit_to_advise(self) -> str:
         """The unit that zkprov may advise to stop; empty if the inventory names another one.
 
         The name comes from the server's control group, which its user may have named after any service.

@@ -67,6 +67,8 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
 
     `asked` (when the question began, or earlier) and `at` (when the answer was complete) are
     seconds since the survey began.
+
+    `has_forbidden_part`: whether `detail` names a znode that was left out, because its ACL forbids reading it
     """
 
     source: str
@@ -75,6 +77,7 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
     at: float = 0.0
     detail: str = ""
     asked: float = 0.0
+    has_forbidden_part: bool = False
 
     def __post_init__(self) -> None:
         if (self.outcome is FactOutcome.OK) != (self.value is not None):
@@ -278,7 +281,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
 
     @cached_property
     def id(self) -> int | None:
-        """The id that the server reports: by zabstate, conf, its disk, mntr or a session.
+        """The server's id: by zabstate, conf, its disk, mntr or a session.
 
         Otherwise the id that a configuration gives to its address.
         """

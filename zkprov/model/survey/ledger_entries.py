@@ -10,7 +10,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.cluster.server_ids import HIGHEST_ID, id_in
 from zkprov.model.inventory.kafka import RegisteredBroker
-from zkprov.model.suggestion import Suggestion, Suggestions
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.text.shell import is_plain_path, shell_command
 
 
@@ -106,15 +106,20 @@ _NEW_FIRST_ENTRY = FIRST_ENTRY + """ '{"format":1,"uuid":"any-new-uuid"}'"""
 HOW_TO_CREATE_FIRST_ENTRY = f"{FIRST_ENTRY} is missing; write it with zkCli.sh: create {_NEW_FIRST_ENTRY}"
 
 
-def how_to_clear(path: str) -> str:
+def suggest_clearing(path: str) -> Suggestion:
     """What to do about a znode of the ledger that cannot be used."""
     if path == FIRST_ENTRY:
-        return f"if zkprov did not write it, replace it with zkCli.sh: set {_NEW_FIRST_ENTRY}"
+        return manual_step(f"if zkprov did not write it, replace it with zkCli.sh: set {_NEW_FIRST_ENTRY}")
     parent, _, name = path.rpartition("/")
     if parent == "/zkprov/retired" and name == str(id_in(name)):
         command = shell_command("zkprov retired clear {}", name)
-        return Suggestion(command, "deletes the invalid entry").line()
-    return f"if zkprov did not write it, {how_to_delete_manually(path)}"
+        return Suggestion(command, "deletes the invalid entry")
+    return manual_step(f"if zkprov did not write it, {how_to_delete_manually(path)}")
+
+
+def how_to_clear(path: str) -> str:
+    """`suggest_clearing` as the end of a sentence."""
+    return suggest_clearing(path).line()
 
 
 def how_to_delete_manually(path: str) -> str:

@@ -136,7 +136,10 @@ class _DiskReading:
     def _disk(self, data: list[Path]) -> Fact[Disk]:
         cfg = self._zoo_cfg()
         folders = data if self.flat else self._data_folders(cfg, data)
+        problems_before_myid = len(self.problems)
         my_id = self._my_id(folders if self.flat else folders[:1])
+        is_myid_unusable = my_id is None and len(self.problems) > problems_before_myid
+
         acting, uncommitted = self._configurations(cfg)
         flags = self.flags.settings if self.flags else {}
         starting: tuple[StartProblem, ...] = ()
@@ -174,6 +177,7 @@ class _DiskReading:
             data_marked=marks.data_marked,
             problems=tuple(self.problems),
             missing_zoo_cfg=missing_zoo_cfg,
+            is_myid_unusable=is_myid_unusable,
             data_elsewhere=self.data_elsewhere,
             stores=stores_of({**flags, **cfg.settings}, self.config, self.files) if cfg and not self.flat else Stores(),
             flags=self.flags,

@@ -15,11 +15,10 @@ from zkprov.model.config.java_properties import scan
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.config.zoo_cfg import ZooCfg, parse_zoo_cfg, scan_zoo_cfg
 from zkprov.model.disclosure import Withheld
-from zkprov.model.errors import BadInput, UnreachableError
+from zkprov.model.errors import BadInput, Obstacle, UnreachableError
 from zkprov.model.host.disk_facts import ConfigOnDisk
 from zkprov.model.host.server_setup import HostSetup, OtherServer, ServerSetup, Supervised
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import FactOutcome
 from zkprov.resources import program
 
 PROGRAM = "server_setup"
@@ -101,7 +100,7 @@ def read_remote_setup(connections: Connections, host: InventoryHost, wanted: Wan
     except UnreachableError as refused:
         # with a password, the operator has asked for sudo, and an inventory without it would be wrong
         access = host.access
-        is_denied_by_sudo = refused.outcome == FactOutcome.DENIED and "sudo" in str(refused)
+        is_denied_by_sudo = refused.obstacle is Obstacle.SUDO
         if access is None or not access.sudo or not is_denied_by_sudo or connections.has_refused_password(host):
             return HostSetup(problem=refused.problem, remedy=refused.remedy)
 

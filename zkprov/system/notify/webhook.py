@@ -146,10 +146,14 @@ class _AbortableAdapter(MachineAdapter):
         self.has_connected = False
 
     def get_connection_with_tls_context(self, *args: Any, **kwargs: Any) -> Any:
+        """The pool of requests, changed so that each of its new connections is recorded for `abort`.
+
+        Each connection also sets `has_connected`. That tells a receiver that is slow from one that is unreachable.
+        """
         pool: Any = super().get_connection_with_tls_context(*args, **kwargs)
         connection_class = pool.ConnectionCls
 
-        def remembered(**options: Any) -> Any:
+        def create_and_record(**options: Any) -> Any:
             connection = connection_class(**options)
             connect = connection.connect
 
@@ -161,7 +165,7 @@ class _AbortableAdapter(MachineAdapter):
             self._connections.append(connection)
             return connection
 
-        pool.ConnectionCls = remembered
+        pool.ConnectionCls = create_and_record
         return pool
 
     def abort(self) -> None:

@@ -77,7 +77,8 @@ class TestLedger:
 
     def test_a_ledger_owned_by_another_client_suggests_unpause(self) -> None:
         detail = "/zkprov/ensemble: not allowed to read it"
-        made = healthy(3).having(1, ledger=Fact("/zkprov", FactOutcome.OK, LedgerEntries(uuid="6f1d"), detail=detail))
+        ledger = Fact("/zkprov", FactOutcome.OK, LedgerEntries(uuid="6f1d"), detail=detail, has_forbidden_part=True)
+        made = healthy(3).having(1, ledger=ledger)
         assert "zkprov unpause" in of(ledger_read, made).remedy
 
     def test_invalid_entry_stops_changes_and_names_the_way_out(self) -> None:

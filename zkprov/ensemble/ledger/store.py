@@ -315,12 +315,17 @@ class Ledger:
     # The run and its fence --------------------------------------------------------------------------------------------
 
     def read_run(self) -> RunDocument | None:
-        """The run in the ledger, whatever its state. Raises `ZkprovError` if this zkprov cannot read it."""
+        """The run in the ledger, whatever its state. Raises `ZkprovError` if this zkprov cannot read it.
+
+        Also remembers the znode's version: the next `claim` succeeds only if the znode still has it.
+        """
         znode = self._requests.get(RUN)
-        if znode is None or not znode.data:
+        if znode is None:
+            return None
+        self._run_version = int(znode.stat.version)
+        if not znode.data:
             return None
 
-        self._run_version = int(znode.stat.version)
         try:
             return _decode_run(znode.data)
         except (msgspec.MsgspecError, ValueError, RecursionError) as error:

@@ -243,6 +243,18 @@ def test_a_missing_or_empty_entry_is_no_run() -> None:
     assert ledger(tree).read_run() is None
 
 
+def test_a_run_can_begin_after_the_entry_was_emptied() -> None:
+    tree = Tree()
+    tree.nodes[RUN] = (b"", 3)
+    ours = ledger(tree)
+    assert ours.read_run() is None
+
+    ours.claim(document())
+
+    recorded = ledger(tree).read_run()
+    assert recorded is not None and recorded.run == document().run
+
+
 def test_a_plan_that_the_ledger_cannot_hold_is_refused_before_anything_is_written() -> None:
     tree = Tree()
     with pytest.raises(ZkprovError, match="a znode holds"):

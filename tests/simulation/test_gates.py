@@ -10,7 +10,7 @@ from tests.simulation.scene import Scene
 from tests.support.surveys import ZXID, healthy
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.events import Events
-from zkprov.engine.run.gates import KEPT_S, GateFailed, GateWaiter, leader_fields
+from zkprov.engine.run.gates import KEPT_SURVEY_MAX_AGE_S, GateFailed, GateWaiter, leader_fields
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.survey.facts import Survey
@@ -51,7 +51,7 @@ def test_a_survey_that_was_kept_too_long_is_not_judged():
     gates = gates_of(parts)
     kept = gates.take_survey()
     gates.keep(kept)
-    parts.world.advance(KEPT_S + 0.01)
+    parts.world.advance(KEPT_SURVEY_MAX_AGE_S + 0.01)
     assert gates.wait_until_passed().topology.survey is not kept
 
 

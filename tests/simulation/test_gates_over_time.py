@@ -12,14 +12,14 @@ from tests.support.surveys import healthy, outage
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.checks.verdict import GateResult, Verdict
-from zkprov.engine.run.gates import KEPT_S, REPORT_EVERY_S, GateFailed
+from zkprov.engine.run.gates import KEPT_SURVEY_MAX_AGE_S, REPORT_EVERY_S, GateFailed
 
 
 def test_the_age_of_a_kept_survey_counts_from_its_beginning() -> None:
     parts = Parts()
     gates = gates_of(parts)
     gates.keep(replace(healthy(3).survey, took=1.5))
-    parts.world.advance(KEPT_S)
+    parts.world.advance(KEPT_SURVEY_MAX_AGE_S)
     gates.health()
     assert (gates.age_s, gates.fresh) == (QUICK_S, True)
     parts.world.advance(0.01)
@@ -32,7 +32,7 @@ def test_the_last_survey_is_kept_only_from_its_own_end_on() -> None:
     first = gates.health().topology.survey
     gates.keep_last()
     assert gates.health().topology.survey is first
-    parts.world.advance(KEPT_S + 0.01)
+    parts.world.advance(KEPT_SURVEY_MAX_AGE_S + 0.01)
     gates.keep_last()
     assert gates.health().topology.survey is not first
 
@@ -74,7 +74,7 @@ def test_a_second_survey_does_not_wait_for_a_silent_server() -> None:
     parts.world.advance(10)
     assert [facts.name for facts in gates.survey_again().topology.survey.servers] == ["zk2", "zk3"]
     assert gates.age_s < 0.5
-    assert gates.allowed_s == QUICK_S
+    assert gates.max_age_of_second_survey_s == QUICK_S
 
 
 def test_the_time_limit_grows_with_the_data() -> None:

@@ -146,7 +146,7 @@ def test_a_host_is_asked_only_now_and_then_whether_its_server_runs():
     while not process.has_ended():
         parts.world.advance(0.02)
     assert host.questions == 2
-    assert 3.0 <= parts.elapsed_s < 3.0 + server_start.ALIVE_S
+    assert 3.0 <= parts.elapsed_s < 3.0 + server_start.PROCESS_CHECK_INTERVAL_S
 
 
 def test_a_host_that_does_not_answer_is_no_sign_that_its_server_has_exited():

@@ -2,6 +2,15 @@
 
 Each step begins from the configuration that its gates read. It is recorded on disk and in the ledger before it acts. Its outcome is read
 from every server, never assumed (R9).
+
+A run ends in one of these ways:
+
+    all steps succeed                 DONE      `_record_done`
+    a signal, a pause, a takeover     STOPPED   `record_stop`
+    a step fails, and is undone       UNDONE    `_undone_result`
+    a step fails, and effects remain  STOPPED   `_stop_halfway`
+    a step and its undo fail          STOPPED   `_stop_after_failed_undo`
+    the operator aborts it            ABORTED   `abort`
 """
 
 from __future__ import annotations
@@ -44,12 +53,33 @@ from zkprov.system.clock import Clock
 UNKNOWN_STATE = "unknown: see zkprov status"
 
 
-def why_too_late(plan: Plan, number: int, until: float | None, clock: Clock, journal: Journal) -> str:
-    """Why a run that must pause at `until` must not begin step `number` now; empty if it may."""
-    if until is None:
-        return ""
-    why = too_late(plan, number, now=clock.now(), until=until, measured=journal.longest_steps(plan.ensemble))
-    return f"{rfc3339(until)}: {why}" if why else ""
+class TimeShortage(NamedTuple):
+    """Why a step must not begin before the run has to pause."""
+
+    finish_by: str
+    """When the run must pause, in RFC 3339."""
+    reason: str
+
+
+def find_time_shortage(
+    plan: Plan, number: int, finish_by: float | None, clock: Clock, journal: Journal
+) -> TimeShortage | None:
+    """Why step `number` must not begin now; None if it may. `finish_by`: when the run must pause, in seconds since 1970."""
+    if finish_by is None:
+        return None
+    reason = too_late(plan, number, now=clock.now(), until=finish_by, measured=journal.longest_steps(plan.ensemble))
+    return TimeShortage(rfc3339(finish_by), reason) if reason else None
+
+
+class _UndoResult(NamedTuple):
+    """What the undo of a failed step has achieved."""
+
+    is_undone: bool
+    text: str = ""
+    """What was undone, in words; empty if the step had changed nothing, or if its effect remains."""
+
+
+_NOT_UNDONE = _UndoResult(is_undone=False)
 
 
 class _Failure(msgspec.Struct, frozen=True, kw_only=True):
@@ -94,7 +124,7 @@ class Executor(ActiveRun):
     ) -> None:
         super().__init__(plan, context, client=access.client, ledger=access.ledger, attempt=attempt)
         self.handler = handler
-        self.until: float | None = None
+        self.finish_by: float | None = None
         """When the run must pause, in seconds since 1970."""
         self.dependents = DependentChecks(self)
         self._endpoints = access.endpoints
@@ -115,23 +145,23 @@ class Executor(ActiveRun):
             self.take_steps(first, len(self.plan.steps))
             self.dependents.after_last_step()
         except (GateFailed, ZkprovError) as error:
-            return self._end_after(error)
+            return self._end_after_error(error)
         except Exception:
             self._try_record_stop(self.current_step.number if self.current_step else 1)
             raise
-        return self._finish()
+        return self._record_done()
 
-    def _finish(self) -> Result:
+    def _record_done(self) -> Result:
         """Releases the hosts, and records that the run is done."""
         last = len(self.plan.steps)
         try:
-            self.fence(last)
+            self.fence(last)  # a run that was taken over must not release the hosts
             self.unfence()
             self.end(State.DONE, last)
         except ZkprovError as error:
             remedy = suggestions_then(error, RESUME)
             interruption = InterruptedRun(error.problem, place=error.place, remedy=remedy)
-            return self.stopped_result(self.current_step, interruption)
+            return self.record_stop(self.current_step, interruption)
 
         summary = self.handler.summary(self)
         headline = f"Done: {self.plan.ensemble} has the members {self.plan.final}"
@@ -158,16 +188,15 @@ class Executor(ActiveRun):
             unchecked=tuple(dict.fromkeys(unchecked)),
         )
 
-    # One step: `PlanRun.take_steps` calls `rest`, `prepare` and `act`, in this order
+    # One step: `PlanRun.take_steps` calls `before_next_step`, `prepare` and `act`, in this order
 
-    def rest(self, number: int) -> None:
-        """Raises `InterruptedRun` if there is no time for step `number`, which is then `current_step`."""
-        step = self.plan.steps[number - 1]
-        if late := why_too_late(self.plan, number, self.until, self.clock, self.journal):
-            # `resume` begins with the clients that it finds, so a loss must be reported now
+    def before_next_step(self, step: Step) -> None:
+        """Checks the time and the dependents. If there is no time for `step`, moves to it and raises `InterruptedRun`."""
+        if shortage := find_time_shortage(self.plan, step.number, self.finish_by, self.clock, self.journal):
+            # `resume` takes the clients that it finds as its baseline, so a lost client must be reported now
             self.dependents.clients.confirm(stops_next=False)
             self.move_to(step)
-            raise InterruptedRun(f"too little time before {late}", remedy=RESUME)
+            raise InterruptedRun(f"too little time before {shortage.finish_by}: {shortage.reason}", remedy=RESUME)
         self.dependents.before(step)
 
     def prepare(self, step: Step) -> Step:
@@ -179,12 +208,12 @@ class Executor(ActiveRun):
 
     def act(self, step: Step) -> StepReport:
         self._run_hook("before", step)
-        done = self.handler.of(step).act(self, step)
+        summary = self.handler.of(step).act(self, step)
         self._run_hook("after", step)
         self.dependents.after(step)
         emit_write_pauses(self)
         longest_pause_s = self.canary.take_longest() if self.canary else 0.0
-        return StepReport(done, longest_pause_s)
+        return StepReport(summary, longest_pause_s)
 
     def _move_sessions(self, step: Step) -> None:
         """Connects zkprov's sessions to members that stay during this step."""
@@ -197,8 +226,8 @@ class Executor(ActiveRun):
         if not endpoints:
             return
         self.ensemble.clients.use_endpoints(endpoints)
-        is_restart = bool(avoided - self.plan.leaving)
-        if is_restart:
+        restarts_staying_member = step.kind is StepKind.RESTART and step.server not in self.plan.leaving
+        if restarts_staying_member:
             # a leader that hands over leadership would keep requests in its queue (measured: up to 1.8 s)
             self.ensemble.servers.reconnect(self.client, endpoints)
 
@@ -231,11 +260,11 @@ class Executor(ActiveRun):
             self.events.emit(RunAborting(head=head, by=self.who))
             undone = self.undo(step, UndoCause.ABORT)
             live = self.handler.give_up(self, step, undone)
-            unreached = self.unfence(given_up=True)
+            unreached = self.unfence(is_aborted=True)
             self.end(State.ABORTED, head)
         except (ZkprovError, GateFailed) as error:
             remedy = suggestions_then(error, ABORT, Suggestion("zkprov resume", "continues it instead"))
-            return self.stopped_result(step, InterruptedRun(f"not aborted: {error}", remedy=remedy))
+            return self.record_stop(step, InterruptedRun(f"not aborted: {error}", remedy=remedy))
         result = self.handler.aborted(self, Abort(step=step, live=live, undone=undone, unreached=unreached))
         return with_missing_members(self, result)
 
@@ -243,24 +272,23 @@ class Executor(ActiveRun):
         """Undoes `step` with the restart that it belongs to. See `Handler.undo`."""
         owner = owning_step(self.plan, step)
         if owner != step:
-            # if this is interrupted, `resume` begins with that restart
-            self.journal.advance(self.plan.id, owner.number)
-            self.fence(owner.number)
+            self.rewind_to(owner)  # if the undo is interrupted, `resume` begins with that restart
         return self.handler.undo(self, owner, cause)
 
-    def _end_after(self, error: RunError) -> Result:
+    def _end_after_error(self, error: RunError) -> Result:
         """Ends the run after an error in `current_step`. An interruption stops the run; only a failure is undone."""
         step = self.current_step
-        if isinstance(error, NotRecorded):
-            started = self.handler.start_stopped(self, step) if step is not None else ""
-            return self.stopped_result(step, error, undone=started)
+        if isinstance(error, NotRecorded):  # before `InterruptedRun`, which is its base class
+            # the run cannot continue without its journal, but it must not leave a server stopped
+            restart_text = self.handler.start_stopped(self, step) if step is not None else ""
+            return self.record_stop(step, error, undone=restart_text)
         if isinstance(error, InterruptedRun):
-            return self.stopped_result(step, error)
+            return self.record_stop(step, error)
         if isinstance(error, StaleError):
             interruption = InterruptedRun(error.problem, place=error.place, remedy=suggestions_for(error))
-            return self.stopped_result(step, interruption)
+            return self.record_stop(step, interruption)
         if self.stop.is_set():
-            return self.stopped_result(step, signal_error())
+            return self.record_stop(step, signal_error())
 
         assert step is not None  # noqa: S101 - only a step raises other errors
         failure = self._report_failure(step, error)
@@ -278,24 +306,28 @@ class Executor(ActiveRun):
     def _undo_after(self, failure: _Failure) -> Result:
         """Undoes the failed step if that is safe. The result says what remains (R11)."""
         step = failure.step
-        undone = None
+        undo = _NOT_UNDONE
         try:
-            undone = self.undo(step)
-            is_as_before = undone is not None and not has_restarted_others(self.plan, step)
+            undo = self._undo_failed_step(step)
+            is_as_before = undo.is_undone and not has_restarted_others(self.plan, step)
             if is_as_before:
                 self.unfence()
                 self.end(State.UNDONE, step.number)
         except InterruptedRun as interruption:
-            result = self.stopped_result(self._first_step_to_repeat(step), interruption, undone or "")
-            return self._complete(result, failure, _suggestions_after(interruption))
+            result = self.record_stop(self._first_step_to_repeat(step), interruption, undone=undo.text)
+            return self._with_suggestions(result, failure, _suggestions_after(interruption))
         except (ZkprovError, GateFailed) as error:
-            return self._stop_after_failed_undo(failure, undone, error)
+            return self._stop_after_failed_undo(failure, undo, error)
 
         if is_as_before:
-            return self._undone_result(failure, undone or "")
-        return self._stop_halfway(failure, undone)
+            return self._undone_result(failure, undo)
+        return self._stop_halfway(failure, undo)
 
-    def _undone_result(self, failure: _Failure, undone: str) -> Result:
+    def _undo_failed_step(self, step: Step) -> _UndoResult:
+        text = self.undo(step)
+        return _NOT_UNDONE if text is None else _UndoResult(is_undone=True, text=text)
+
+    def _undone_result(self, failure: _Failure, undo: _UndoResult) -> Result:
         """The result of a run that has left the ensemble as it was before the failed step."""
         remainder = self._read_remainder()
         result = Result(
@@ -304,25 +336,19 @@ class Executor(ActiveRun):
             exit_code=failure.exit_code,
             headline=failure.headline,
             evidence=failure.evidence,
-            undone=undone,
+            undone=undo.text,
             stands=remainder.members,
         )
-        return self._complete(result, failure, (*failure.advice, *remainder.commands))
+        return self._with_suggestions(result, failure, (*failure.advice, *remainder.commands))
 
-    def _stop_halfway(self, failure: _Failure, undone: str | None) -> Result:
+    def _stop_halfway(self, failure: _Failure, undo: _UndoResult) -> Result:
         """Stops a run whose effects remain: those of the failed step, or of earlier restarts."""
         step = failure.step
         self._try_record_stop(owning_step(self.plan, step).number)
 
-        advice = failure.advice
-        alternatives = self.handler.commands_without_dead(self, step)
-        if REPAIR_ZOO_CFG in advice:
-            # `adopt` cannot repair zoo.cfg while this run is unfinished
-            advice = self.handler.before_repair(self)
-            alternatives = (ABORT, REPAIR_ZOO_CFG)
-        if undone is not None:
-            self.stands = ""
-            alternatives = alternatives or (ABORT,)
+        suggestions = self._suggestions_halfway(failure, undo)
+        if undo.is_undone:
+            self.forget_server_state()  # otherwise `state_after_failure` would describe the server as it was before the undo
 
         result = Result(
             run=self.plan.id,
@@ -330,16 +356,26 @@ class Executor(ActiveRun):
             exit_code=failure.exit_code_if_unfinished,
             headline=failure.headline,
             evidence=failure.evidence,
-            undone=undone or "",
+            undone=undo.text,
             stands=self.handler.state_after_failure(self, step),
         )
-        return self._complete(result, failure, each_once(*advice, RESUME, *alternatives))
+        return self._with_suggestions(result, failure, suggestions)
 
-    def _stop_after_failed_undo(self, failure: _Failure, undone: str | None, error: RunError) -> Result:
+    def _suggestions_halfway(self, failure: _Failure, undo: _UndoResult) -> Suggestions:
+        """What to fix, then `resume`, then the alternatives to `resume`."""
+        alternatives = self.handler.commands_without_dead(self, failure.step)
+        if REPAIR_ZOO_CFG in failure.advice:
+            # `adopt` cannot repair zoo.cfg while this run is unfinished
+            return each_once(*self.handler.before_repair(self), RESUME, ABORT, REPAIR_ZOO_CFG)
+        if undo.is_undone and not alternatives:
+            return each_once(*failure.advice, RESUME, ABORT)
+        return each_once(*failure.advice, RESUME, *alternatives)
+
+    def _stop_after_failed_undo(self, failure: _Failure, undo: _UndoResult, error: RunError) -> Result:
         """Stops the run after a second error, during the undo or after it."""
         self._try_record_stop(self._first_step_to_repeat(failure.step).number)
 
-        problem = "the step could not be undone" if undone is None else "the end of the run could not be recorded"
+        problem = "the end of the run could not be recorded" if undo.is_undone else "the step could not be undone"
         state = self.stands or UNKNOWN_STATE
         result = Result(
             run=self.plan.id,
@@ -347,13 +383,13 @@ class Executor(ActiveRun):
             exit_code=failure.exit_code_if_unfinished,
             headline=failure.headline,
             evidence=(*failure.evidence, f"{problem}: {error}"),
-            undone=undone or "",
-            stands="" if undone else state,
+            undone=undo.text,
+            stands="" if undo.text else state,
         )
         advice = suggestions_for(error) or failure.advice
-        return self._complete(result, failure, each_once(*advice, RESUME, ABORT))
+        return self._with_suggestions(result, failure, each_once(*advice, RESUME, ABORT))
 
-    def _complete(self, result: Result, failure: _Failure, suggestions: Suggestions) -> Result:
+    def _with_suggestions(self, result: Result, failure: _Failure, suggestions: Suggestions) -> Result:
         """The result of a failed step with its suggestions, and with the time limit if that has ended the step."""
         error = failure.error
         if isinstance(error, GateFailed) and error.limit is not None and error.more_time_helps:
@@ -386,21 +422,24 @@ class Executor(ActiveRun):
                 return self.plan.first_step(step)
         return owning_step(self.plan, step)
 
-    def stopped_result(self, step: Step | None, why: InterruptedRun, undone: str = "") -> Result:
-        """Records that the run stops at `step`, where `resume` can continue it. `undone`: what was undone, in words."""
+    def record_stop(self, step: Step | None, interruption: InterruptedRun, *, undone: str = "") -> Result:
+        """Records that the run stops at `step`, where `resume` can continue it. Returns its result.
+
+        `undone`: what was undone, in words
+        """
         emit_write_pauses(self)
-        self.events.try_emit(RunStopped(why=str(why)))
+        self.events.try_emit(RunStopped(why=str(interruption)))
         self._try_record_stop(step.number if step else 1)
 
         where = f"at step {step.number} of {len(self.plan.steps)}" if step else "before the first step"
         return Result(
             run=self.plan.id,
             state=State.STOPPED,
-            exit_code=why.exit_code,
-            headline=f"Stopped {where}: {why}.",
+            exit_code=interruption.exit_code,
+            headline=f"Stopped {where}: {interruption}.",
             undone=undone,
             stands="" if undone else self.stands,
-            next=suggestion_lines(_suggestions_after(why)),
+            next=suggestion_lines(_suggestions_after(interruption)),
         )
 
     def _try_record_stop(self, head: int) -> None:

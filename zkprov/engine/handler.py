@@ -48,7 +48,7 @@ def nothing_to_undo(run: ActiveRun, step: Step, cause: UndoCause) -> str:
 
 
 def only_without_leader(run: ActiveRun, step: Step) -> str:
-    """For a step that only an `OwnRun` can take."""
+    """For a step that only a `QuorumlessRun` can take."""
     raise NotHealthyError(
         f"step {step.number} of this run is only possible while the ensemble has no single leader",
         remedy=ABORT,
@@ -75,11 +75,11 @@ class Summary(NamedTuple):
     """Commands for afterwards."""
 
 
-class OwnRun(Protocol):
-    """A run that begins without a quorum (`quorumless_run.py`). `record`: its entry in the journal."""
+class QuorumlessLifeCycle(Protocol):
+    """What the runner needs of a `QuorumlessRun`, which begins without a quorum. `record`: its entry in the journal."""
 
     def apply(self) -> Result: ...
-    def resume(self, record: Run, only: str) -> Result: ...
+    def resume(self, record: Run, run_id: str) -> Result: ...
     def abort(self, record: Run) -> Result: ...
 
 
@@ -91,13 +91,13 @@ class Handler:
         steps: Mapping[StepKind, StepHandler],
         traits: Traits = DEFAULT_TRAITS,
         *,
-        own_run: Callable[..., OwnRun] | None = None,
+        own_run: Callable[..., QuorumlessLifeCycle] | None = None,
         unfinished: Suggestion | None = None,
     ) -> None:
         """Keeps the arguments as attributes.
 
         `steps`: all steps that such a plan may have
-        `own_run`: makes an `OwnRun` from a plan and the runner, if the plan begins without a quorum
+        `own_run`: makes a `QuorumlessRun` from a plan and the runner, if the plan begins without a quorum
         `unfinished`: the command that continues a run without a plan, if that still has a fence on a host
         """
         self.steps = steps
@@ -111,7 +111,7 @@ class Handler:
         return Bounds(self.steps.keys(), self.traits.permits)
 
     def of(self, step: Step) -> StepHandler:
-        """The functions for this step. A kind that is not in `steps` belongs to the plan's `OwnRun`."""
+        """The functions for this step. A kind that is not in `steps` belongs to the plan's `QuorumlessRun`."""
         return self.steps.get(step.kind, StepHandler(only_without_leader))
 
     def is_responsible(self, plan: Plan, step: Step) -> bool:

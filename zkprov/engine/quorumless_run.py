@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator
 
-from zkprov.engine.admission.open_run import open_run_error
+from zkprov.engine.admission.open_run import names_another_run, open_run_error
 from zkprov.engine.admission.staleness import check_same_sources
 from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.result import Result
@@ -45,9 +45,9 @@ class QuorumlessRun(PlanRun):
         self.attempt = 0 if earlier is None else earlier.attempt + 1
         return self._run_from(1)
 
-    def resume(self, record: Run, only: str = "") -> Result:
-        """Continues with the interrupted step. Raises `BusyError` if `only` names another run."""
-        if only not in ("", record.id):
+    def resume(self, record: Run, run_id: str = "") -> Result:
+        """Continues with the interrupted step. Raises `BusyError` if `run_id` names another run."""
+        if names_another_run(run_id, record.id):
             raise self.unfinished_error(record)
         self.runner.take_process_lock(record.id, record.attempt)
         check_same_sources(self.ensemble, self.plan, "or end the run: zkprov abort")
@@ -97,10 +97,10 @@ class QuorumlessRun(PlanRun):
 
     def announce_attempt(self, first: int) -> None:
         """Emits the first event of this attempt, which begins with step `first`."""
-        if self.attempt == 0:
-            self.announce()
-        else:
+        if self.is_retry:
             self.events.emit(RunResumed(head=first, attempt=self.attempt, first_by=self.plan.made_by))
+        else:
+            self.announce()
 
     @contextlib.contextmanager
     def recording_crash(self) -> Iterator[None]:

@@ -1,24 +1,26 @@
-"""Applies, resumes and aborts runs: opens and closes the session, the lock, the ledger and the journal that a run needs."""
+"""Applies, resumes and aborts runs.
+
+All three have the same outline: survey the ensemble, open a session, take the ensemble's lock, check that the run may begin, and
+record the attempt in the journal and in the ledger. Then an `Executor` takes the steps.
+
+A quorumless run (`quorumless_run.py`) has neither a session nor that lock when it begins, so it does all of this itself.
+"""
 
 from __future__ import annotations
 
 import contextlib
 import threading
 from collections.abc import Callable, Mapping
-from functools import partial
 from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.engine.admission.left_fences import continuation_without_plan, holder_after_release, remedy_of_unknown_run
+from zkprov.engine.admission.fenced_hosts import check_no_other_fence
 from zkprov.engine.admission.open_run import (
-    begins_without_quorum,
-    find_open_run,
     find_own_run,
+    names_another_run,
     not_aborted_error,
-    open_run_error,
 )
 from zkprov.engine.admission.staleness import (
     already_applied,
@@ -28,15 +30,15 @@ from zkprov.engine.admission.staleness import (
     check_unchanged,
 )
 from zkprov.engine.admission.write_access import WriteAccess, acting_on, check_not_paused, locked
-from zkprov.engine.executor import Executor, why_too_late
-from zkprov.engine.handler import Handler, OwnRun, handler_of, traits_in
+from zkprov.engine.executor import Executor, find_time_shortage
+from zkprov.engine.handler import Handler, QuorumlessLifeCycle, handler_of, traits_in
 from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, Run
 from zkprov.engine.resume.ledger_run import Acceptance, unfinished_run_error
+from zkprov.engine.resume.reconcile import reconcile_with_ledger
 from zkprov.engine.resume.repair import repair_leftovers
-from zkprov.engine.resume.run_origin import as_recorded
 from zkprov.engine.run.canary import with_writes, writing
 from zkprov.engine.run.signals import early_signal_error
 from zkprov.engine.run.suggestions import suggestions_then
@@ -53,18 +55,16 @@ from zkprov.model.errors import BusyError, InterruptedRun, NoAnswerError, NotHea
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import RESUME, STATUS, Suggestion, suggestion_lines
 from zkprov.model.survey.facts import Survey
-from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.plan.options import check_options
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.time_window import leaves_server_unfinished
 from zkprov.plan.traits import Traits
 from zkprov.system.clock import Clock
-from zkprov.system.tasks import at_once
 
 
 class _Attempt(NamedTuple):
-    run: str
+    run_id: str
     number: int
 
 
@@ -77,6 +77,9 @@ class Runner:
     `readers`: get every event
 
     `head` is the number of the step that a run is at. Each `apply`, `resume` and `abort` of a plan is an `attempt` with a higher number.
+
+    There are two locks. The ensemble's lock keeps other runs away. The process lock keeps other processes of this machine away
+    from the same attempt.
     """
 
     def __init__(  # noqa: PLR0913 - these are all that a run gets from outside, and the simulation replaces each
@@ -97,6 +100,7 @@ class Runner:
         self.stop = stop
         self.handlers = handlers
         self.readers = [journal.record, *readers]
+        self.display_readers = list(readers)
         self.lock_timeout_s = 0.0
         """How long to wait for another run's lock. With 0, only as long as the lock of a dead run can remain."""
         self.until: float | None = None
@@ -105,32 +109,38 @@ class Runner:
         """The time limits for an unfinished run that is resumed or aborted."""
         ensemble.stop = stop
         self.acceptance = Acceptance(ensemble, journal, handlers)
-        self._current_run = ""
+        self._current_run_id: str | None = None
         self._process_lock = journal.process_lock()
-        self._killed: _Attempt | None = None
-        """The attempt whose lock this runner has taken over from a killed process."""
+        self._inherited_attempt: _Attempt | None = None
+        """The attempt of a killed process, whose process lock this runner has taken over."""
+
+    @property
+    def _waits_for_lock(self) -> bool:
+        """Whether a new run waits for the end of another run (`--lock-timeout`)."""
+        return self.lock_timeout_s > 0
 
     def traits_of(self, plan: Plan) -> Traits:
         return traits_in(self.handlers, plan)
 
     def close(self) -> None:
         """Lets other processes continue the runs of this one."""
-        if self._killed is not None:
-            # only the lock shows that a run was killed, so without it the run would count as running forever
+        if self._inherited_attempt is not None:
+            # A killed process leaves its run as RUNNING in the journal, and only its abandoned process lock shows the truth.
+            # That lock is removed below, so the journal must be corrected first.
             with contextlib.suppress(ZkprovError):
-                self._record_as_stopped(self._killed)
+                self._record_as_stopped(self._inherited_attempt)
         self._process_lock.close()
 
     def _record_as_stopped(self, killed: _Attempt) -> None:
-        record = self.journal.get_run(killed.run)
+        record = self.journal.get_run(killed.run_id)
         if record is not None and record.state is State.RUNNING and record.attempt == killed.number:
             self.journal.finish(record.id, State.STOPPED, self.clock.now())
 
     def give_up(self) -> None:
         """Records that the run stopped, when a second signal ends this process at once. Never raises."""
         with contextlib.suppress(Exception):
-            if self._current_run:
-                self.journal.finish(self._current_run, State.STOPPED, self.clock.now())
+            if self._current_run_id:
+                self.journal.finish(self._current_run_id, State.STOPPED, self.clock.now())
 
     # Apply
 
@@ -144,7 +154,8 @@ class Runner:
         check_same_sources(self.ensemble, plan)
         # the options were checked when the plan was made, but its file may have been edited
         check_options(plan.options, self.ensemble.inventory)
-        if not self.lock_timeout_s:
+        if not self._waits_for_lock:
+            # a run that waits for the lock checks this afterwards, because the other run may have released the hosts by then
             self.check_free(plan)
         check_rendering(self.ensemble, plan, survey)
 
@@ -179,9 +190,8 @@ class Runner:
             )
 
     def _apply_with_lock(self, plan: Plan, access: WriteAccess) -> Result:
-        may_have_waited = self.lock_timeout_s > 0
-        if may_have_waited:
-            self.check_free(plan)  # the run that had the hosts may have ended during the wait
+        if self._waits_for_lock:
+            self.check_free(plan)  # `apply` has left this out
         survey = self.ensemble.survey(clients=False)
         surveyed_at = self.clock.monotonic()
 
@@ -191,7 +201,7 @@ class Runner:
             raise unfinished_run_error(last_run)
         if nothing_to_do := already_applied(self.ensemble, plan, survey, last_run):
             return nothing_to_do
-        check_unchanged(self.ensemble, plan, self.traits_of(plan), survey, waited=may_have_waited)
+        check_unchanged(self.ensemble, plan, self.traits_of(plan), survey, waited=self._waits_for_lock)
         check_not_paused(access.ledger)
         self._check_time(plan, head=1)
 
@@ -228,158 +238,156 @@ class Runner:
 
     def check_free(self, plan: Plan) -> None:
         """Raises `BusyError` if another run has a host of the plan. The fence of a run that has ended is removed."""
-        holders = at_once(self.ensemble.tasks, partial(self._fence_holder, plan), plan.hosts)
-        for name, holder in zip(plan.hosts, holders, strict=True):
-            if holder is not None and holder != plan.id:
-                raise self._busy_host(name, holder)
-
-    def _fence_holder(self, plan: Plan, name: str) -> str | None:
-        """The id of the run that has the fence of this host; None if there is none."""
-        try:
-            return holder_after_release(
-                self.ensemble.host(name), self.ensemble.surveys.last, self.journal, self.handlers
-            )
-        except ZkprovError:
-            if plan.may_be_silent(name):
-                return None
-            raise
-
-    def _busy_host(self, name: str, holder: str) -> BusyError:
-        """The error for a host that has the fence of run `holder`."""
-        if continuation := continuation_without_plan(holder, self.handlers):
-            return BusyError(f"run {holder} is unfinished", place=name, remedy=continuation)
-
-        survey = self.ensemble.survey()  # the run may have begun after the last one
-        open_run = find_open_run(survey, self.journal, self.ensemble.inventory.ensemble, self.handlers)
-        if open_run is None and ledger_of(survey) is not None:
-            problem = f"run {holder} blocks this host, but the ensemble has no unfinished run"
-            return BusyError(problem, place=name, remedy=remedy_of_unknown_run(holder, name))
-        if open_run is None or open_run.run != holder:
-            open_run = OpenRun(holder, step=0)
-        return open_run_error(open_run, name)
+        check_no_other_fence(self, plan)
 
     # Resume
 
-    def resume(self, only: str = "") -> Result | None:
+    def resume(self, run_id: str = "") -> Result | None:
         """Continues the unfinished run of the ledger or the journal, after `repair_leftovers`. Returns None if there is none.
 
-        `only`: the id of the run that is meant; empty for any
+        `run_id`: the run that the operator has named; empty for any
 
         Raises `BusyError` if another run is unfinished, `BadInput` if a person must confirm the run first, and `StaleError` if the
         inventory or the templates have changed since the plan was made.
         """
-        if quorumless := self._unfinished_quorumless_run():
-            try:
-                return self._own_run(quorumless).resume(quorumless, only)
-            except UnreachableError as error:
-                error.remedy = suggestions_then(error, RESUME, Suggestion("zkprov abort", "ends the run instead"))
-                raise
+        if quorumless := self._find_quorumless_record():
+            return self._resume_quorumless(quorumless, run_id)
+        return self._resume_ledger_run(run_id)
 
-        survey = repair_leftovers(self, only)
+    def _resume_quorumless(self, record: Run, run_id: str) -> Result:
+        try:
+            return self._create_quorumless_run(record).resume(record, run_id)
+        except UnreachableError as error:
+            error.remedy = suggestions_then(error, RESUME, Suggestion("zkprov abort", "ends the run instead"))
+            raise
+
+    def _resume_ledger_run(self, run_id: str) -> Result | None:
+        survey = repair_leftovers(self, run_id)
         with acting_on(self, survey) as access:
-            document = self._unfinished_run(access.ledger)
-            if document is None:
+            ledger_run = reconcile_with_ledger(self, access.ledger)
+            if ledger_run is None:
                 return None
-            # ask before taking the lock, so that no other run waits for the answer
-            self.acceptance.accept(document, access.ledger, only)
-            with locked(self, access.ledger, document.run):
-                return self._resume_with_lock(access, only)
+            # this may ask the operator; no other run must wait for the lock meanwhile
+            self.acceptance.accept(ledger_run, access.ledger, run_id)
+            with locked(self, access.ledger, ledger_run.run):
+                return self._resume_with_lock(access, run_id)
 
-    def _resume_with_lock(self, access: WriteAccess, only: str) -> Result | None:
+    def _resume_with_lock(self, access: WriteAccess, run_id: str) -> Result | None:
         check_not_paused(access.ledger)
-        document = self._unfinished_run(access.ledger)  # it may have changed during the wait for the lock
-        if document is None:
+        # The ledger may have changed during the wait for the lock, so read and accept its run again.
+        # The operator is not asked twice about the same run.
+        ledger_run = reconcile_with_ledger(self, access.ledger)
+        if ledger_run is None:
             return None
-        document = self.acceptance.accept(document, access.ledger, only)
-        check_same_sources(self.ensemble, document.plan, "or end the run: zkprov abort")
-        check_options(document.plan.options, self.ensemble.inventory)
-        document = self.acceptance.restrict(document)
+        accepted = self.acceptance.accept(ledger_run, access.ledger, run_id)
+        check_same_sources(self.ensemble, accepted.plan, "or end the run: zkprov abort")
+        check_options(accepted.plan.options, self.ensemble.inventory)
+        trusted = self.acceptance.without_forgeries(accepted)
 
-        head = document.head
-        was_begun = self.journal.was_begun(document.run, head)
-        if not leaves_server_unfinished(document.plan, head, begun=was_begun):
-            self._check_time(document.plan, head)
+        head = trusted.head
+        was_begun = self.journal.was_begun(trusted.run, head)
+        if not leaves_server_unfinished(trusted.plan, head, begun=was_begun):
+            self._check_time(trusted.plan, head)
 
-        attempt = document.attempt + 1
-        plan = self._take_over(document, access.ledger, attempt)
+        attempt = trusted.attempt + 1
+        plan = self._take_over(trusted, access.ledger, attempt)
         ensure_ledger(self.ensemble, access.ledger, plan)
         run = self._open_run(plan, access, head, attempt)
-        run.events.emit(RunResumed(head=head, attempt=attempt, first_by=document.who))
+        run.events.emit(RunResumed(head=head, attempt=attempt, first_by=trusted.who))
         return self._carry_out(run, head)
 
     # Abort
 
-    def abort(self, only: str = "", *, ledger_only: bool = False) -> Result | None:
+    def abort(self, run_id: str = "", *, ledger_only: bool = False) -> Result | None:
         """Ends the unfinished run, and removes a joiner that has no vote yet. Returns None if there is no such run.
 
-        `only`: as for `resume`
+        `run_id`: the run that the operator has named; empty for any
         `ledger_only`: change no host, wherever the run came from. The same holds for a run that no zkprov can have written.
+
+        If this machine has an unfinished quorumless run, the ledger may have another unfinished run too. Then this is aborted:
+
+            `run_id`              without `ledger_only`    with `ledger_only`
+            empty                 the quorumless run       the run in the ledger
+            the quorumless run    the quorumless run       nothing: an error
+            another run           the run in the ledger    the run in the ledger
         """
-        quorumless = self._unfinished_quorumless_run()
-        if quorumless is not None and only in ("", quorumless.id):
-            if not ledger_only:
-                return self._own_run(quorumless).abort(quorumless)
-            if only:
-                raise not_aborted_error(quorumless, only)
+        quorumless = self._find_quorumless_record()
+        if quorumless is None or names_another_run(run_id, quorumless.id):
+            return self._abort_ledger_run(run_id, quorumless, ledger_only=ledger_only)
+        if not ledger_only:
+            return self._create_quorumless_run(quorumless).abort(quorumless)
+        if run_id:
+            raise not_aborted_error(quorumless, run_id)
+        return self._abort_ledger_run(run_id, quorumless, ledger_only=True)
 
-        # from here on, only a run in the ledger is ended, and it must not be the quorumless one
-        survey = repair_leftovers(self, only, aborts=True, touches_hosts=not ledger_only)
-        if quorumless is not None and not endpoints_of(survey):
-            raise not_aborted_error(quorumless, only)
+    def _abort_ledger_run(self, run_id: str, quorumless: Run | None, *, ledger_only: bool) -> Result | None:
+        """Aborts the unfinished run in the ledger.
+
+        `quorumless`: an unfinished run that must be left alone. If no other run can be aborted, the error names it.
+        """
+        survey = repair_leftovers(self, run_id, aborts=True, touches_hosts=not ledger_only)
+        can_read_ledger = bool(endpoints_of(survey))
+        if quorumless is not None and not can_read_ledger:
+            raise not_aborted_error(quorumless, run_id)
+
         with acting_on(self, survey) as access:
-            document = self._unfinished_run(access.ledger)
-            if quorumless is not None and (document is None or document.run == quorumless.id):
-                raise not_aborted_error(quorumless, only)
-            if document is None:
+            ledger_run = reconcile_with_ledger(self, access.ledger)
+            if quorumless is not None and (ledger_run is None or ledger_run.run == quorumless.id):
+                raise not_aborted_error(quorumless, run_id)
+            if ledger_run is None:
                 return None
-            if not self._why_no_hosts(document, ledger_only=ledger_only):
-                # ask before taking the lock, so that no other run waits for the answer
-                self.acceptance.accept(document, access.ledger, only)
-            with locked(self, access.ledger, document.run, ignore_pause=True):
-                return self._abort_with_lock(access, only, ledger_only=ledger_only)
 
-    def _why_no_hosts(self, document: RunDocument, *, ledger_only: bool) -> str:
-        """Why `abort` must touch no host for this run; empty if it may."""
+            may_touch_hosts = self._why_spare_hosts(ledger_run, ledger_only=ledger_only) is None
+            if may_touch_hosts:
+                # this may ask the operator; no other run must wait for the lock meanwhile
+                self.acceptance.accept(ledger_run, access.ledger, run_id)
+            with locked(self, access.ledger, ledger_run.run, ignore_pause=True):
+                return self._abort_with_lock(access, run_id, ledger_only=ledger_only)
+
+    def _why_spare_hosts(self, ledger_run: RunDocument, *, ledger_only: bool) -> str | None:
+        """Why `abort` must touch no host for this run; None if it may touch them."""
         if ledger_only:
             return "as requested (--ledger-only)"
-        return self.acceptance.flaw(document)
+        return self.acceptance.flaw(ledger_run) or None
 
-    def _abort_with_lock(self, access: WriteAccess, only: str, *, ledger_only: bool) -> Result | None:
-        document = self._unfinished_run(access.ledger)  # it may have changed during the wait for the lock
-        if document is None:
+    def _abort_with_lock(self, access: WriteAccess, run_id: str, *, ledger_only: bool) -> Result | None:
+        # the ledger may have changed during the wait for the lock, so read and accept its run again
+        ledger_run = reconcile_with_ledger(self, access.ledger)
+        if ledger_run is None:
             return None
-        if why := self._why_no_hosts(document, ledger_only=ledger_only):
-            return self._end_without_hosts(document, access.ledger, only, why)
-        document = self.acceptance.accept(document, access.ledger, only)
-        check_same_place(self.ensemble, document, self.traits_of(document.plan))
+        if reason := self._why_spare_hosts(ledger_run, ledger_only=ledger_only):
+            return self._abort_without_hosts(ledger_run, access.ledger, run_id, reason)
+        accepted = self.acceptance.accept(ledger_run, access.ledger, run_id)
+        check_same_place(self.ensemble, accepted, self.traits_of(accepted.plan))
 
-        attempt = document.attempt + 1
-        plan = self._take_over(document, access.ledger, attempt)
-        run = self._open_run(plan, access, document.head, attempt)
-        return emit_run_ended(run, run.abort(document.head))
+        attempt = accepted.attempt + 1
+        plan = self._take_over(accepted, access.ledger, attempt)
+        run = self._open_run(plan, access, accepted.head, attempt)
+        return emit_run_ended(run, run.abort(accepted.head))
 
-    def _end_without_hosts(self, document: RunDocument, ledger: Ledger, only: str, why: str) -> Result:
-        if only not in ("", document.run):
-            raise unfinished_run_error(document)
-        ledger.claim(msgspec.structs.replace(document, state=State.ABORTED))
+    def _abort_without_hosts(self, ledger_run: RunDocument, ledger: Ledger, run_id: str, reason: str) -> Result:
+        if names_another_run(run_id, ledger_run.run):
+            raise unfinished_run_error(ledger_run)
+        ledger.claim(msgspec.structs.replace(ledger_run, state=State.ABORTED))
         return Result(
-            run=document.run,
+            run=ledger_run.run,
             state=State.ABORTED,
             exit_code=ExitCode.DONE,
-            headline=f"Ended run {document.run} in the record of the ensemble only. No host was touched: {why}.",
+            headline=f"Ended run {ledger_run.run} in the record of the ensemble only. No host was touched: {reason}.",
             stands="the ensemble is unchanged",
             next=suggestion_lines([STATUS]),
         )
 
-    # Runs that begin without a quorum
+    # Quorumless runs
 
-    def _unfinished_quorumless_run(self) -> Run | None:
+    def _find_quorumless_record(self) -> Run | None:
+        """The journal's record of an unfinished quorumless run."""
         return find_own_run(self.journal, self.ensemble.inventory.ensemble, self.handlers)
 
-    def _own_run(self, record: Run) -> OwnRun:
-        make_run = self.handlers[record.kind].own_run
-        assert make_run is not None  # noqa: S101 - `find_own_run` returns no other record
-        return make_run(self.limits.applied_to(record.plan), self)
+    def _create_quorumless_run(self, record: Run) -> QuorumlessLifeCycle:
+        create_run = self.handlers[record.kind].own_run
+        assert create_run is not None  # noqa: S101 - the record is that of a quorumless run
+        return create_run(self.limits.applied_to(record.plan), self)
 
     def continue_with_quorum(self, plan: Plan, head: int, attempt: int, complete: Callable[[Result], Result]) -> Result:
         """Runs the rest of a plan that began without a quorum. Now there is one, so this takes the lock and uses the ledger.
@@ -393,7 +401,7 @@ class Runner:
             check_not_paused(ledger)
             last_run = ledger.read_run()
             if last_run is not None and last_run.run == plan.id:
-                # the ledger may know a later attempt, or a later step
+                # another machine may have continued this run, so the ledger may know a later attempt, or a later step
                 attempt = max(attempt, last_run.attempt + 1)
                 if last_run.state in OPEN_STATES and ledger.is_protected(self.ensemble.credentials.identities):
                     ledger_head = min(last_run.head, len(plan.steps))
@@ -422,61 +430,33 @@ class Runner:
         self.take_process_lock(plan.id, attempt)
         self.journal.begin(plan, self.ensemble.inventory.path, self.who, self.clock.now(), head=head, attempt=attempt)
 
-    def take_process_lock(self, run: str, attempt: int) -> None:
+    def take_process_lock(self, run_id: str, attempt: int) -> None:
         """Raises `BusyError` if another process of this machine is at the same attempt. May be repeated."""
-        was_killed = self._process_lock.is_abandoned(run, attempt)
-        self._process_lock.take(run, attempt, self.who)
+        was_killed = self._process_lock.is_abandoned(run_id, attempt)
+        self._process_lock.take(run_id, attempt, self.who)
         if was_killed:
-            self._killed = _Attempt(run, attempt)
-        self._current_run = run
+            self._inherited_attempt = _Attempt(run_id, attempt)
+        self._current_run_id = run_id
 
     def _check_time(self, plan: Plan, head: int) -> None:
         """Raises `BusyError` if step `head` would not end in time. Then nothing is begun."""
-        if late := why_too_late(plan, head, self.until, self.clock, self.journal):
+        if shortage := find_time_shortage(plan, head, self.until, self.clock, self.journal):
             remedy = "start earlier, or give a later --until"
-            raise BusyError(f"not started, because it must pause by {late}", remedy=remedy)
+            problem = f"not started, because it must pause by {shortage.finish_by}: {shortage.reason}"
+            raise BusyError(problem, remedy=remedy)
 
-    def _unfinished_run(self, ledger: Ledger) -> RunDocument | None:
-        """The unfinished run in the ledger; None if there is none. Also brings the journal up to date."""
-        last_run = ledger.read_run()
-        open_run = None if last_run is None else self._if_unfinished(last_run, ledger)
-
-        for record in self.journal.unfinished(self.ensemble.inventory.ensemble):
-            if open_run is not None and record.id == open_run.run:
-                continue
-            if open_run is not None and not self.acceptance.is_known(open_run, ledger):
-                continue  # any client could have replaced this run by the other one
-            self._end_in_journal(record, last_run)
-        return open_run
-
-    def _if_unfinished(self, last_run: RunDocument, ledger: Ledger) -> RunDocument | None:
-        """The last run of the ledger if it counts as unfinished; otherwise None."""
-        if last_run.state in OPEN_STATES:
-            return last_run
-        if last_run.state is State.DONE and not ledger.is_protected(self.ensemble.credentials.identities):
-            # any client could have written that it is done, so the last step in the journal is checked again
-            return as_recorded(last_run, self.journal.get_run(last_run.run))
-        return None
-
-    def _end_in_journal(self, record: Run, last_run: RunDocument | None) -> None:
-        """Ends a run that is unfinished only in the journal. It has ended elsewhere, or was never in the ledger."""
-        if last_run is not None and last_run.run == record.id:
-            self.journal.finish(record.id, last_run.state, self.clock.now())
-        elif not begins_without_quorum(record.kind, self.handlers):
-            self.journal.finish(record.id, State.ABORTED, self.clock.now())
-
-    def _take_over(self, document: RunDocument, ledger: Ledger, attempt: int) -> Plan:
+    def _take_over(self, ledger_run: RunDocument, ledger: Ledger, attempt: int) -> Plan:
         """Records another attempt at a run here, before anything is done. Returns its plan, with the new time limits."""
-        plan = self.limits.applied_to(document.plan)
-        self.begin(plan, document.head, attempt)
+        plan = self.limits.applied_to(ledger_run.plan)
+        self.begin(plan, ledger_run.head, attempt)
         locate_moved_members(self.ensemble, plan, ledger.live())
         return plan
 
     def _open_run(self, plan: Plan, access: WriteAccess, head: int, attempt: int) -> Executor:
-        """Records in the ledger that the run is in progress."""
+        """Records in the ledger that the run is in progress. Returns the executor of this attempt."""
         access.ledger.claim(self._document(plan, State.RUNNING, head, attempt))
         run = Executor(plan, self, handler_of(plan, self.handlers), access, attempt)
-        run.until = self.until
+        run.finish_by = self.until
         return run
 
     def _document(self, plan: Plan, state: State, head: int, attempt: int) -> RunDocument:
@@ -486,12 +466,13 @@ class Runner:
         """Runs the steps from number `first` on, while the canary writes."""
         with writing(run.open_canary()) as canary:
             if first > 1:
-                run.current_step = run.plan.steps[first - 1]  # a stop before that step must not record an earlier one
+                # without this, a stop before that step would record step 1, and `resume` would repeat finished steps
+                run.current_step = run.plan.steps[first - 1]
             try:
                 run.announce()
                 run.dependents.begin()
             except InterruptedRun as interruption:
-                result = run.stopped_result(run.current_step, interruption)
+                result = run.record_stop(run.current_step, interruption)
             else:
                 result = run.carry_out(first)
             result = with_writes(canary, run.with_warnings(result))

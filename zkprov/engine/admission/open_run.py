@@ -50,20 +50,25 @@ def find_own_run(journal: Journal, ensemble: str, handlers: Mapping[str, Handler
     return record
 
 
+def names_another_run(requested_id: str, run_id: str) -> bool:
+    """Whether the operator has named a run other than `run_id`. `requested_id` is empty if no run was named."""
+    return requested_id not in ("", run_id)
+
+
 def open_run_error(run: OpenRun, place: str = "") -> BusyError:
     """The error for a command that must wait until `run` has ended."""
     return BusyError(str(run), place=place, remedy=run.suggestions)
 
 
-def not_aborted_error(record: Run, only: str) -> ZkprovError:
-    """The error for an `abort` that has left this quorumless run alone, because of `--ledger-only` or another id in `only`."""
+def not_aborted_error(record: Run, run_id: str) -> ZkprovError:
+    """The error for an `abort` that has left this quorumless run alone, because of `--ledger-only` or another id in `run_id`."""
     remedy = (
         Suggestion(f"zkprov abort {record.id}", "ends it, and releases its hosts"),
         Suggestion(f"zkprov resume {record.id}", "continues it instead"),
     )
     run = f"run {record.id} ({record.kind})"
-    if only not in ("", record.id):
-        return BusyError(f"run {only} is not unfinished, but {run} is", remedy=remedy)
+    if names_another_run(run_id, record.id):
+        return BusyError(f"run {run_id} is not unfinished, but {run} is", remedy=remedy)
     problem = f"{run} is kept in this machine's journal and on the hosts, so it was not ended"
     return BadInput(problem, place="--ledger-only", remedy=remedy)
 

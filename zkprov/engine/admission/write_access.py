@@ -72,8 +72,8 @@ def locked(
     begins now, or that was killed before it began and whose lock ends with its session.
     `ignore_pause`: continue to wait although changes are paused
     """
-    # the journal (the first reader) gets no event, because nothing has begun
-    events = Events(run, runner.clock.now, runner.readers[1:])
+    # the journal gets no event, because nothing has begun
+    events = Events(run, runner.clock.now, runner.display_readers)
     killed_run_s = _killed_runs_lock_s(runner.ensemble.surveys.last)
     limit_s = max(killed_run_s, runner.lock_timeout_s)
     if begins and runner.lock_timeout_s:

@@ -81,9 +81,9 @@ class Run(msgspec.Struct, frozen=True):
     attempt: int
 
 
-def _placeholders(values: Sequence[str], first: int) -> str:
-    """Placeholders for so many values, such as `?5,?6`."""
-    return ",".join(f"?{first + number}" for number in range(len(values)))
+def _placeholders(values: Sequence[str]) -> str:
+    """One `?` for each value, with commas between them."""
+    return ",".join("?" for _ in values)
 
 
 def _remedy_for(sqlite_message: str) -> str:
@@ -133,9 +133,13 @@ class Journal:
         if file_format == 0:
             self._create_tables()
         self._db.execute(LATER)
-        self._db.execute("SELECT id, plan, state, head, attempt FROM run LIMIT 1").fetchone()
+        self._check_columns()
         path.chmod(0o600)
         database.share_between_threads(self._db)
+
+    def _check_columns(self) -> None:
+        """Raises `sqlite3.Error` now, not during a run, if the table of runs lacks a column."""
+        self._db.execute("SELECT id, plan, state, head, attempt FROM run LIMIT 1").fetchone()
 
     def _format(self) -> int:
         return int(self._db.execute("PRAGMA user_version").fetchone()[0])
@@ -207,15 +211,15 @@ class Journal:
                 ),
             )  # fmt: skip
 
-    def advance(self, run: str, head: int, plan: Plan | None = None) -> None:
+    def advance(self, run_id: str, head: int, plan: Plan | None = None) -> None:
         """Records that step `head` begins. `plan`: replaces the one in the journal, because the order of its steps may have changed."""
         encoded = None if plan is None else msgspec.json.encode(plan)
         self._write(
-            "UPDATE run SET head=?, state=?, plan=coalesce(?, plan) WHERE id=?", head, State.RUNNING, encoded, run
+            "UPDATE run SET head=?, state=?, plan=coalesce(?, plan) WHERE id=?", head, State.RUNNING, encoded, run_id
         )
 
-    def finish(self, run: str, state: State, now: float) -> None:
-        self._write("UPDATE run SET state=?, ended=? WHERE id=?", state, now, run)
+    def finish(self, run_id: str, state: State, now: float) -> None:
+        self._write("UPDATE run SET state=?, ended=? WHERE id=?", state, now, run_id)
 
     def record(self, event: Event) -> None:
         """Records an event. Of the `progress` events, which come every second, only a sample is kept."""
@@ -243,49 +247,64 @@ class Journal:
         `since`, `until`: only runs that began from then on, and before then, in seconds since 1970
         `exit_code`: only runs that ended with it
         """
-        left_out = [str(state) for state in State if state not in states]
-        state_marks = _placeholders(left_out, first=5)
-        kind_marks = _placeholders(kinds, first=5 + len(left_out))
-        of_kinds = f"kind IN ({kind_marks})" if kinds else "1"
-        query = (
-            f"SELECT {COLUMNS} FROM run WHERE (?1 IS NULL OR ensemble=?1) AND (?2 IS NULL OR began>=?2)"  # noqa: S608 — ours
-            f" AND (?3 IS NULL OR began<?3) AND state NOT IN ({state_marks}) AND {of_kinds} ORDER BY began DESC LIMIT ?4"
-        )
+        # The states are excluded, not included. So a record with an unknown state is reported as unreadable, instead of being hidden.
+        excluded_states = [str(state) for state in State if state not in states]
+        conditions = [f"state NOT IN ({_placeholders(excluded_states)})"]
+        values: list[object] = [*excluded_states]
+        if kinds:
+            conditions.append(f"kind IN ({_placeholders(kinds)})")
+            values += kinds
+        for condition, value in (("ensemble=?", ensemble), ("began>=?", since), ("began<?", until)):
+            if value is not None:
+                conditions.append(condition)
+                values.append(value)
+
+        where = " AND ".join(conditions)
+        query = f"SELECT {COLUMNS} FROM run WHERE {where} ORDER BY began DESC LIMIT ?"  # noqa: S608 — ours
         # the exit code is in an event, so the query cannot count the runs that have it
         most_rows = _NO_LIMIT if limit is None or exit_code is not None else limit
 
         with self._translating_errors():
-            rows = self._stream(query, (ensemble, since, until, most_rows, *left_out, *kinds))
+            rows = self._stream(query, (*values, most_rows))
             wanted = (row for row in rows if exit_code is None or self.exit_code(row[0]) == exit_code)
             for row in islice(wanted, limit):
                 yield self._decoded(row)
 
-    def find_run(self, run: str, ensemble: str | None = None) -> Run:
+    def find_run(self, run_id: str, ensemble: str | None = None) -> Run:
         """A run by its id, by the unique beginning of it, or by `last`. Raises `BadInput` if there is none."""
-        rows = self._read(
-            f"SELECT {COLUMNS} FROM run WHERE (?1 IS NULL OR ensemble=?1) AND (?2='last' OR substr(id,1,length(?2))=?2)"  # noqa: S608
-            " ORDER BY began DESC",
-            ensemble,
-            run,
-        )
-        exact = [row for row in rows if row[0] == run]
-        matches = rows[:1] if run == "last" else exact or rows
-        if not run or not matches:
-            what = "this journal has no runs" if run == "last" else f"no run {run!r}"
-            raise BadInput(what, place=str(self.path), remedy="zkprov history")
+        if run_id == "last":
+            matches = self._rows_with_prefix("", ensemble)[:1]
+            problem = "this journal has no runs"
+        else:
+            candidates = self._rows_with_prefix(run_id, ensemble)
+            exact = [row for row in candidates if row[0] == run_id]
+            matches = exact or candidates
+            problem = f"no run {run_id!r}"
+
+        if not run_id or not matches:
+            raise BadInput(problem, place=str(self.path), remedy="zkprov history")
         if len(matches) > 1:
             ids = ", ".join(row[0] for row in matches[:5])
             if len(matches) > 5:
                 ids += ", …"
             raise BadInput(
-                f"{len(matches)} runs begin with {run!r}: {ids}",
+                f"{len(matches)} runs begin with {run_id!r}: {ids}",
                 remedy="give more characters of the id, or last",
             )
         return self._decoded(matches[0])
 
-    def get_run(self, run: str) -> Run | None:
+    def _rows_with_prefix(self, prefix: str, ensemble: str | None) -> list[tuple[Any, ...]]:
+        """The rows of the runs whose id begins with `prefix`, newest first. The id is the first column."""
+        return self._read(
+            f"SELECT {COLUMNS} FROM run WHERE (?1 IS NULL OR ensemble=?1) AND substr(id,1,length(?2))=?2"  # noqa: S608 — ours
+            " ORDER BY began DESC",
+            ensemble,
+            prefix,
+        )
+
+    def get_run(self, run_id: str) -> Run | None:
         """The run with exactly this id."""
-        rows = self._read(f"SELECT {COLUMNS} FROM run WHERE id=?", run)  # noqa: S608 — ours
+        rows = self._read(f"SELECT {COLUMNS} FROM run WHERE id=?", run_id)  # noqa: S608 — ours
         return self._decoded(rows[0]) if rows else None
 
     def _decoded(self, row: tuple[Any, ...]) -> Run:
@@ -302,7 +321,7 @@ class Journal:
         return BadInput(f"{what} cannot be read: {error}", place=str(self.path), remedy=remedy)
 
     def with_killed_stopped(self, run: Run) -> Run:
-        """The run; STOPPED without an end if its process was killed, which could not record that itself.
+        """The run with its actual state. A killed process leaves RUNNING in the journal; such a run is returned as STOPPED.
 
         A run whose lock is not on this machine stays as it is recorded.
         """
@@ -326,7 +345,10 @@ class Journal:
         return msgspec.structs.replace(run, began=min(began, run.began))
 
     def earlier_ends(self, run: Run) -> tuple[State, ...]:
-        """How the run had ended before its plan was applied again, each state once. Its record has only the last end."""
+        """The earlier ends of a plan that was undone or aborted, and then applied again; each state once.
+
+        They are read from the events, because the record has only the last end.
+        """
         events = self.events(run.id) if run.attempt else ()
         ends = []
         state = ""
@@ -349,16 +371,16 @@ class Journal:
             return None
         return run, run.plan.steps[run.head - 1]
 
-    def events(self, run: str) -> tuple[Event, ...]:
-        rows = self._read("SELECT event FROM event WHERE run=? ORDER BY seq", run)
+    def events(self, run_id: str) -> tuple[Event, ...]:
+        rows = self._read("SELECT event FROM event WHERE run=? ORDER BY seq", run_id)
         try:
             return tuple(msgspec.json.decode(row[0], type=Event) for row in rows)
         except (msgspec.MsgspecError, ValueError) as error:
-            raise self._unreadable(f"an event of run {run}", error) from None
+            raise self._unreadable(f"an event of run {run_id}", error) from None
 
-    def was_begun(self, run: str, step: int) -> bool:
+    def was_begun(self, run_id: str, step: int) -> bool:
         """Whether the run may have begun this step. True if the journal has no events of the run."""
-        events = self.events(run)
+        events = self.events(run_id)
         return not events or any(event.step == step and isinstance(event.body, StepBegun) for event in events)
 
     def longest_steps(self, ensemble: str) -> dict[str, float]:
@@ -390,11 +412,11 @@ class Journal:
         query = "SELECT document FROM document WHERE kind=?1 AND (?2 IS NULL OR key=?2) ORDER BY key"
         return tuple(row[0] for row in self._read(query, kind, key))
 
-    def exit_code(self, run: str) -> int | None:
+    def exit_code(self, run_id: str) -> int | None:
         """The exit code of its last attempt; None if that is unknown."""
         rows = self._read(
             'SELECT event FROM event WHERE run=? AND CAST(event AS TEXT) LIKE \'%"kind":"run.ended"%\' ORDER BY seq DESC LIMIT 1',
-            run,
+            run_id,
         )
         ended = msgspec.json.decode(rows[0][0], type=Event).body if rows else None
         return ended.exit_code if isinstance(ended, RunEnded) else None

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.engine.admission.open_run import names_another_run
 from zkprov.engine.handler import handler_of
-from zkprov.engine.resume.run_origin import as_recorded, same_change, why_unconfirmed
+from zkprov.engine.resume.run_origin import journal_version_of, same_change, why_unconfirmed
 from zkprov.ensemble.ledger.store import RUN, Ledger, RunDocument
 from zkprov.model.errors import BadInput, BusyError
 from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion
@@ -58,23 +59,23 @@ class Acceptance:
         abort = Suggestion(command, "ends that run first")
         return BusyError(unfinished_run_error(document).problem, place=RUN, remedy=abort)
 
-    def accept(self, document: RunDocument, ledger: Ledger, only: str) -> RunDocument:
+    def accept(self, document: RunDocument, ledger: Ledger, run_id: str) -> RunDocument:
         """The run as it may be continued.
 
-        Raises `BusyError` if `only` names another run, and `BadInput` if the run is forged, or needs a confirmation and gets none.
+        Raises `BusyError` if `run_id` names another run, and `BadInput` if the run is forged, or needs a confirmation and gets none.
         """
-        if only not in ("", document.run):
+        if names_another_run(run_id, document.run):
             raise unfinished_run_error(document)
         if self._is_protected(ledger):
             self._check_bounds(document)
             return document
 
         record = self._journal.get_run(document.run)
-        if from_journal := as_recorded(document, record):
+        if from_journal := journal_version_of(document, record):
             return from_journal
         self._check_bounds(document)
         if not self._was_confirmed(document):
-            self._ask_for_confirmation(document, record, only)
+            self._ask_for_confirmation(document, record, run_id)
             self._confirmed = document
         return document
 
@@ -82,10 +83,10 @@ class Acceptance:
         confirmed = self._confirmed
         return confirmed is not None and confirmed.run == document.run and same_change(confirmed.plan, document.plan)
 
-    def _ask_for_confirmation(self, document: RunDocument, record: Run | None, only: str) -> None:
+    def _ask_for_confirmation(self, document: RunDocument, record: Run | None, run_id: str) -> None:
         """Raises `BadInput` unless the operator has named the run, or confirms it now."""
         fits_journal = record is None or same_change(record.plan, document.plan)
-        if only == document.run and fits_journal:
+        if run_id == document.run and fits_journal:
             return
         why = why_unconfirmed(document, record)
         if self.confirm is not None and self.confirm(document, why):
@@ -114,7 +115,7 @@ class Acceptance:
             abort = NarrowSuggestion("zkprov abort", "ends it without touching a host")
             raise BadInput(f"zkprov did not write this run: {flaw}", place=RUN, remedy=abort)
 
-    def restrict(self, document: RunDocument) -> RunDocument:
+    def without_forgeries(self, document: RunDocument) -> RunDocument:
         """The run without those texts from the ledger that would be written to files on hosts.
 
         Raises `BadInput` if the run does not fit the inventory or the members.

@@ -9,12 +9,13 @@ from typing import Protocol
 
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote
+from zkprov.engine.admission.open_run import names_another_run
 from zkprov.engine.journal.store import Run
 from zkprov.engine.resume.second_voter import adds_second_voter, start_second_voter
 from zkprov.engine.resume.stopped_server import can_start, start_stopped
 from zkprov.engine.run.active_run import PlanRun, RunContext
 from zkprov.engine.run.time_limit import NewLimits
-from zkprov.engine.steps.uncommitted_reconfig import commit_pending, start_joiner
+from zkprov.engine.steps.uncommitted_reconfig import force_commit_of_pending_reconfig, start_joiner
 from zkprov.ensemble.surveys.moved_members import survey_at_present_ports
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError
@@ -60,10 +61,10 @@ def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:
     return excused | {step.server} if starts_server else excused
 
 
-def repair_leftovers(runner: _Runner, only: str = "", *, aborts: bool = False, touches_hosts: bool = True) -> Survey:
+def repair_leftovers(runner: _Runner, run_id: str = "", *, aborts: bool = False, touches_hosts: bool = True) -> Survey:
     """Repairs what the last unfinished run of this machine has left. Returns a survey after that.
 
-    `only`: the id of the run that is meant; another one is left as it is
+    `run_id`: the id of the run that is meant; another one is left as it is
     `aborts`: whether the run is to be aborted, not resumed
     `touches_hosts`: False to repair nothing
 
@@ -77,7 +78,7 @@ def repair_leftovers(runner: _Runner, only: str = "", *, aborts: bool = False, t
     if interrupted is None or not touches_hosts:
         return survey
     record, step = interrupted
-    if only not in ("", record.id):
+    if names_another_run(run_id, record.id):
         return survey
 
     run = InterruptedPlanRun(runner, record)
@@ -85,7 +86,7 @@ def repair_leftovers(runner: _Runner, only: str = "", *, aborts: bool = False, t
         survey = _restore_quorum(run, step, survey, aborts=aborts)
     if run.plan.reconfigures:
         survey = start_joiner(run, step, survey)
-        survey = commit_pending(run, step, survey)
+        survey = force_commit_of_pending_reconfig(run, step, survey)
     return survey
 
 

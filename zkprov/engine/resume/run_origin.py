@@ -15,7 +15,7 @@ from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import Step
 
 
-def as_recorded(document: RunDocument, record: Run | None) -> RunDocument | None:
+def journal_version_of(document: RunDocument, record: Run | None) -> RunDocument | None:
     """The run of the ledger as this machine's journal has it. None if it has ended here, or was continued elsewhere."""
     if record is None or record.state not in OPEN_STATES or document.attempt > record.attempt:
         return None

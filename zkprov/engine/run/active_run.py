@@ -1,4 +1,15 @@
-"""A run in progress: what its steps can use, and how each step is recorded before it acts."""
+"""A run in progress: what its steps can use, and how each step is recorded before it acts.
+
+Each class adds to the one above it:
+
+    BaseRun                 an ensemble, a clock, signals; enough for bootstrap, recover and restore
+      PlanRun               a plan, the journal, and the loop over the steps (`take_steps`)
+        QuorumlessRun       its own apply, resume and abort (`quorumless_run.py`)
+        ActiveRun           a session, the ledger and the gates; this is what the function of a step gets
+          Executor          calls the handler for each step, and undoes a failed one (`executor.py`)
+
+The `RunContext` of all of them is the `Runner`. `journal.store.Run` is not one of them, but a run's row in the journal.
+"""
 
 from __future__ import annotations
 
@@ -38,14 +49,18 @@ SURVEY_EVERY_S = 0.3
 
 
 class RunContext(Protocol):
-    """What the runner gives to every run. `readers` get each event. A signal sets `stop`."""
+    """What the runner gives to every run."""
 
     ensemble: Ensemble
     journal: Journal
     who: str
     clock: Clock
     stop: threading.Event
+    """A signal sets it."""
     readers: list[Callable[[Event], None]]
+    """They get each event of a run. The journal is one of them."""
+    display_readers: list[Callable[[Event], None]]
+    """The `readers` without the journal, for events that belong to no run in the journal."""
 
     def traits_of(self, plan: Plan) -> Traits: ...
 
@@ -80,11 +95,14 @@ class BaseRun:
 
     @property
     def meters(self) -> Meters:
-        """Reports long phases. The journal (the first reader) has no record of a run without a plan."""
-        return Meters.outside_run(*self._context.readers[1:], clock=self.clock)
+        """Reports long phases. The journal has no record of a run without a plan."""
+        return Meters.outside_run(*self._context.display_readers, clock=self.clock)
 
     def checkpoint(self) -> None:
         """Raises `InterruptedRun` after a signal."""
+        self._raise_after_signal()
+
+    def _raise_after_signal(self) -> None:
         if self.stop.is_set():
             raise signal_error(self.again)
 
@@ -94,12 +112,12 @@ class BaseRun:
             raise signal_error(self.again)
 
     def attempts(self, *, timeout_s: float, every_s: float) -> Iterator[None]:
-        """Yields at once and after each pause, until an attempt ends after the timeout. Raises like `pause`."""
+        """Yields at once and after each pause, until a poll ends after the timeout. Raises like `pause`."""
         deadline = waiting.Deadline(timeout_s, self.clock)
         return waiting.attempts(deadline, every_s=every_s, pause=self.pause)
 
     def wait_until(self, condition: Callable[[], object], *, timeout_s: float, every_s: float) -> bool:
-        """Tests `condition` in each of the `attempts`, until it is true. Returns False if it never was."""
+        """Tests `condition` in each poll, until it is true. Returns False if it never was."""
         return any(condition() for _ in self.attempts(timeout_s=timeout_s, every_s=every_s))
 
 
@@ -154,7 +172,7 @@ class PlanRun(BaseRun):
         """Runs the steps with these numbers. If one raises an exception, it is `current_step`."""
         for number in range(first, last + 1):
             if number > first:
-                self.rest(number)
+                self.before_next_step(self.plan.steps[number - 1])
             self._run_step(self.plan.steps[number - 1])
 
     def _run_step(self, step: Step) -> None:
@@ -181,8 +199,8 @@ class PlanRun(BaseRun):
         self.current_step = step
         self.events.step = step.number
 
-    def rest(self, number: int) -> None:
-        """Called between two steps. Raises `InterruptedRun` if step `number` must not begin now."""
+    def before_next_step(self, step: Step) -> None:
+        """Called between two steps. Raises `InterruptedRun` if `step` must not begin now."""
 
     def prepare(self, step: Step) -> Step:
         """Called before a step begins. Returns the step to run, because the order may change."""
@@ -247,9 +265,13 @@ class ActiveRun(PlanRun):
         """Sends reconfigs through the run's session. After a signal, it no longer waits for an answer."""
         return Reconfigurer(self.client, self.stop, self.clock)
 
+    def forget_server_state(self) -> None:
+        """Notes that no server is being changed any more."""
+        self.stands = ""
+
     def checkpoint(self) -> None:
         """Raises `InterruptedRun` after a signal, or while the ensemble is paused."""
-        super().checkpoint()
+        self._raise_after_signal()
         reason = self.ledger.paused()
         if reason is not None:
             raise InterruptedRun(paused_text(reason), remedy=(Suggestion("zkprov unpause"), RESUME))
@@ -282,14 +304,14 @@ class ActiveRun(PlanRun):
         self.journal.advance(self.plan.id, step.number)
         self.fence(step.number)
 
-    def unfence(self, *, given_up: bool = False) -> tuple[str, ...]:
+    def unfence(self, *, is_aborted: bool = False) -> tuple[str, ...]:
         """Removes the run's fence from every host. Returns the hosts that could not be reached and still have it.
 
-        Only the host of a server that is being removed may keep its fence. If the run is `given_up`, any host
+        Only the host of a server that is being removed may keep its fence. If the run `is_aborted`, any host
         may, because a machine may never answer again.
         """
         hosts = self.plan.hosts
-        may_keep = set(hosts) if given_up else {leaver.host for leaver in self.plan.leavers}
+        may_keep = set(hosts) if is_aborted else {leaver.host for leaver in self.plan.leavers}
 
         def keeps_fence(name: str) -> bool:
             try:

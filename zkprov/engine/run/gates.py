@@ -28,7 +28,7 @@ from zkprov.system.clock import Clock
 
 POLL_S = 0.05
 """Shortest time between two surveys while a gate fails."""
-KEPT_S = 0.5
+KEPT_SURVEY_MAX_AGE_S = 0.5
 """How long a survey may be kept for the next gate. It is then no older than a slow survey would be."""
 REPORT_EVERY_S = 2.0
 """Shortest time between two events about a gate that continues to fail."""
@@ -86,8 +86,12 @@ class GateWaiter:
         # What the run reads
         self.unchecked: dict[str, str] = {}
         """Gate → a line, for each gate that has never passed, and was skipped because its result is unknown."""
-        self.allowed_s = QUICK_S
-        """How old the last survey may be when zkprov acts on it (`checks.time_limits`)."""
+        self.max_age_of_second_survey_s = QUICK_S
+        """How old the second survey may be when zkprov acts on it.
+
+        A first survey may be `QUICK_S` old. If it is older, a second survey must confirm it, and the limit for that one grows with
+        the time that the servers take to answer (`checks/cluster/time_limits.py`).
+        """
         self.failure: GateResult | None = None
         """The last failure during `wait_until_passed`; None if all gates passed at once."""
         self.failing_s = 0.0
@@ -96,9 +100,11 @@ class GateWaiter:
         self._kept: _KeptSurvey | None = None
         self._last_survey: Survey | None = None
         self._survey_before_last: Survey | None = None
+        """The survey that `_last_survey` was compared with."""
         self._survey_began_at = 0.0
         self._two_leaders_since: float | None = None
-        self._reported_summaries: dict[str, str] = {}
+        self._passed_summaries: dict[str, str] = {}
+        """Gate → its last summary, for each gate that has ever passed in this run."""
 
     # One survey
 
@@ -107,7 +113,7 @@ class GateWaiter:
         return self._ensemble.survey(names, clients=False)
 
     def keep(self, survey: Survey, ended: float | None = None) -> None:
-        """Uses this survey for the next gate, if that is asked within `KEPT_S`. There must be no act in between.
+        """Uses this survey for the next gate, if that is asked within `KEPT_SURVEY_MAX_AGE_S`. There must be no act in between.
 
         `ended`: when the survey ended, by the monotonic clock; by default now
         """
@@ -117,10 +123,13 @@ class GateWaiter:
     def keep_last(self) -> None:
         """Like `keep`, for the survey that was judged last."""
         if self._last_survey is not None:
-            self.keep(self._last_survey, self._survey_began_at + self._last_survey.took)
+            self.keep(self._last_survey, ended=self._survey_began_at + self._last_survey.took)
 
     def health(self, excused: Set[int] = frozenset()) -> Health:
-        """Takes a survey, or the one that was kept, and judges it for a change. Members in `excused` need not answer."""
+        """Takes a survey, or the one that was kept, and judges it for a change. Members in `excused` need not answer.
+
+        It becomes the last survey: `age_s` is its age, and the next one is compared with it.
+        """
         survey, began_at = self._next_survey()
         # a kept survey may have been judged already, and must not be compared with itself
         earlier = self._survey_before_last if survey is self._last_survey else self._last_survey
@@ -138,7 +147,7 @@ class GateWaiter:
         self._survey_before_last = earlier
         self._last_survey = survey
         self._survey_began_at = began_at
-        self.allowed_s = allowed_age_s(survey)
+        self.max_age_of_second_survey_s = allowed_age_s(survey)
         return health
 
     def _next_survey(self) -> tuple[Survey, float]:
@@ -146,7 +155,7 @@ class GateWaiter:
         now = self._clock.monotonic()
         kept = self._kept
         self._kept = None
-        if kept is not None and now - kept.ended_at <= KEPT_S:
+        if kept is not None and now - kept.ended_at <= KEPT_SURVEY_MAX_AGE_S:
             return kept.survey, kept.ended_at - kept.survey.took
         return self.take_survey(), now
 
@@ -169,7 +178,7 @@ class GateWaiter:
         names = None if last is None else [facts.name for facts in last.servers if facts.up]
         self._survey_began_at = self._clock.monotonic()
         survey = self.take_survey(names)
-        self.allowed_s = allowed_age_s(survey)
+        self.max_age_of_second_survey_s = allowed_age_s(survey)
         return check_health(survey, Purpose.CHANGE, earlier=last, excused=self.leaving, releases=self.releases)
 
     def first_stop(self, gates: Sequence[GateResult]) -> GateResult | None:
@@ -267,11 +276,11 @@ class GateWaiter:
         """Emits the gates that have passed, and brings `unchecked` up to date."""
         summaries = {gate.name: gate.summary for gate in health.gates if gate.verdict is Verdict.PASS}
         # most gates say the same in each survey
-        changed = {name: text for name, text in summaries.items() if self._reported_summaries.get(name) != text}
-        self._reported_summaries |= changed
+        changed = {name: text for name, text in summaries.items() if self._passed_summaries.get(name) != text}
+        self._passed_summaries |= changed
 
         skipped = self.unchecked | unchecked_gates(health.gates)
-        self.unchecked = {name: line for name, line in skipped.items() if name not in self._reported_summaries}
+        self.unchecked = {name: line for name, line in skipped.items() if name not in self._passed_summaries}
         self._events.emit(GatesPassed(passed=list(summaries), said=changed, **leader_fields(health)))
 
 

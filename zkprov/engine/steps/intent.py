@@ -24,7 +24,7 @@ def take_fence(run: PlanRun, host: Host, step: Step) -> bool:
     """Fences the host. Returns whether an earlier attempt of this run had the fence. Raises `InterruptedRun` if the run was taken over."""
     had_fence = host.fence.take(run.holder)
     try:
-        run.fence(step.number)
+        run.confirm_ownership(step)
     except InterruptedRun:
         # the run may have ended elsewhere by now, so no other process would remove this fence
         if not had_fence:
@@ -71,8 +71,8 @@ def _why_not_confirmed(run: ActiveRun, earlier: Health, recorded_at: float) -> s
 
     # another zkprov can take the run over after the writes, so they must not be old either
     age_s = max(run.gates.age_s, run.clock.monotonic() - recorded_at)
-    if age_s > run.gates.allowed_s:
-        return f"another survey took {_tenths(age_s)}; the limit is {_tenths(run.gates.allowed_s)}"
+    if age_s > run.gates.max_age_of_second_survey_s:
+        return f"another survey took {_tenths(age_s)}; the limit is {_tenths(run.gates.max_age_of_second_survey_s)}"
     return ""
 
 

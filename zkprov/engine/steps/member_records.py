@@ -29,7 +29,10 @@ def promoted_recently(run: ActiveRun) -> set[int]:
 def record_newcomer(  # noqa: PLR0913 - the survey, its configuration, and the server with its host are all needed
     run: ActiveRun, health: Health, live: Members, server_id: int, host: str, *, new_disk: bool = False
 ) -> frozenset[int]:
-    """Records a voter that is new in the ledger, or has a `new_disk`. Returns its id, or nothing if it was known already."""
+    """Records a voter that is new in the ledger, or has a `new_disk`, and marks its disk.
+
+    Returns the ids of the new entries, as `confirm_on_disks` needs them: this server's, or none if it was known already.
+    """
     facts = health.topology.member(server_id)
     disk = facts.disk.value if facts else None
     disk_id = disk.disk_id if disk else None
@@ -38,14 +41,14 @@ def record_newcomer(  # noqa: PLR0913 - the survey, its configuration, and the s
 
     is_new = new_disk or entry is None or is_another_disk(entry, disk_id)
     if is_new:
-        is_founder = ledger is not None and ledger.founding
-        if not is_founder:
+        is_bootstrapping = ledger is not None and ledger.founding
+        if not is_bootstrapping:
             run.promoted_at[server_id] = run.clock.monotonic()
         new_entry = LedgerMember(
-            since_ms=0,
+            since_ms=0,  # not stored: the newcomer period begins at the creation time of the znode
             disk=disk_id or "",
             confirmed=live.version,
-            seasoned=is_founder,
+            seasoned=is_bootstrapping,
             season_s=run.plan.options.season_s,
         )
         run.ledger.add_member(server_id, new_entry)
@@ -57,7 +60,9 @@ def record_newcomer(  # noqa: PLR0913 - the survey, its configuration, and the s
 
 
 def confirm_on_disks(run: ActiveRun, health: Health, live: Members, new: Set[int] = frozenset()) -> None:
-    """Records which voters have this configuration on disk. If one falls silent, it acts under this version or a later one (R1).
+    """Records which voters have this configuration on disk.
+
+    A voter that stops answering can then be assumed to have at least this version (R1).
 
     `new`: voters whose entries are newer than the survey
     """

@@ -12,7 +12,7 @@ from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.signals import signal_error
-from zkprov.engine.steps.uncommitted_reconfig import commit_pending
+from zkprov.engine.steps.uncommitted_reconfig import force_commit_of_pending_reconfig
 from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -55,9 +55,9 @@ def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.ReconfigReply) 
     if run.stop.is_set():
         raise signal_error()
     if outcome.answer is reconfig.Answer.UNKNOWN:
-        commit_pending(run, step, run.gates.take_survey())
-        # ZooKeeper keeps the order of one session: after this write, the lost request is done, or never will be
-        run.record_intent(step)
+        force_commit_of_pending_reconfig(run, step, run.gates.take_survey())
+        # This write is a barrier. ZooKeeper keeps the order of one session, so afterwards the lost request is done, or never will be
+        run.renew_intent(step)
     if outcome.answer is reconfig.Answer.REFUSED:
         raise GateFailed(failed_gate(Gate.RECONFIG, outcome.why, remedy=STATUS))
 

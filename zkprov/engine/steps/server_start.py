@@ -22,7 +22,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
-from zkprov.plan.step import Step
+from zkprov.plan.step import Step, StepKind
 
 if TYPE_CHECKING:
     from zkprov.engine.run.active_run import ActiveRun, BaseRun
@@ -31,16 +31,19 @@ if TYPE_CHECKING:
 
 GLANCE_S = 0.02
 """Time between two checks of a server that starts."""
-REFUSED_S = 0.1
-"""The same while its port is closed. Java needs the processor then, and the port opens long before the server serves."""
+CLOSED_PORT_INTERVAL_S = 0.1
+"""Time between two checks while its port is closed. Java needs the processor then, and the port opens long before the server serves."""
 START_S = 60.0
 """How long ago a server may have been started, if the time is unknown."""
-ALIVE_S = 2.0
+PROCESS_CHECK_INTERVAL_S = 2.0
 """Shortest time between two checks of its process."""
-LOG_S = 5.0
+LOG_READ_INTERVAL_S = 5.0
 """Shortest time between two readings of the log of a server that does not serve yet."""
-SLACK_S = 1.0
+LOG_TIME_TOLERANCE_S = 1.0
 """How exact the times in a log are."""
+
+_GATE_OF_STEP = {StepKind.RESTART: Gate.RESTART, StepKind.RETURN: Gate.RETURN, StepKind.MOVE: Gate.MOVE}
+"""The gate that fails if the server of such a step does not serve."""
 
 
 def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float:
@@ -51,7 +54,7 @@ def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float
     except UnreachableError:
         raise
     except NotHealthyError as error:
-        failure = read_failure(run.ensemble, step.host, run.clock.monotonic() - began + SLACK_S)
+        failure = read_failure(run.ensemble, step.host, run.clock.monotonic() - began + LOG_TIME_TOLERANCE_S)
         # the host's own message may quote that line of the log already
         if failure is not None and failure.said not in error.problem:
             host = run.ensemble.inventory_host(step.host)
@@ -67,10 +70,14 @@ def await_serving(run: ActiveRun, host: Host, step: Step, since: float | None = 
 
     `since`: a time before its start; what it has logged from then on may be the cause
     """
-    gate = Gate(step.kind)  # restart, return or move
-    passed = GateResult(gate, Verdict.PASS, f"{step.host} serves")
+    gate = _GATE_OF_STEP[step.kind]
+
+    def pass_at_once() -> GateResult:
+        """Nothing more is required of a server that serves."""
+        return GateResult(gate, Verdict.PASS, f"{step.host} serves")
+
     watch = _StartWatchWithQuorum(run, host, gate, since)
-    _await_gate(run, step.host, watch, lambda: passed)
+    _await_gate(run, step.host, watch, pass_at_once)
 
 
 def await_follower(run: ActiveRun, host: Host, step: Step, since: float | None = None) -> str:
@@ -78,10 +85,10 @@ def await_follower(run: ActiveRun, host: Host, step: Step, since: float | None =
 
     def follows() -> GateResult:
         survey = run.gates.take_survey()
-        gate = joiner_follows(topology_of(survey), step.host, step.server)
-        if gate.verdict is Verdict.PASS:
+        result = joiner_follows(topology_of(survey), step.host, step.server)
+        if result.verdict is Verdict.PASS:
             run.gates.keep(survey)
-        return gate
+        return result
 
     watch = _StartWatchWithQuorum(run, host, Gate.JOINER, since)
     return _await_gate(run, step.host, watch, follows).summary
@@ -92,17 +99,17 @@ def _await_gate(run: ActiveRun, name: str, watch: StartWatch, ask_gate: Callable
     is_admin_server_awake = False
     while True:
         facts = run.ensemble.probes.ask(name)
-        gate = None
+        result = None
         if facts.serving:
-            gate = ask_gate()
-            if gate.verdict is Verdict.PASS:
-                return gate
+            result = ask_gate()
+            if result.verdict is Verdict.PASS:
+                return result
         elif facts.srvr.outcome is FactOutcome.NOT_SERVING and not is_admin_server_awake:
             run.ensemble.probes.wake_admin_server(name)
             is_admin_server_awake = True
 
-        watch.check(facts, gate)
-        shortest_s = REFUSED_S if facts.srvr.outcome is FactOutcome.REFUSED else GLANCE_S
+        watch.check(facts, result)
+        shortest_s = CLOSED_PORT_INTERVAL_S if facts.srvr.outcome is FactOutcome.REFUSED else GLANCE_S
         run.pause(watch.limit.pause_s(shortest_s))
 
 
@@ -118,18 +125,18 @@ def serves_in_time(run: ActiveRun, host: Host, name: str) -> bool:
         meter.see(facts)
         if limit.is_over or process.has_ended():
             return False
-        run.pause(limit.pause_s(REFUSED_S))
+        run.pause(limit.pause_s(CLOSED_PORT_INTERVAL_S))
 
 
 class StartWatch:
     """Decides when to stop waiting for a server that was started, and says why.
 
     `since`: a time before its start; what it has logged from then on may be the cause
-    `then`: see `suggest_for_failure`
+    `then`: the commands that try again, to be suggested after the fix for a cause in the log
     """
 
-    gate = Gate.RESTART
-    """The gate that fails."""
+    own_gate = Gate.RESTART
+    """The gate that fails if the server does not serve."""
     has_quorum = False
     """Whether the other members serve, so that this one can get their data."""
 
@@ -138,43 +145,43 @@ class StartWatch:
         self._run = run
         self._name = host.name
         self._since = since
-        self._then = then
+        self._retry_commands = then
         self._process = ProcessWatch(host, run.clock)
         self._meter = StartMeter(run.ensemble, host.name, run.clock, limit, run.meters.events)
         self._began = run.clock.monotonic()
-        self._next_read = self._began + LOG_S
+        self._next_read = self._began + LOG_READ_INTERVAL_S
 
-    def check(self, facts: ServerFacts, gate: GateResult | None = None) -> None:
+    def check(self, facts: ServerFacts, failing_result: GateResult | None = None) -> None:
         """Raises `GateFailed` if the server has exited, cannot succeed, or has run out of time.
 
         `facts`: its answer to a probe
-        `gate`: the gate that it fails although it serves
+        `failing_result`: the result of a gate that it fails although it serves
         """
         self._meter.see(facts)
         if self._process.has_ended():
             summary = f"{self._name}: the server exited after its start"
-            raise GateFailed(self._failed_gate(summary, self._read_cause(), gate))
+            raise GateFailed(self._failed_gate(summary, self._read_cause(), failing_result))
 
         hopeless = None if facts.serving else self._read_hopeless_failure()
         if hopeless is not None:
-            raise GateFailed(self._failed_gate(f"{self._name} runs, but cannot serve", hopeless, gate))
+            raise GateFailed(self._failed_gate(f"{self._name} runs, but cannot serve", hopeless, failing_result))
         if self.limit.is_over:
-            raise self._timeout_error(facts, gate)
+            raise self._timeout_error(facts, failing_result)
 
-    def _timeout_error(self, facts: ServerFacts, gate: GateResult | None) -> GateFailed:
+    def _timeout_error(self, facts: ServerFacts, failing_result: GateResult | None) -> GateFailed:
         if self._process.is_unreachable and not facts.up:
             # more time would not help, because a silent host is no sign that its server loads a snapshot
             summary = f"{self._name} does not answer, nor does its host"
             remedy = manual_step(f"make {self._name} reachable for zkprov")
-            return GateFailed(failed_gate(self.gate, summary, remedy=remedy), self.limit)
+            return GateFailed(failed_gate(self.own_gate, summary, remedy=remedy), self.limit)
 
-        summary = gate.summary if gate else self._meter.why_not_serving(facts)
-        failed = self._failed_gate(summary, self._read_cause(), gate)
+        summary = failing_result.summary if failing_result else self._meter.why_not_serving(facts)
+        failed = self._failed_gate(summary, self._read_cause(), failing_result)
         return GateFailed(failed, self.limit, more_time_helps=not facts.serving)
 
     def _read_cause(self) -> ServerFailure | None:
         """The first failure in the server's log since before its start."""
-        within_s = self._run.clock.monotonic() - self._since + SLACK_S
+        within_s = self._run.clock.monotonic() - self._since + LOG_TIME_TOLERANCE_S
         return read_failure(self._run.ensemble, self._name, within_s)
 
     def _read_hopeless_failure(self) -> ServerFailure | None:
@@ -183,24 +190,24 @@ class StartWatch:
         if now < self._next_read:
             return None
         # what the former process has logged must not end this wait
-        within_s = now - self._began - SLACK_S
+        within_s = now - self._began - LOG_TIME_TOLERANCE_S
         failure = read_failure(self._run.ensemble, self._name, within_s)
-        self._next_read = next_question_at(self._run.clock, now, LOG_S)
+        self._next_read = next_question_at(self._run.clock, now, LOG_READ_INTERVAL_S)
         return failure if failure is not None and is_hopeless(failure) else None
 
-    def _failed_gate(self, summary: str, cause: ServerFailure | None, gate: GateResult | None) -> GateResult:
-        """The result of `gate`, or of this watch's own, as a failure with this summary and with the cause from the log."""
+    def _failed_gate(self, summary: str, cause: ServerFailure | None, failing_result: GateResult | None) -> GateResult:
+        """A failure with this summary and the cause from the log. It is based on `failing_result`, or else on `own_gate`."""
         host = self._run.ensemble.inventory_host(self._name)
-        if gate is None:
-            failed = failed_gate(self.gate, summary, remedy=log_advice(host))
+        if failing_result is None:
+            failed = failed_gate(self.own_gate, summary, remedy=log_advice(host))
         else:
-            failed = msgspec.structs.replace(gate, verdict=Verdict.FAIL, summary=summary)
+            failed = msgspec.structs.replace(failing_result, verdict=Verdict.FAIL, summary=summary)
         if cause is None:
             return failed
 
         from_log = [Evidence(self._name, line) for line in evidence_of(cause, host)]
         failed = msgspec.structs.replace(failed, evidence=(*failed.evidence, *from_log))
-        remedy = suggest_for_failure(cause, host, has_quorum=self.has_quorum, then=self._then)
+        remedy = suggest_for_failure(cause, host, has_quorum=self.has_quorum, then=self._retry_commands)
         return failed.with_next(remedy) if remedy else failed
 
 
@@ -213,7 +220,7 @@ class _StartWatchWithQuorum(StartWatch):
         if since is None:
             since = run.clock.monotonic() - START_S
         super().__init__(run, host, time_limit(run), since)
-        self.gate = gate
+        self.own_gate = gate
 
 
 class ProcessWatch:
@@ -222,7 +229,7 @@ class ProcessWatch:
     def __init__(self, host: Host, clock: Clock) -> None:
         self._host = host
         self._clock = clock
-        self._next_check = clock.monotonic() + ALIVE_S
+        self._next_check = clock.monotonic() + PROCESS_CHECK_INTERVAL_S
         self.is_unreachable = False
         """Whether the host did not answer the last check."""
 
@@ -238,7 +245,7 @@ class ProcessWatch:
             self.is_unreachable = True
             return False  # a host that does not answer does not prove that the server has exited (R9)
         finally:
-            self._next_check = next_question_at(self._clock, began, ALIVE_S)
+            self._next_check = next_question_at(self._clock, began, PROCESS_CHECK_INTERVAL_S)
 
 
 def log_advice(host: InventoryHost) -> str:

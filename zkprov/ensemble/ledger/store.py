@@ -188,13 +188,13 @@ class Ledger:
             return self._requests.retry(lambda: close_ledger(self._client, self.acl, ours))
 
     def is_protected(self, ours: Set[Identity]) -> bool:
-        """Whether only an identity with rights can have written the run in the ledger."""
+        """Whether the run in the ledger was written after the ACLs were closed, so that only a client with rights can have written it."""
         if not ours:
             return False
         with self._requests.translating_errors(LEDGER):
-            since_zxid = self._requests.retry(lambda: protected_since(self._client, ours))
+            closed_at_zxid = self._requests.retry(lambda: protected_since(self._client, ours))
         run = self._requests.get(RUN)
-        return since_zxid is not None and run is not None and int(run.stat.mzxid) > since_zxid
+        return closed_at_zxid is not None and run is not None and int(run.stat.mzxid) > closed_at_zxid
 
     # The ensemble -----------------------------------------------------------------------------------------------------
 
@@ -333,7 +333,10 @@ class Ledger:
             raise ZkprovError(f"cannot be read: {error}", place=RUN, remedy=remedy) from None
 
     def claim(self, document: RunDocument) -> None:
-        """Write this run to `/zkprov/run`. Raises `BusyError` if another run has written there in the meantime."""
+        """Write this run to `/zkprov/run`. Raises `BusyError` if another run has written there in the meantime.
+
+        "In the meantime" is since the last `read_run` or write of this ledger.
+        """
         data = msgspec.json.encode(msgspec.structs.replace(document, holder=self._holder, format=document.plan.format))
         if len(data) > MAX_RUN_BYTES:
             problem = f"the plan needs {len(data)} bytes; a znode holds {MAX_RUN_BYTES}"
@@ -382,7 +385,7 @@ class Ledger:
         return False
 
     def advance(self, document: RunDocument) -> None:
-        """Check the fence by writing it, before every action. Raises `InterruptedRun` if another zkprov has the run."""
+        """The same write as `claim`, for a run in progress. So it raises `InterruptedRun` if another zkprov has written there."""
         try:
             self.claim(document)
         except BusyError:

@@ -10,7 +10,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.survey.facts import Fact
 
-KEPT_S = 30.0
+MAX_AGE_S = 30.0
 
 
 class _Kept(NamedTuple):
@@ -35,5 +35,5 @@ class RecentStarts:
             return kept.start
         start = self._read(name)
         if start.value is not None:
-            self._kept[name] = _Kept(process, self._clock() + KEPT_S, start)
+            self._kept[name] = _Kept(process, self._clock() + MAX_AGE_S, start)
         return start

@@ -86,12 +86,12 @@ class ReconfigBlocker(NamedTuple):
 
 
 class _Request(NamedTuple):
-    """The arguments of one reconfig. Exactly one of `joining`, `leaving` and `complete` is set."""
+    """The arguments of one reconfig. Exactly one of `joining`, `leaving` and `full_config` is set."""
 
     from_config: int
     joining: str | None = None
     leaving: str | None = None
-    complete: str | None = None
+    full_config: str | None = None
 
     @property
     def is_rights_test(self) -> bool:
@@ -105,7 +105,7 @@ class _Request(NamedTuple):
         elif self.leaving:
             change = f"leaving {self.leaving}"
         else:
-            change = f"to {self.complete}"
+            change = f"to {self.full_config}"
         return f"reconfig from config {self.from_config:x} {change}"
 
 
@@ -140,7 +140,7 @@ class Reconfigurer:
         (its error mentions "3 ports").
         """
         _check_changes_only(server_id, before, after)
-        return self._send_and_log(_Request(before.version, complete="\n".join(after.lines)), patience_s)
+        return self._send_and_log(_Request(before.version, full_config="\n".join(after.lines)), patience_s)
 
     def find_blocker(self, member: Server) -> ReconfigBlocker | None:
         """Why ZooKeeper would refuse any reconfig; None if it would not. Nothing is changed.
@@ -149,7 +149,7 @@ class Reconfigurer:
         version. ZooKeeper checks ACLs before versions.
         """
         if member.client is None:
-            request = _Request(NEVER_A_VERSION, complete=member.line)
+            request = _Request(NEVER_A_VERSION, full_config=member.line)
         else:
             request = _Request(NEVER_A_VERSION, joining=member.line)
 
@@ -159,6 +159,7 @@ class Reconfigurer:
         return find_acl_blocker(self._client)
 
     def _send_and_log(self, request: _Request, patience_s: float) -> ReconfigReply:
+        # a real change is logged before and after the request; a test of rights gets one line
         shown = Shown.ALWAYS if request.is_rights_test else Shown.TWICE
         with Exchange("leader", request.describe(), shown) as logged:
             reply = _send(self._client, request, patience_s, self._stop, self._clock)
@@ -201,7 +202,7 @@ def _send(
         raise ValueError("a reconfig needs a known version")
 
     try:
-        pending = client.reconfig_async(request.joining, request.leaving, request.complete, request.from_config)
+        pending = client.reconfig_async(request.joining, request.leaving, request.full_config, request.from_config)
         deadline = Deadline(patience_s, clock)
         if not wait_until(pending.ready, deadline, every_s=POLL_S, pause=pending.wait, stop=stop):
             return ReconfigReply(Answer.UNKNOWN, "no answer yet")

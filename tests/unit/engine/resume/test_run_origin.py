@@ -10,6 +10,7 @@ import pytest
 from tests.simulation.parts import Parts
 from tests.support.plans import plan, server
 from tests.support.surveys import disk_of, healthy, inventory, members
+from zkprov.engine.resume.reconcile import reconcile_with_ledger
 from zkprov.engine.resume.run_origin import same_change
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ledger.store import RunDocument
@@ -170,10 +171,12 @@ def test_an_adoption_writes_no_text_of_the_ledger(runner: Runner) -> None:
     assert known_settings(evil, hosts, survey, HERE) == {1: written}
     runner.ensemble.surveys.last = survey
     run = found(msgspec.structs.replace(roll(), kind=PlanKind.ADOPT, lacks=evil))
-    assert runner.acceptance.restrict(run).plan.lacks == {1: written}
+    assert runner.acceptance.without_forgeries(run).plan.lacks == {1: written}
     for wrong in ({1: {"snapCount": "1"}}, {9: {"reconfigEnabled": "true"}}):
         with pytest.raises(BadInput, match="does not fit"):
-            runner.acceptance.restrict(found(msgspec.structs.replace(roll(), kind=PlanKind.ADOPT, lacks=wrong)))
+            runner.acceptance.without_forgeries(
+                found(msgspec.structs.replace(roll(), kind=PlanKind.ADOPT, lacks=wrong))
+            )
 
 
 def test_a_client_cannot_mark_a_run_of_this_machine_as_done(runner: Runner) -> None:
@@ -183,7 +186,7 @@ def test_a_client_cannot_mark_a_run_of_this_machine_as_done(runner: Runner) -> N
     done = msgspec.structs.replace(found(ours), state=State.DONE)
     for protected, state in ((False, State.RUNNING), (True, State.DONE)):
         ledger: Any = GivenLedger(done, protected=protected)
-        standing = runner._unfinished_run(ledger)
+        standing = reconcile_with_ledger(runner, ledger)
         assert (standing is None) is protected
         recorded = runner.journal.get_run(ours.id)
         assert recorded is not None and recorded.state is state
@@ -193,6 +196,6 @@ def test_a_run_that_replaced_ours_does_not_end_ours(runner: Runner) -> None:
     ours = roll()
     runner.journal.begin(ours, "hosts.yml", "you", 1.0, head=2)
     ledger: Any = GivenLedger(found(roll(ident="bad000")))
-    assert runner._unfinished_run(ledger) is not None
+    assert reconcile_with_ledger(runner, ledger) is not None
     recorded = runner.journal.get_run(ours.id)
     assert recorded is not None and recorded.state is State.RUNNING

@@ -94,7 +94,10 @@ CHANGES = {
     "adopt": ("adopt", "revert", "convert", "repair"),
     "heal": ("heal",),
 }
-"""Command that makes plans → their kinds. The first is also a name of it after `zkprov plan`, and in runbooks."""
+"""Command that makes plans → the kinds of these plans."""
+
+SHORT_NAMES = {command: kinds[0] for command, kinds in CHANGES.items()}
+"""`add-node` → `add`. The short name also works after `zkprov plan`, and in runbooks. It may be the name itself."""
 
 
 ABOUT = """Change Apache ZooKeeper ensembles safely: add, remove, restart, upgrade.

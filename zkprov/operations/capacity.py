@@ -11,7 +11,7 @@ from zkprov.checks.changes.data_size import DataSize, data_size
 from zkprov.checks.health import Health, check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_capacities
-from zkprov.operations.add_node.from_members import take_from_members
+from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.configure.request import render_files
 from zkprov.operations.registry import traits_of
@@ -35,7 +35,7 @@ def check_capacity(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     return with_capacity(plan, size, health.topology, resources, traits_of(plan).command(plan))
 
 
-def why_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
+def refuse_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
     """Why a saved plan is refused after all, because the data has grown since it was made."""
     if plan.data is None:
         return None
@@ -52,7 +52,7 @@ def why_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
 
     empty_hosts = [name for name, empty in started_hosts(plan).items() if empty]
     for name in empty_hosts:
-        take_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))
+        inherit_settings_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))
     judged = check_capacity(ensemble, plan)
     if not isinstance(judged, Refusal):
         return None

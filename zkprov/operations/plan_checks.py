@@ -56,4 +56,6 @@ def _joiners_without_unit(ensemble: Ensemble, plan: Plan) -> set[str]:
         return set()
     jvms = read_jvms(ensemble, remote_names)
     # a host that cannot be read reports no memory
-    return {name for name, jvm in jvms.items() if jvm.memory_kb and not jvm.own_unit}
+    readable = {name for name, jvm in jvms.items() if jvm.memory_kb}
+    with_operator_unit = {name for name, jvm in jvms.items() if jvm.own_unit}
+    return readable - with_operator_unit

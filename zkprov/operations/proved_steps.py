@@ -24,14 +24,14 @@ def make_step(  # noqa: PLR0913, PLR0917 - one parameter for each field of the s
     host: str,
     before: Members,
     after: Members,
-    here: Set[int],
+    in_sync_after: Set[int],
     proofs: Iterable[tuple[str, prove.Proof]] = (),
     undo: str = "",
     number: int = 1,
 ) -> Step:
     """A step that asks all gates of `health`. `Step` explains the parameters that have the names of its fields.
 
-    `here`: the voters that are in sync after the step
+    `in_sync_after`: the voters that are in sync after the step
     `proofs`: the name of each state of the step, with its proof
     """
     return Step(
@@ -41,7 +41,7 @@ def make_step(  # noqa: PLR0913, PLR0917 - one parameter for each field of the s
         host=host,
         before=before.at_version(0),
         after=after.at_version(0),
-        spare_after=tolerated_failures(after.quorums, here),
+        spare_after=tolerated_failures(after.quorums, in_sync_after),
         proofs=as_proofs(proofs),
         asks=tuple(gate.gate for gate in health.gates),
         undo=undo,

@@ -29,10 +29,7 @@ from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import GONE, LedgerEntries, Retired
 from zkprov.model.survey.used_folders import is_used
 from zkprov.plan.plan import Joiner, Refusal
-from zkprov.plan.refusals import (
-    SHOW_MEMBERS,
-    start_members,
-)
+from zkprov.plan.refusals import SHOW_MEMBERS, start_members
 from zkprov.plan.server_lines import refuse_line
 
 MOST_SIGHTINGS = 3
@@ -76,8 +73,8 @@ def joiner_of(
     refusal = (
         _refuse_id_in_use(host, server_id, known)
         or _refuse_id_of_removed_server(host, server_id, known)
-        or why_not_empty(host, topology.survey.by_name(host.name), health)
-        or why_other_release(host, health)
+        or refuse_unless_empty(host, topology.survey.by_name(host.name), health)
+        or refuse_other_release(host, health)
         or refuse_line(host, server, topology)
     )
     return refusal or Joiner(host.name, server)
@@ -274,7 +271,7 @@ def _configurations_of(facts: ServerFacts) -> Iterator[tuple[str, Members]]:
         yield "its configuration by `conf`", facts.conf.value.members
 
 
-def why_id_not_new(joiner: Joiner, health: Health, inventory: Inventory, command: str) -> Refusal | None:
+def refuse_id_seen_elsewhere(joiner: Joiner, health: Health, inventory: Inventory, command: str) -> Refusal | None:
     """Refuse an id from the inventory that was seen on another disk or in another configuration (R5).
 
     `free_id` avoids such ids itself. Once an operator has confirmed that a retired server's disk is
@@ -330,7 +327,7 @@ def _suggest_freeing_id(
 # An empty host (R5, R6)
 
 
-def why_not_empty(host: InventoryHost, facts: ServerFacts | None, health: Health) -> Refusal | None:
+def refuse_unless_empty(host: InventoryHost, facts: ServerFacts | None, health: Health) -> Refusal | None:
     """Refuse a host unless the survey shows that no server runs there, and that its disk has no data or configuration."""
     if facts is None:
         return Refusal(
@@ -482,18 +479,24 @@ def folders_text(host: InventoryHost) -> str:
 def with_members_release(host: InventoryHost, topology: Topology) -> InventoryHost:
     """The host with the release that all members run, if zkprov chooses its release; otherwise unchanged."""
     running = _running_releases(topology)
-    if len(running) != 1 or host.why_no_switch:
+    can_switch_release = not host.why_no_switch
+    if len(running) != 1 or not can_switch_release:
         return host
 
     (release,) = running
-    # the jars on this machine, and an archive without a release, can be of any release
-    has_unnamed_release = host.is_local or (host.archive and not host.release)
-    if host.release == release or (has_unnamed_release and release not in host.releases):
+    if host.release == release or _keeps_unnamed_release(host, release):
         return host
     return msgspec.structs.replace(host, release=release, archive="", archive_sha512="")
 
 
-def why_other_release(host: InventoryHost, health: Health) -> Refusal | None:
+def _keeps_unnamed_release(host: InventoryHost, members_release: str) -> bool:
+    """Whether the host keeps files that may be the members' release, because the inventory has no other source of it."""
+    # the jars on this machine, and an archive without a release, can be of any release
+    has_unnamed_release = host.is_local or (host.archive and not host.release)
+    return bool(has_unnamed_release) and members_release not in host.releases
+
+
+def refuse_other_release(host: InventoryHost, health: Health) -> Refusal | None:
     """Refuse a host that would run another release than the members, before anything is installed on it.
 
     The gate `release` would notice this only when the server runs.

@@ -18,7 +18,7 @@ def _not_back_yet(plan: Plan, number: int) -> set[int]:
     """The members that were down when the plan was made, and that no earlier step has started."""
     down = {member.server.id for member in plan.restarted if not member.up}
     down |= {member.server.id for member in plan.moved if not member.up}
-    back = {step.server for step in plan.steps[: number - 1] if step.kind in BRINGING_BACK}
+    back = {step.server for step in plan.steps_before(number) if step.kind in BRINGING_BACK}
     return down - back
 
 
@@ -30,7 +30,7 @@ def _excused_leavers(plan: Plan, number: int) -> set[int]:
     if _have_all_joined(plan, number):
         return {leaver.server.id for leaver in leavers}
 
-    remaining = [step for step in plan.steps[number - 1 :] if step.kind is not StepKind.BACKUP]
+    remaining = [step for step in plan.steps_from(number) if step.kind is not StepKind.BACKUP]
     current = remaining[0].server if remaining else None
     return {leaver.server.id for leaver in leavers if not leaver.up or leaver.server.id == current}
 

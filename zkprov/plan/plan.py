@@ -267,6 +267,25 @@ class Plan(msgspec.Struct, frozen=True):
             return step.season_title(self.name_of(step.server))
         return step.title
 
+    def step_numbered(self, number: int) -> Step:
+        """The step with this number. The first step has the number 1."""
+        return self.steps[number - 1]
+
+    def steps_before(self, number: int) -> tuple[Step, ...]:
+        return self.steps[: number - 1]
+
+    def steps_from(self, number: int) -> tuple[Step, ...]:
+        """The step with this number, and all later ones."""
+        return self.steps[number - 1 :]
+
+    def steps_after(self, number: int) -> tuple[Step, ...]:
+        return self.steps[number:]
+
+    def step_after(self, step: Step) -> Step | None:
+        """The step that follows `step`; None after the last one."""
+        later = self.steps_after(step.number)
+        return later[0] if later else None
+
     def first_step(self, step: Step) -> Step:
         """The step that starts the joiner which `step` is about; `step` itself if there is none."""
         starts = [other for other in self.steps if other.kind is StepKind.START and other.server == step.server]

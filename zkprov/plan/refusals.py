@@ -37,7 +37,7 @@ SHOW_QUORUMS = Suggestion("zkprov prove", "shows which servers could elect a lea
 ADD_VOTER_FIRST = Suggestion("zkprov add-node HOST", "adds another voter first")
 
 
-def why_state_forbids(health: Health, command: str, unneeded: Set[Gate] = frozenset()) -> Refusal | None:
+def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozenset()) -> Refusal | None:
     """Refuse to change an ensemble that is unsafe, has a static configuration, or does not pass a gate.
 
     `unneeded`: the gates that this change does not need

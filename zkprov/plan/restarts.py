@@ -19,7 +19,7 @@ def target_release(plan: Plan) -> str:
 def releases_before(plan: Plan, number: int) -> dict[int, str]:
     """Id → the release that the member runs before step `number`."""
     releases = dict(plan.releases)
-    for step in plan.steps[: number - 1]:
+    for step in plan.steps_before(number):
         if step.kind is StepKind.RESTART and step.release:
             releases[step.server] = step.release
     return releases
@@ -39,7 +39,7 @@ def owning_step(plan: Plan, step: Step) -> Step:
     """
     if step.number <= 1 or step.kind is not StepKind.SETTLE or not switches_release(plan):
         return step
-    previous = plan.steps[step.number - 2]
+    previous = plan.step_numbered(step.number - 1)
     follows_restart = previous.kind is StepKind.RESTART and previous.server == step.server
     return previous if follows_restart else step
 

@@ -118,27 +118,42 @@ class Step(msgspec.Struct, frozen=True):
     `files_written`: whether the step has written all its files and settings
     """
 
+    # what every step has
     number: int
+    """Its position in the plan, from 1."""
     kind: StepKind
     server: int
+    """The id of the server that the step is about. For SEASON, the newcomer that it waits for."""
     host: str
+    """The host of `server`, if it has one. For SEASON, it may be the host of the next joiner instead."""
     before: Members
     after: Members
     spare_after: int
+    """How many failures of voters the ensemble tolerates after the step."""
     proofs: tuple[Proof, ...] = ()
+    """Whether only one quorum can exist before, within and after the step (R1)."""
     asks: tuple[str, ...] = ()
+    """The names of the gates that the step must pass, for the reader of the plan."""
     undo: str = ""
+    """What zkprov does if the step fails, in words for the reader of the plan."""
+
+    # what only some kinds of steps use, restarts above all; the class docstring describes each field
     wait_s: float = 0.0
     files: tuple[str, ...] = ()
     hands_over: bool = False
     release: str = ""
     hosts: tuple[str, ...] = ()
+    """The hosts of a step that works on several."""
     settings: tuple[str, ...] = ()
     begun: bool = False
+    """Progress, which the run records: it may have stopped a server for this step."""
     reboots: bool = False
     layout: str = ""
+    """`CURRENT`, `CORRECTED` or `FORMER`; empty if the unit starts the server as before."""
     stopped_process: str = ""
+    """Progress, which the run records: the process that it has stopped."""
     files_written: bool = False
+    """Progress, which the run records: it has written all files and settings of this step."""
 
     @property
     def title(self) -> str:
@@ -157,7 +172,7 @@ class Step(msgspec.Struct, frozen=True):
         return self.layout in (CURRENT, CORRECTED)
 
     @property
-    def act(self) -> str:
+    def kind_label(self) -> str:
         """The kind of the step in one word: `reboot` if a restart reboots the host."""
         return "reboot" if self.reboots else str(self.kind)
 
@@ -165,12 +180,12 @@ class Step(msgspec.Struct, frozen=True):
     def name(self) -> str:
         """The name in events and the journal, such as `promote 4`."""
         if self.kind in _ABOUT_ALL_SERVERS:
-            return self.act
+            return self.kind_label
         if self.kind is StepKind.LAY_OUT:
-            return f"{self.act} {self.release}"
+            return f"{self.kind_label} {self.release}"
         if self.kind is StepKind.FENCE:
-            return f"{self.act} {self.host}"
-        return f"{self.act} {self.server}"
+            return f"{self.kind_label} {self.host}"
+        return f"{self.kind_label} {self.server}"
 
     @property
     def undone_on_host(self) -> bool:
@@ -224,7 +239,7 @@ def _settle_title(step: Step) -> str:
 
 
 def _season_title(step: Step) -> str:
-    # `host` may be the one of the next joiner
+    # the newcomer is named by its id, because `step.host` may be the host of the next joiner
     return step.season_title(f"server {step.server}")
 
 
@@ -244,7 +259,7 @@ def _restart_title(step: Step) -> str:
     if step.layout == FORMER:
         details += " by its former unit"
 
-    title = f"{step.act} {_server_name(step)}"
+    title = f"{step.kind_label} {_server_name(step)}"
     if details:
         title += f" with {details}"
     if step.hands_over:

@@ -24,9 +24,9 @@ def may_rest_before(plan: Plan, number: int) -> bool:
     """Whether a run may stop for long before step `number`, if all steps before it are done."""
     if number <= 1:
         return True
-    previous = plan.steps[number - 2]
-    step = plan.steps[number - 1]
-    if any(earlier.kind is StepKind.FLAG for earlier in plan.steps[: number - 1]):
+    previous = plan.step_numbered(number - 1)
+    step = plan.step_numbered(number)
+    if any(earlier.kind is StepKind.FLAG for earlier in plan.steps_before(number)):
         return False
     return step.server != previous.server or step.kind in WAITS
 
@@ -36,7 +36,7 @@ def leaves_server_unfinished(plan: Plan, number: int, *, begun: bool) -> bool:
 
     `begun`: whether the step had begun.
     """
-    step = plan.steps[number - 1]
+    step = plan.step_numbered(number)
     if step.kind is StepKind.RESTART:
         begun = plan.begun_step(number)
     return not may_rest_before(plan, number) or (begun and step.kind not in HARMLESS)
@@ -53,7 +53,7 @@ def until_rest(plan: Plan, number: int) -> tuple[Step, ...]:
 def takes_s(plan: Plan, number: int, measured: Mapping[str, float]) -> float:
     """Seconds from the start of step `number` to the next rest.
 
-    `measured`: `Step.act` → the longest time that one has taken. A step that was never measured
+    `measured`: `Step.kind_label` → the longest time that one has taken. A step that was never measured
     counts with its time limit, and a wait with its own length.
     """
     return sum(_takes_s(step, plan, measured) for step in until_rest(plan, number))
@@ -63,7 +63,7 @@ def _takes_s(step: Step, plan: Plan, measured: Mapping[str, float]) -> float:
     if step.kind in WAITS:
         return step.wait_s
     limit_s = plan.options.reboot_timeout_s if step.reboots else plan.options.step_timeout_s
-    return measured.get(step.act, limit_s + time_for_data_s(plan.data))
+    return measured.get(step.kind_label, limit_s + time_for_data_s(plan.data))
 
 
 def too_late(plan: Plan, number: int, *, now: float, until: float, measured: Mapping[str, float]) -> str:
@@ -79,8 +79,8 @@ def too_late(plan: Plan, number: int, *, now: float, until: float, measured: Map
     if needed_s <= left_s:
         return ""
 
-    is_measured = all(step.kind in WAITS or step.act in measured for step in until_rest(plan, number))
+    is_measured = all(step.kind in WAITS or step.kind_label in measured for step in until_rest(plan, number))
     needed = duration_text(needed_s)
     estimate = f"can take {needed}, as before" if is_measured else f"may take {needed}"
-    title = plan.steps[number - 1].title
+    title = plan.step_numbered(number).title
     return f"step {number} ({title}) {estimate}, but only {duration_text(max(0.0, left_s))} remain"

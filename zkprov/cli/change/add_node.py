@@ -51,13 +51,18 @@ def _make_plan(args: AddNodeArguments, change: ChangeInput) -> PlanningOutcome:
     ensemble = change.ensemble
     hosts = args.hosts or hosts_to_add(ensemble)
     if not hosts:
-        if change.output == "text":
-            click.echo(f"{ensemble.inventory.ensemble}: every host is a member; nothing to do")
-            exit_with(ExitCode.DONE)
-        return None
+        return _nothing_to_add(change)
 
     role = Role(args.role) if args.role else role_of(ensemble, hosts)
     return request_add(ensemble, hosts, change.options(role=role), change.made_by)
+
+
+def _nothing_to_add(change: ChangeInput) -> PlanningOutcome:
+    """Tells a person why there is nothing to do, and ends the command. JSON gets the usual document without a plan."""
+    if change.output == "text":
+        click.echo(f"{change.ensemble.inventory.ensemble}: every host is a member; nothing to do")
+        exit_with(ExitCode.DONE)
+    return None
 
 
 _definition = ChangeDefinition(
@@ -72,5 +77,5 @@ _definition = ChangeDefinition(
         "each step. If a server fails before it has its vote, zkprov removes it again."
     ),
 )
-plan_add = _definition.plan_command()
-add_node = _definition.run_command()
+plan_add_node = _definition.build_plan_command()
+add_node = _definition.build_run_command()

@@ -69,5 +69,5 @@ _definition = ChangeDefinition(
         "`zkprov_foreign_config_manager: stopped`."
     ),
 )
-plan_adopt = _definition.plan_command()
-adopt = _definition.run_command()
+plan_adopt = _definition.build_plan_command()
+adopt = _definition.build_run_command()

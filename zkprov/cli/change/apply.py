@@ -41,7 +41,7 @@ def apply(args: ApplyArguments) -> None:
     since. Then plan again.
     """
     from zkprov.engine.journal.plan_file import load_plan
-    from zkprov.operations.capacity import why_outgrown
+    from zkprov.operations.capacity import refuse_outgrown
 
     args.run.check_one_stdout()
     plan = load_plan(args.file)
@@ -50,6 +50,6 @@ def apply(args: ApplyArguments) -> None:
         check_journal(ensemble)
         ensemble.surveys.recent()
         check_no_open_run(ensemble, plan, needs_lock_now=args.run.needs_lock_now)
-        if refusal := why_outgrown(ensemble, plan):
+        if refusal := refuse_outgrown(ensemble, plan):
             exit_refused(refusal, args.run.output)
         exit_with(confirm_and_run(ensemble, plan, args.run))

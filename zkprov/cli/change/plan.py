@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import click
 
-from zkprov.cli import CHANGES, COMMANDS
+from zkprov.cli import CHANGES, COMMANDS, SHORT_NAMES
 from zkprov.cli.common import completion
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import output_option, split_at_commas
@@ -21,14 +21,14 @@ from zkprov.cli.common.target_options import TargetOptions, source_options, targ
 from zkprov.live.line import working
 from zkprov.model.exit_codes import ExitCode
 
-FORMER_NAMES = {kinds[0]: command for command, kinds in CHANGES.items() if kinds[0] != command}
-"""`add` → `add-node`: short names that keep working."""
+COMMAND_OF_SHORT_NAME = {short_name: command for command, short_name in SHORT_NAMES.items()}
+"""`add` → `add-node`."""
 WITHOUT_PLAN_FILE = ("bootstrap", "recover", "grant")
 
 
 class _PlanGroup(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        return super().get_command(ctx, FORMER_NAMES.get(cmd_name, cmd_name))
+        return super().get_command(ctx, COMMAND_OF_SHORT_NAME.get(cmd_name, cmd_name))
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
@@ -51,12 +51,14 @@ def plan() -> None:
 
 
 def _add_plan_commands() -> None:
-    """The module of each change has its command for `plan` in the variable `plan_KIND`, with the first of its kinds."""
-    for name, kinds in CHANGES.items():
+    """Adds `zkprov plan NAME` for each change.
+
+    It is in the module of `zkprov NAME`, in a variable with the prefix `plan_`: next to `add_node` is `plan_add_node`.
+    """
+    for name in CHANGES:
         location, _ = COMMANDS[name]
-        module, _, _ = location.partition(":")
-        variable = "plan_" + kinds[0].replace("-", "_")
-        plan.add_command(getattr(import_module(module), variable))
+        module, _, variable = location.partition(":")
+        plan.add_command(getattr(import_module(module), f"plan_{variable}"))
 
 
 _add_plan_commands()

@@ -58,5 +58,5 @@ _definition = ChangeDefinition(
         "again when the host is back. If its disk is wiped or destroyed, say so with `zkprov retired attest`."
     ),
 )
-plan_remove = _definition.plan_command()
-remove_node = _definition.run_command()
+plan_remove_node = _definition.build_plan_command()
+remove_node = _definition.build_run_command()

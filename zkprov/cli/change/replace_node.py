@@ -55,5 +55,5 @@ _definition = ChangeDefinition(
         "cannot vote until it is in sync (`db.autocreate=false`, ZooKeeper 3.6 or later)."
     ),
 )
-plan_replace = _definition.plan_command()
-replace_node = _definition.run_command()
+plan_replace_node = _definition.build_plan_command()
+replace_node = _definition.build_run_command()

@@ -82,5 +82,5 @@ _definition = ChangeDefinition(
         "--playbooks) and reboots. The next host follows when the server is in sync again."
     ),
 )
-plan_restart = _definition.plan_command()
-restart = _definition.run_command()
+plan_restart = _definition.build_plan_command()
+restart = _definition.build_run_command()

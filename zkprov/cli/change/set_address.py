@@ -39,5 +39,5 @@ _definition = ChangeDefinition(
         "address. To move a member to another machine, use `zkprov replace-node`."
     ),
 )
-plan_set_address = _definition.plan_command()
-set_address = _definition.run_command()
+plan_set_address = _definition.build_plan_command()
+set_address = _definition.build_run_command()

@@ -43,5 +43,5 @@ _definition = ChangeDefinition(
         "minutes."
     ),
 )
-plan_set_role = _definition.plan_command()
-set_role = _definition.run_command()
+plan_set_role = _definition.build_plan_command()
+set_role = _definition.build_run_command()

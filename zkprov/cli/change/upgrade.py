@@ -67,8 +67,8 @@ _upgrade = ChangeDefinition(
         "former release."
     ),
 )
-plan_upgrade = _upgrade.plan_command()
-upgrade = _upgrade.run_command()
+plan_upgrade = _upgrade.build_plan_command()
+upgrade = _upgrade.build_run_command()
 
 _downgrade = ChangeDefinition(
     name="downgrade",
@@ -83,5 +83,5 @@ _downgrade = ChangeDefinition(
         "Only releases that can read the data of the newer one are accepted."
     ),
 )
-plan_downgrade = _downgrade.plan_command()
-downgrade = _downgrade.run_command()
+plan_downgrade = _downgrade.build_plan_command()
+downgrade = _downgrade.build_run_command()

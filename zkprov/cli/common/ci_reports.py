@@ -138,8 +138,8 @@ def current_reports() -> Reports | None:
     return reports
 
 
-def account() -> CiAccount | None:
-    """Collects what the running command has done, for its reports; None if it writes none."""
+def current_ci_recorder() -> CiAccount | None:
+    """The object that records what the running command does, for its reports; None if the command writes none."""
     reports = current_reports()
     return reports.account if reports is not None else None
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from zkprov.cli import CHANGES, COMMANDS, zkprov
+from zkprov.cli import COMMANDS, SHORT_NAMES, zkprov
 from zkprov.cli.common.shared_options import with_subcommands
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.model.errors import BadInput
@@ -137,7 +137,7 @@ def default_map(defaults: Defaults, command: click.Command, path: tuple[str, ...
         _check_table(defaults, name, [below for _, below in with_subcommands(command, path)])
         maps = {word: default_map(defaults, below, (*path, word)) for word, below in command.commands.items()}
         # click looks for the name that was typed, which may be `plan add`
-        return maps | {kinds[0]: maps[word] for word, kinds in CHANGES.items() if word in maps}
+        return maps | {short_name: maps[word] for word, short_name in SHORT_NAMES.items() if word in maps}
     if len(path) == 1:
         _check_table(defaults, name, [command])
     shared = {key: value for key, value in defaults.shared.items() if key not in NOT_SHARED.get(name, ())}

@@ -45,9 +45,14 @@ class RunOptions(NamedTuple):
     finish_by: float | None = None
 
     @property
+    def streams_events(self) -> bool:
+        """Whether the events are written to stdout (`--events -`)."""
+        return self.events == STDOUT
+
+    @property
     def prints_text(self) -> bool:
         """Whether stdout is for a person, and has neither a JSON document nor events."""
-        return self.output == "text" and self.events != STDOUT
+        return self.output == "text" and not self.streams_events
 
     @property
     def needs_lock_now(self) -> bool:
@@ -56,7 +61,7 @@ class RunOptions(NamedTuple):
 
     def check_one_stdout(self) -> None:
         """Raises `UsageError` if the document and the events would be mixed."""
-        if self.output == "json" and self.events == STDOUT:
+        if self.output == "json" and self.streams_events:
             raise click.UsageError("--output json and --events - would both write to stdout; give --events a file")
 
 

@@ -15,7 +15,7 @@ import click
 
 from zkprov.cli import LOOKING, SECTIONS
 from zkprov.cli.common.arguments import root_options
-from zkprov.cli.common.ci_reports import account
+from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.command_path import command_path
 from zkprov.cli.common.config_file import configured_value, path_in_use
 from zkprov.cli.common.surroundings import surroundings
@@ -49,8 +49,8 @@ def ensemble_of(target: TargetOptions) -> Ensemble:
 def inventory_of(selection: InventoryOptions, *, check_passwords: bool = True) -> Inventory:
     """The inventory that the options, the environment, the configuration file or a lab select. Raises `BadInput`."""
     inventory = surroundings().inventory(partial(_read_selected, selection, check_passwords=check_passwords))
-    if (ci_account := account()) is not None:
-        ci_account.ensemble = inventory.ensemble
+    if (ci_recorder := current_ci_recorder()) is not None:
+        ci_recorder.ensemble = inventory.ensemble
     return inventory
 
 

@@ -6,7 +6,7 @@ import time
 from functools import partial
 from typing import NoReturn
 
-from zkprov.cli.common.ci_reports import account
+from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.fleet_options import FleetSelection, selected_fleet
 from zkprov.cli.common.output import exit_with, print_document
 from zkprov.cli.common.target_options import TargetOptions
@@ -32,8 +32,8 @@ def show_fleet_status(target: TargetOptions, selection: FleetSelection, output: 
             rows.append(error_row(answer.name, answer.error))
     document = fleet_document(fleet.path, rows, fleet.left_out, time.monotonic() - began)
 
-    if (ci_account := account()) is not None:
+    if (ci_recorder := current_ci_recorder()) is not None:
         results = [(row.ensemble, row.exit_code, f"{row.verdict}: {row.headline}", tuple(row.next)) for row in rows]
-        ci_account.fleet(fleet.path, results)
+        ci_recorder.fleet(fleet.path, results)
     print_document(document, output, partial(show_seen, own_labs=fleet.own_labs))
     exit_with(document.exit_code)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
-from zkprov.cli import CHANGES
+from zkprov.cli import CHANGES, SHORT_NAMES
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import output_option
 from zkprov.cli.common.output import print_json
@@ -47,7 +47,7 @@ KINDS = {
     "grant": ("grant",),
     "recover": ("recover",),
     "restore": ("restore",),
-    **{kinds[0]: kinds for kinds in CHANGES.values()},
+    **{SHORT_NAMES[command]: kinds for command, kinds in CHANGES.items()},
     "renew": ("renew",),
     "start": ("start",),
     "revert": ("revert",),

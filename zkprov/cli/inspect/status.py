@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import click
 
 from zkprov.cli.common.arguments import pass_arguments
-from zkprov.cli.common.ci_reports import account, report_options
+from zkprov.cli.common.ci_reports import current_ci_recorder, report_options
 from zkprov.cli.common.duration_types import Duration
 from zkprov.cli.common.fleet_options import FleetSelection, fleet_options
 from zkprov.cli.common.options import output_option, was_typed
@@ -225,8 +225,8 @@ def _print(
     from zkprov.reports.documents import status_document
 
     document = status_document(health, trees, runs_here(health))
-    if (ci_account := account()) is not None:
-        ci_account.judged(document)
+    if (ci_recorder := current_ci_recorder()) is not None:
+        ci_recorder.judged(document)
 
     if output == "json":
         _print_json(document, one_line=screen is not None)

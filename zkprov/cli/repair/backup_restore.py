@@ -99,7 +99,7 @@ def _continue_or_replace(
 ) -> UnfinishedRecovery | Recovery | Refusal:
     """Continue the unfinished restore. Another backup, or another first server, needs a new plan."""
     from zkprov.live.line import working
-    from zkprov.operations.restore.plan import why_name_needed
+    from zkprov.operations.restore.plan import refuse_without_name
     from zkprov.operations.restore.progress import is_first_dead, without_dead
     from zkprov.operations.restore.source import is_other_source
 
@@ -115,7 +115,7 @@ def _continue_or_replace(
         return _plan(ensemble, args._replace(source=same_source), attested, replaces=begun)
 
     if restore.served and not begun.moving and _is_unnamed_yes(args):
-        return why_name_needed(recovery.command, recovery)
+        return refuse_without_name(recovery.command, recovery)
     if not attested.dead and not attested.wiped:
         return begun
     with working("checking the hosts"):
@@ -128,7 +128,7 @@ def _plan(
     from zkprov.live.line import working
     from zkprov.model.repair.recovery import Recovery
     from zkprov.operations.restore.arguments import OTHER_HISTORY, RestoreRequest
-    from zkprov.operations.restore.plan import why_name_needed
+    from zkprov.operations.restore.plan import refuse_without_name
     from zkprov.operations.restore.request import request_restore
     from zkprov.operations.restore.source import read_backup
 
@@ -145,7 +145,7 @@ def _plan(
     with working("checking the hosts"):
         plan = request_restore(ensemble, request)
     if isinstance(plan, Recovery) and plan.restored_from.served and _is_unnamed_yes(args):
-        return why_name_needed(request.command, plan)
+        return refuse_without_name(request.command, plan)
     return plan
 
 

@@ -61,8 +61,8 @@ def _make_plan(args: HealArguments, change: ChangeInput) -> PlanningOutcome:
     from zkprov.operations.heal.request import histories_known, request_heal, survey_sides
 
     fenced = split_at_commas(args.fenced)
-    reason = change.steps.reason.strip()
-    if change.steps.overrides:
+    reason = change.step_options.reason.strip()
+    if change.step_options.overrides:
         raise click.UsageError("--override: a repair cannot ignore any rule")
     if fenced and not reason:
         raise click.UsageError("--fenced needs --reason: how you know that the server stays off")

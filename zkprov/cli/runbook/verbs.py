@@ -7,19 +7,20 @@ from functools import cache
 
 import click
 
-from zkprov.cli import CHANGES, zkprov
+from zkprov.cli import SHORT_NAMES, zkprov
 from zkprov.cli.common.options import operator_option
 from zkprov.cli.common.run_options import plan_options, run_options
 from zkprov.cli.common.target_options import target_options
 from zkprov.cli.running.fleet_change import fleet_change_options
 from zkprov.runbooks.verbs import OWN, Option, Verb, VerbKind
 
-LOOKS = {
+READ_ONLY_VERBS = {
     "check": ("check",),
     "ok-to-stop": ("ok-to-stop",),
     "ok-to-remove": ("ok-to-remove",),
     "backup": ("backup", "create"),
 }
+"""Verb → the path of its command. These verbs do not change the ensemble."""
 
 
 @click.command()
@@ -28,8 +29,8 @@ LOOKS = {
 @run_options
 @operator_option
 @fleet_change_options
-def _shared() -> None:
-    """Has the options that apply to a whole runbook, or only to the screen."""
+def _runbook_wide_options() -> None:
+    """Never runs. It only collects the options that apply to a whole runbook, or only to the screen."""
 
 
 @cache
@@ -37,28 +38,34 @@ def verbs() -> dict[str, Verb]:
     """Name → verb, in the order of the help."""
     from zkprov.cli.change.plan import plan
 
-    changes = {
-        name: _verb(name, VerbKind.CHANGE, ("plan", command), plan.commands[command])
-        for command, (kind, *_) in CHANGES.items()
-        for name in (command, kind)
-    }
-    looks = {name: _verb(name, VerbKind.LOOK, words, _command(words)) for name, words in LOOKS.items()}
+    changes = {}
+    for command, short_name in SHORT_NAMES.items():
+        for name in (command, short_name):
+            changes[name] = _verb(name, VerbKind.CHANGE, ("plan", command), plan.commands[command])
+
+    read_only = {}
+    for name, command_path in READ_ONLY_VERBS.items():
+        read_only[name] = _verb(name, VerbKind.LOOK, command_path, _find_command(command_path))
+
     planning = Verb("plan", VerbKind.OWN, "Plan a change of this kind, for a later `apply`.", (), kinds=changes)
-    return {**looks, **changes, "plan": planning, **OWN}
+    return {**read_only, **changes, "plan": planning, **OWN}
 
 
-def _command(words: Sequence[str]) -> click.Command:
+def _find_command(command_path: Sequence[str]) -> click.Command:
+    """The command that `zkprov` runs for a path such as `("backup", "create")`."""
     command: click.Command = zkprov
-    for word in words:
+    for name in command_path:
         assert isinstance(command, click.Group)  # noqa: S101 — the table above is ours
-        command = command.get_command(click.Context(command), word) or command
+        subcommand = command.get_command(click.Context(command), name)
+        assert subcommand is not None  # noqa: S101 — likewise
+        command = subcommand
     return command
 
 
-def _verb(name: str, kind: VerbKind, words: tuple[str, ...], command: click.Command) -> Verb:
-    left_out = {option.name for option in _options(_shared)} | {"alert-rules", "verbose"}
+def _verb(name: str, kind: VerbKind, command_path: tuple[str, ...], command: click.Command) -> Verb:
+    left_out = {option.name for option in _options(_runbook_wide_options)} | {"alert-rules", "verbose"}
     options = tuple(option for option in _options(command) if option.name not in left_out)
-    return Verb(name, kind, command.get_short_help_str(200), options, words, _parser(command))
+    return Verb(name, kind, command.get_short_help_str(200), options, command_path, _parser(command))
 
 
 def _options(command: click.Command) -> Iterator[Option]:
@@ -81,10 +88,10 @@ def _option(param: click.Parameter) -> Option | None:
 
 
 def _parser(command: click.Command) -> Callable[[Sequence[str]], str]:
-    def error_message(words: Sequence[str]) -> str:
+    def error_message(arguments: Sequence[str]) -> str:
         """Click's error message for these arguments; empty if they are valid. Nothing is run."""
         try:
-            command.make_context(command.name or "", list(words)).close()
+            command.make_context(command.name or "", list(arguments)).close()
         except click.ClickException as error:
             return error.format_message()
         return ""

@@ -19,7 +19,6 @@ from zkprov.cli.common.options import Decorator, with_options
 from zkprov.cli.common.output import exit_with
 from zkprov.cli.common.run_options import (
     EXIT_HAS_CHANGES,
-    STDOUT,
     PlanOnlyOptions,
     RunOptions,
     plan_options,
@@ -82,7 +81,7 @@ class ChangeDefinition(Generic[A]):
     risks: tuple[str, ...] = ()
     supports_fleet: bool = False
 
-    def plan_command(self) -> click.Command:
+    def build_plan_command(self) -> click.Command:
         """The command `zkprov plan NAME`."""
         help_text = f"{self.plan_help}\n\n`zkprov help {self.name}` explains the change and its arguments."
 
@@ -95,7 +94,7 @@ class ChangeDefinition(Generic[A]):
 
         return command
 
-    def run_command(self) -> click.Command:
+    def build_run_command(self) -> click.Command:
         """The command `zkprov NAME`."""
         _, summary = COMMANDS[self.name]
         options_for_fleet = [fleet_change_options] if self.supports_fleet else []
@@ -107,7 +106,7 @@ class ChangeDefinition(Generic[A]):
         def command(args: ChangeArguments, fleet: FleetChangeOptions, own: A) -> None:
             fleet.check()
             if fleet.selection.is_used:
-                FleetChange(args.target, fleet, args.run, self.plan_command()).carry_out()
+                FleetChange(args.target, fleet, args.run, self.build_plan_command()).carry_out()
             else:
                 plan_and_run(args, partial(self.make_plan, own))
 
@@ -152,18 +151,21 @@ def plan_and_run(args: ChangeArguments, planner: Planner) -> NoReturn:
 
 def _plan_and_run_once(args: ChangeArguments, planner: WaitingPlanner) -> tuple[Plan, int]:
     """Returns the plan and the exit code of its run. Ends the command after a dry run."""
-    run = args.run
+    options = args.run
     with ensemble_of(args.target) as ensemble:
-        change = ChangeInput(ensemble, args.steps, made_by=run.made_by, output=run.output, is_preview=run.dry_run)
-        plan = make_checked_plan(planner, change, args.target.playbooks, needs_lock_now=run.needs_lock_now)
-        if run.dry_run:
-            if run.events != STDOUT:
-                _print_without_running(ensemble, plan, run.output, is_saved=False)
+        change = ChangeInput(
+            ensemble, args.steps, made_by=options.made_by, output=options.output, is_preview=options.dry_run
+        )
+        plan = make_checked_plan(planner, change, args.target.playbooks, needs_lock_now=options.needs_lock_now)
+        if options.dry_run:
+            # a program that reads events from stdout cannot parse a plan
+            if not options.streams_events:
+                _print_without_running(ensemble, plan, options.output, is_saved=False)
             exit_with(ExitCode.DONE)
 
         # planning may have used up a part of the time to wait
-        run = run._replace(lock_timeout_s=planner.left_s)
-        return plan, confirm_and_run(ensemble, plan, run)
+        options = options._replace(lock_timeout_s=planner.left_s)
+        return plan, confirm_and_run(ensemble, plan, options)
 
 
 def confirm_and_run(ensemble: Ensemble, plan: Plan, options: RunOptions) -> int:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import click
 
-from zkprov.cli.common.ci_reports import account
+from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.command_path import command_path
 from zkprov.cli.common.confirm import accept_unknown, ask_to_apply
 from zkprov.cli.common.fleet_options import FleetSelection, fleet_options, selected_fleet
@@ -183,12 +183,12 @@ class FleetChange:
         from zkprov.reports.fleet_change import show_ends
 
         document = self._document(results, code)
-        if (ci_account := account()) is not None:
+        if (ci_recorder := current_ci_recorder()) is not None:
             for_ci = []
             for row in document.ensembles:
                 row_code = -1 if row.exit_code is None else row.exit_code
                 for_ci.append((row.ensemble, row_code, f"{row.outcome}: {row.headline}", tuple(row.next)))
-            ci_account.fleet(document.inventory, for_ci)
+            ci_recorder.fleet(document.inventory, for_ci)
 
         if self._run.output == "json":
             print_json(document)

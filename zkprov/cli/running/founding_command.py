@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, NoReturn, TypeVar
 
-from zkprov.cli.common.ci_reports import account
+from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.confirm import accept_unknown, ask_to_apply
 from zkprov.cli.common.options import Decorator, dry_run_option, operator_option, with_options, yes_option
 from zkprov.cli.common.output import exit_with
@@ -78,12 +78,12 @@ def confirm_and_found(
     accept_unknown(unknown_releases(releases, options))
     ask_to_apply(args.run.yes)
 
-    ci_account = account()
+    ci_recorder = current_ci_recorder()
 
     def report_action(line: str) -> None:
         say(line, err=True)
-        if ci_account is not None:
-            ci_account.say(line)
+        if ci_recorder is not None:
+            ci_recorder.say(line)
 
     exit_code = run_with_journal(ensemble, lambda runner: carry_out(runner, founding, options, report_action), args.run)
     exit_with(exit_code or ExitCode.DONE)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 import click
 
-from zkprov.cli.common.ci_reports import account
+from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.output import exit_with, print_json, show
 from zkprov.cli.common.suggested import completed_refusal, typed_target
 from zkprov.cli.common.target_options import TargetOptions
@@ -58,8 +58,8 @@ def print_how_to_apply(plan_file: Path, target: TargetOptions) -> None:
 
 
 def add_to_ci_reports(plan: Plan) -> None:
-    if (ci_account := account()) is not None:
-        ci_account.planned(plan)
+    if (ci_recorder := current_ci_recorder()) is not None:
+        ci_recorder.planned(plan)
 
 
 def exit_nothing_to_do(ensemble: Ensemble, output: str) -> NoReturn:
@@ -78,8 +78,8 @@ def exit_refused(refusal: Refusal, output: str) -> NoReturn:
     from zkprov.reports.text import show_refusal
 
     with_typed_options = completed_refusal(refusal)
-    if (ci_account := account()) is not None:
-        ci_account.refused(with_typed_options)
+    if (ci_recorder := current_ci_recorder()) is not None:
+        ci_recorder.refused(with_typed_options)
     if output == "json":
         print_json(ChangeDocument(refusal=refusal))
     show(with_typed_options, show_refusal)

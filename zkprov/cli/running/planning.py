@@ -18,6 +18,9 @@ if TYPE_CHECKING:
     from zkprov.plan.plan import Options, Plan, Refusal
 
 
+MIN_LOCK_TIMEOUT_S = 1.0
+"""What remains of `--lock-timeout` at least. With 0, the run would act as if the operator had not asked it to wait."""
+
 PlanningOutcome: TypeAlias = "Plan | Refusal | None"
 """None, like a plan without steps, means that there is nothing to do."""
 
@@ -30,14 +33,14 @@ class ChangeInput(NamedTuple):
     """
 
     ensemble: Ensemble
-    steps: StepOptions
+    step_options: StepOptions
     made_by: str | None
     output: str
     is_preview: bool
 
     def options(self, **own_fields: object) -> Options:
         """The options of the plan. `own_fields`: fields of `Options` that only this command sets. Raises `BadInput`."""
-        return self.steps.for_plan(self.ensemble.inventory, **own_fields)
+        return self.step_options.for_plan(self.ensemble.inventory, **own_fields)
 
 
 Planner: TypeAlias = Callable[[ChangeInput], PlanningOutcome]
@@ -107,7 +110,7 @@ class WaitingPlanner:
 
         with working("waiting for other runs to end", self.left_s):
             left_s = wait_for_others(ensemble, self.left_s, announce)
-        self.left_s = max(1.0, left_s)
+        self.left_s = max(MIN_LOCK_TIMEOUT_S, left_s)
         return bool(other_runs) and left_s > 0
 
 

@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, TypeAlias
 
-from zkprov.cli.common.ci_reports import account, current_reports
+from zkprov.cli.common.ci_reports import current_ci_recorder, current_reports
 from zkprov.cli.common.confirm import confirm_run
 from zkprov.cli.common.output import print_json, show
 from zkprov.cli.common.run_options import STDOUT, RunOptions
@@ -51,8 +51,8 @@ def run_with_journal(
             return None
         result = _with_effect_on_clients(result, ensemble, journal)
 
-    if (ci_account := account()) is not None:
-        ci_account.ended(result)
+    if (ci_recorder := current_ci_recorder()) is not None:
+        ci_recorder.ended(result)
     try:
         _print_result(result, plan, options)
     except BrokenPipeError:
@@ -84,7 +84,7 @@ def _create_runner(ensemble: Ensemble, journal: Journal, readers: list[EventRead
     if sys.stdin.isatty() and not options.yes:
         runner.acceptance.confirm = confirm_run
 
-    # if the run does not stop in time after a signal, the process ends with these calls
+    # If the run does not stop in time after a signal, the process is ended by force. These functions are called first.
     stop_signal.last_acts = [runner.give_up]
     if reports := current_reports():
         stop_signal.last_acts.append(reports.cut_off)
@@ -98,8 +98,8 @@ def _event_readers(events_path: str | None) -> Iterator[list[EventReader]]:
         readers = [show_progress]
         if write_event is not None:
             readers.append(write_event)
-        if (ci_account := account()) is not None:
-            readers.append(ci_account)
+        if (ci_recorder := current_ci_recorder()) is not None:
+            readers.append(ci_recorder)
         yield readers
 
 

@@ -21,18 +21,18 @@ from zkprov.operations.add_node.member_defaults import (
     starts_by_own_command,
     with_defaults,
 )
-from zkprov.operations.add_node.members_release import replace_host, take_members_release
+from zkprov.operations.add_node.members_release import inherit_release_from_members, replace_host
 from zkprov.plan.server_lines import with_several_addresses
 
 
-def take_from_members(
+def inherit_settings_from_members(
     ensemble: Ensemble, name: str, topology: Topology, render: Callable[[], Mapping[str, str]]
 ) -> tuple[str, ...]:
     """Completes the host in `ensemble.inventory`, from which its files are made. Returns notes for the plan.
 
     `render`: makes the files of the new server from the present inventory
     """
-    notes = list(take_members_release(ensemble, name, topology))
+    notes = list(inherit_release_from_members(ensemble, name, topology))
     host = ensemble.inventory_host(name)
 
     members = [facts for facts in topology.members if facts.name != name]

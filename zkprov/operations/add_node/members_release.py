@@ -19,7 +19,7 @@ from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 
 
-def take_members_release(ensemble: Ensemble, name: str, topology: Topology) -> tuple[str, ...]:
+def inherit_release_from_members(ensemble: Ensemble, name: str, topology: Topology) -> tuple[str, ...]:
     """Sets the release of the host in `ensemble.inventory`. Returns a note for the plan if that changes it."""
     listed = ensemble.inventory_host(name)
     host = with_members_release(listed, topology)

@@ -38,7 +38,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums
-from zkprov.plan.admission import joiner_of, why_id_not_new
+from zkprov.plan.admission import joiner_of, refuse_id_seen_elsewhere
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.observer_masters import refuse_observers_without_follower
@@ -69,6 +69,8 @@ SECOND_LEADER_GATES = (Gate.ONE_QUORUM, Gate.ONE_LEADER, Gate.NO_ROGUE, Gate.NO_
 """The gates that fail if there is, or may be, a second leader (R1)."""
 GATES_WITH_SUMMARY = (Gate.ONE_LEADER, Gate.ONE_QUORUM)
 """The gates whose summary says more than their evidence."""
+STEADY = "steady"
+"""Listed with the gates of a promotion, where it stands for the healthy checks in a row."""
 SHORT_PERIOD_S = 120.0
 """The newcomer period to suggest to an operator who cannot wait for the default."""
 
@@ -77,7 +79,7 @@ class AddRequest(Request, frozen=True):
     """A request to add these hosts, in this order."""
 
     hosts: tuple[InventoryHost, ...]
-    can_wait: ClassVar[bool] = True
+    has_wait_option: ClassVar[bool] = True
     """Whether the command has the option `--wait`."""
 
     @property
@@ -92,6 +94,14 @@ class AddRequest(Request, frozen=True):
         """The seat of the server that is replaced, if there is one and the ensemble has groups."""
         return None
 
+    def allows_shorter_period(self, *, must_still_wait: bool, follows_removal: bool) -> bool:
+        """Whether the command could add the joiner now, if the newcomer period were shorter.
+
+        `must_still_wait`: whether even the shorter period is not over yet
+        `follows_removal`: whether the plan removes a server before it adds the joiner
+        """
+        return True
+
 
 def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan | Refusal:
     """Plans to add servers one at a time.
@@ -101,15 +111,14 @@ def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan 
     tests the new hosts themselves.
     """
     joiners = joiners_of(health, inventory, request)
-    if isinstance(joiners, Refusal) and _comes_before_state(joiners, health):
-        return joiners
-    if refusal := _why_state_forbids(health, inventory, request):
+    if isinstance(joiners, Refusal):
+        return _most_helpful_refusal(joiners, health, inventory, request)
+    if refusal := _refuse_ensemble_state(health, inventory, request):
         return refusal
+
     live = health.topology.live
     if live is None:
-        return refusal_for(configuration_unknown(health), request.command)
-    if isinstance(joiners, Refusal):
-        return joiners
+        return _refuse_unknown_configuration(health, request)
     return _plan_joiners(health, live, inventory, request, joiners)
 
 
@@ -135,7 +144,7 @@ def _plan_joiners(
 ) -> Plan | Refusal:
     """The plan for joiners whose hosts may join, in an ensemble whose state allows it."""
     for joiner in joiners:
-        if refusal := why_id_not_new(joiner, health, inventory, request.command):
+        if refusal := refuse_id_seen_elsewhere(joiner, health, inventory, request.command):
             return refusal
 
     planner = AddPlanner(health, live, request)
@@ -151,12 +160,27 @@ def _plan_joiners(
     return msgspec.structs.replace(
         plan,
         joiners=tuple(joiners),
-        unseasoned=tuple(newcomer.id for newcomer in planner.first_newcomers),
+        unseasoned=tuple(newcomer.id for newcomer in planner.newcomers_before_plan),
         notes=(*group_notes(joiners, plan.steps), *joiner_notes(health, request)),
     )
 
 
-def _comes_before_state(host_refusal: Refusal, health: Health) -> bool:
+def _most_helpful_refusal(host_refusal: Refusal, health: Health, inventory: Inventory, request: AddRequest) -> Refusal:
+    """A new host is refused, and the ensemble may have a problem too. Returns the refusal that the operator needs first."""
+    if _outranks_ensemble_state(host_refusal, health):
+        return host_refusal
+    if state_refusal := _refuse_ensemble_state(health, inventory, request):
+        return state_refusal
+    if health.topology.live is None:
+        return _refuse_unknown_configuration(health, request)
+    return host_refusal
+
+
+def _refuse_unknown_configuration(health: Health, request: AddRequest) -> Refusal:
+    return refusal_for(configuration_unknown(health), request.command)
+
+
+def _outranks_ensemble_state(host_refusal: Refusal, health: Health) -> bool:
     """Whether the refusal of a new host tells the operator more than a refusal for the state of the ensemble."""
     danger = failed_safety_gate(health)
     first_problem = danger or first_stop(health.gates)
@@ -167,8 +191,8 @@ def _comes_before_state(host_refusal: Refusal, health: Health) -> bool:
     return host_refusal.exit_code == ExitCode.WRONG_USAGE and danger is None
 
 
-def _why_state_forbids(health: Health, inventory: Inventory, request: AddRequest) -> Refusal | None:
-    """Why the present ensemble allows no joiner: danger first, then R12 and R4, then the other gates, then R2."""
+def _refuse_ensemble_state(health: Health, inventory: Inventory, request: AddRequest) -> Refusal | None:
+    """Refuses if the present ensemble allows no joiner. The order: danger, R12, R4, the other gates, R2."""
     if danger := failed_safety_gate(health):
         return _refuse_unsafe(danger)
     dynamic = health.gate(Gate.DYNAMIC)
@@ -201,27 +225,35 @@ def _refuse_too_few_answers(health: Health, request: AddRequest) -> Refusal | No
         return None
 
     host = request.hosts[0]
+    promotion = _hypothetical_promotion(host, health, live, request.command)
+    if promotion is None:
+        return None
+
+    names = {**names_in(health.topology), promotion.server_id: host.name}
+    evidence = map(str, answers.evidence)
+    refusal = refuse_early_vote(promotion, request.options, names, request.command, evidence=evidence)
+    if refusal is None:
+        return None  # enough voters are in sync
+    return msgspec.structs.replace(refusal, next=(*start_members(health), *refusal.next))
+
+
+def _hypothetical_promotion(host: InventoryHost, health: Health, live: Members, command: str) -> Promotion | None:
+    """The promotion of the host, if it joined now. None if it can have no seat, or if a member has its id."""
     server_id = host.id
     if server_id is None:
         # the rule only counts votes, so any id that no member has will do
         server_id = max(live.ids, default=0) + 1
-    seat = seat_for(SeatCandidate(name=host.name, host=host, votes=True), live, request.command)
+    seat = seat_for(SeatCandidate(name=host.name, host=host, votes=True), live, command)
     if isinstance(seat, Refusal) or server_id in live.ids:
         return None
 
-    promotion = Promotion(
+    return Promotion(
         server_id=server_id,
         before=live,
         after=live.with_server(Server(server_id, host.server_addresses), seat),
         in_sync=serving_voters(health.topology),
         newcomers=frozenset(),
     )
-    names = {**names_in(health.topology), server_id: host.name}
-    evidence = map(str, answers.evidence)
-    refusal = refuse_early_vote(promotion, request.options, names, request.command, evidence=evidence)
-    if refusal is None:
-        return None
-    return msgspec.structs.replace(refusal, next=(*start_members(health), *refusal.next))
 
 
 def _refuse_newcomer_period(health: Health, inventory: Inventory, request: AddRequest) -> Refusal | None:
@@ -255,25 +287,27 @@ def _describe_short_period(season_s: float) -> str:
 class AddPlanner:
     """Makes the steps for one joiner after the other, and keeps track of the state that they lead to.
 
-    It continues a plan that has `steps` already, and whose configuration after them is `members`.
+    `members`: the configuration before the first joiner
+    `steps`: the steps that lead to `members`, if a replacement removes the old server first
     """
 
     def __init__(self, health: Health, members: Members, request: AddRequest, steps: Sequence[Step] = ()) -> None:
         self.health = health
         self.request = request
         self.options = request.options
-        self.first_newcomers = newcomers_in(health.topology, self.options.season_s)
-        """The newcomers before the plan."""
+        self.newcomers_before_plan = newcomers_in(health.topology, self.options.season_s)
         ledger = ledger_of(health.topology.survey)
-        self._is_founding = ledger is not None and ledger.founding
+        self._is_bootstrap = ledger is not None and ledger.founding
         """While a bootstrap is unfinished, new voters are no newcomers."""
+
+        self._follows_removal = bool(steps)
 
         # the state after the steps so far
         self.steps = list(steps)
         self.members = members
         self._names = names_in(health.topology)
         self._in_sync = set(serving_voters(health.topology)) & members.voters
-        self._newcomers = {newcomer.id: newcomer.left_s for newcomer in self.first_newcomers}
+        self._newcomers = {newcomer.id: newcomer.left_s for newcomer in self.newcomers_before_plan}
         """Id → the seconds that remain of its newcomer period."""
         self._has_made_newcomers = False
 
@@ -281,14 +315,14 @@ class AddPlanner:
         """Appends the steps for the joiner, or returns why it cannot join."""
         if joiner.server.votes:
             # wait before the start, because a server that runs and waits for its vote can also fail
-            refusal = self._await_newcomers(joiner) or self._refuse_early_vote(joiner)
+            refusal = self._plan_waits_for_newcomers(joiner) or self._refuse_early_vote(joiner)
             if refusal:
                 return refusal
 
         self._names[joiner.server.id] = joiner.host
-        self._start_and_admit(joiner)
+        self._plan_start_and_admission(joiner)
         if joiner.server.votes:
-            self._promote(joiner)
+            self._plan_promotion(joiner)
         if self.options.settle_s > 0:
             settle = self._next_step(StepKind.SETTLE, joiner, self.members)
             self._append(settle, wait_s=self.options.settle_s)
@@ -298,28 +332,31 @@ class AddPlanner:
                 return refusal
         return None
 
-    def _start_and_admit(self, joiner: Joiner) -> None:
-        # ZooKeeper does not count an observer towards the new quorum, so the second voter cannot be one first
+    def _plan_start_and_admission(self, joiner: Joiner) -> None:
+        """Appends the steps that start the joiner, and add it as an observer."""
+        # From 1 voter to 2, the new quorum needs the joiner. ZooKeeper does not count an observer towards that quorum,
+        # so the second voter skips the step that would make it an observer.
         is_second_voter = joiner.server.votes and len(self.members.voters) == 1
         undo = f"stop {joiner.host}, move its data aside"
         if not is_second_voter:
             undo += "; remove it if it was added"
 
         start = self._next_step(StepKind.START, joiner, self.members)
-        self._append(start, undo=undo, asks=(Gate.JOINER.value,))
+        gates_to_pass = (Gate.JOINER.value,)
+        self._append(start, undo=undo, asks=gates_to_pass)
         if not is_second_voter:
             after = self.members.with_server(joiner.server.with_role(Role.OBSERVER), joiner.seat)
             self._append(self._next_step(StepKind.ADMIT, joiner, after), undo=undo)
             self.members = after
 
-    def _promote(self, joiner: Joiner) -> None:
+    def _plan_promotion(self, joiner: Joiner) -> None:
         self._in_sync.add(joiner.server.id)
         after = self.members.with_server(joiner.server, joiner.seat)
         promote = self._next_step(StepKind.PROMOTE, joiner, after)
-        # `steady` stands for the healthy checks in a row before a promotion
-        self._append(promote, asks=(*promote.asks, "steady"))
+        gates_to_pass = (*promote.asks, STEADY)
+        self._append(promote, asks=gates_to_pass)
         self.members = after
-        if not self._is_founding:
+        if not self._is_bootstrap:
             self._newcomers[joiner.server.id] = self.options.season_s
             self._has_made_newcomers = True
 
@@ -338,28 +375,29 @@ class AddPlanner:
         names = {**self._names, joiner.server.id: joiner.host}
         return refuse_early_vote(self._promotion_of(joiner), self.options, names, self.request.command)
 
-    def _await_newcomers(self, joiner: Joiner) -> Refusal | None:
+    def _plan_waits_for_newcomers(self, joiner: Joiner) -> Refusal | None:
         """R2: appends waits until the joiner may vote. For newcomers that this plan has not made, that needs `--wait`."""
         if refusal := refuse_lone_quorum(self._promotion_of(joiner).after, joiner.server.id, joiner.host):
             return refusal
         while majority := newcomers_form_quorum(self._promotion_of(joiner)):
             if not self.options.wait and not self._has_made_newcomers:
                 return self._refuse_newcomers(joiner, majority)
-            self._await_oldest_newcomer(joiner)
+            self._plan_wait_for_oldest_newcomer(joiner)
         return None
 
-    def _await_oldest_newcomer(self, joiner: Joiner) -> None:
+    def _plan_wait_for_oldest_newcomer(self, joiner: Joiner) -> None:
+        """Appends a wait until the oldest newcomer is no newcomer any more. That time passes for the others too."""
         oldest = min(self._newcomers, key=lambda server_id: self._newcomers[server_id])
         wait_s = self._newcomers[oldest]
-        season = self._next_step(StepKind.SEASON, joiner, self.members)
-        self._append(season, server=oldest, wait_s=wait_s, asks=())
+        wait = self._next_step(StepKind.SEASON, joiner, self.members)
+        self._append(wait, server=oldest, wait_s=wait_s, asks=())
         self._newcomers = {
             server_id: left_s - wait_s for server_id, left_s in self._newcomers.items() if left_s > wait_s
         }
 
     def _refuse_newcomers(self, joiner: Joiner, majority: NewMajority) -> Refusal:
         after = majority.members
-        voting_newcomers = {newcomer.id for newcomer in self.first_newcomers} & after.voters
+        voting_newcomers = {newcomer.id for newcomer in self.newcomers_before_plan} & after.voters
         names = f"{listed(voting_newcomers, self._names)} and {joiner.host}"
         period = short_duration(self.options.season_s)
 
@@ -378,9 +416,9 @@ class AddPlanner:
         )
 
     def _suggest_waiting(self, joiner: Joiner, after: Members) -> Suggestion:
-        awaited = newcomers_to_await(after, self.first_newcomers, joiner.server.id)
+        awaited = newcomers_to_await(after, self.newcomers_before_plan, joiner.server.id)
         wait = short_duration(awaited[-1].left_s)
-        if not self.request.can_wait:
+        if not self.request.has_wait_option:
             return Suggestion(self.request.command, f"again, in {wait}")
         names = listed((newcomer.id for newcomer in awaited), self._names)
         are_newcomers = "is a newcomer" if len(awaited) == 1 else "are newcomers"
@@ -397,11 +435,13 @@ class AddPlanner:
         ):
             return None
 
-        must_still_wait = bool(newcomers_to_await(after, newcomers_in(topology, SHORT_PERIOD_S), joiner.server.id))
-        # a replacement that removes the old server last needs the newcomers' whole time for that
-        has_removed_first = bool(self.steps)
-        if not self.request.can_wait and (must_still_wait or not has_removed_first):
+        newcomers = newcomers_in(topology, SHORT_PERIOD_S)
+        must_still_wait = bool(newcomers_to_await(after, newcomers, joiner.server.id))
+        if not self.request.allows_shorter_period(
+            must_still_wait=must_still_wait, follows_removal=self._follows_removal
+        ):
             return None
+
         wait = " --wait" if must_still_wait else ""
         command = f"{self.request.command}{wait} --season {SHORT_PERIOD_S / 60:g}m --reason …"
         return Suggestion(command, "shorter newcomer period")
@@ -417,7 +457,7 @@ class AddPlanner:
             host=joiner.host,
             before=self.members,
             after=after,
-            here=self._in_sync,
+            in_sync_after=self._in_sync,
             proofs=proofs,
             number=len(self.steps) + 1,
         )

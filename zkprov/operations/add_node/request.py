@@ -23,17 +23,14 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import NarrowSuggestion, Suggestion, manual_step
-from zkprov.operations.add_node.from_members import take_from_members
-from zkprov.operations.add_node.members_release import refuse_without_archive, take_members_release
+from zkprov.operations.add_node.from_members import inherit_settings_from_members
+from zkprov.operations.add_node.members_release import inherit_release_from_members, refuse_without_archive
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.plan import Options, Plan, Refusal
-from zkprov.plan.refusals import (
-    AGAIN,
-    SHOW_SERVERS,
-)
+from zkprov.plan.refusals import AGAIN, SHOW_SERVERS
 from zkprov.plan.server_lines import line_notes
 
-MOST_NAMED = 20
+MAX_HOSTS_IN_ERROR = 20
 """How many hosts an error names."""
 
 
@@ -50,7 +47,7 @@ def request_add(
     ensemble: Ensemble, names: Sequence[str], options: Options, made_by: str | None = None
 ) -> Plan | Refusal:
     """Plans to add the named hosts. Raises `BadInput` if a host is unknown or named twice."""
-    hosts = tuple(host_to_add(ensemble, name) for name in names)
+    hosts = tuple(find_host_to_add(ensemble, name) for name in names)
     if len(set(names)) != len(names):
         raise BadInput("a host is named twice", place=" ".join(names), remedy="name each host once")
     for host in hosts:
@@ -70,17 +67,18 @@ def hosts_to_add(ensemble: Ensemble) -> tuple[str, ...]:
     if live is None:
         remedy = NarrowSuggestion("zkprov status", "for a new ensemble: zkprov bootstrap")
         raise NotHealthyError("no server reports the configuration", place=ensemble.inventory.ensemble, remedy=remedy)
-    members = {host.name for host, _ in members_on_hosts(ensemble, "", live)}
+    no_joiner = ""  # `members_on_hosts` leaves out the host with this name
+    members = {host.name for host, _ in members_on_hosts(ensemble, no_joiner, live)}
     return tuple(host.name for host in ensemble.inventory.hosts if host.name not in members)
 
 
 def role_of(ensemble: Ensemble, names: Sequence[str]) -> Role:
     """The `zkprov_role` of the named hosts. Raises `BadInput` if they differ, because a plan has one role."""
-    roles = {name: host_to_add(ensemble, name).role for name in names}
+    roles = {name: find_host_to_add(ensemble, name).role for name in names}
     if len(set(roles.values())) > 1:
-        each = [f"{name} will be {role}" for name, role in roles.items()]
+        descriptions = [f"{name} will be {role}" for name, role in roles.items()]
         raise BadInput(
-            "the hosts have different roles: " + ", ".join(each[:MOST_NAMED]),
+            "the hosts have different roles: " + ", ".join(descriptions[:MAX_HOSTS_IN_ERROR]),
             place=ensemble.inventory.path,
             remedy="add them separately, or set --role",
         )
@@ -88,42 +86,49 @@ def role_of(ensemble: Ensemble, names: Sequence[str]) -> Role:
 
 
 def with_preflight(ensemble: Ensemble, plan: Plan, health: Health, command: str) -> Plan | Refusal:
-    """`check_ready` for all joiners of the plan."""
+    """Prepares and tests the hosts of all joiners of the plan, by `prepare_new_servers`."""
     release = release_of(health.topology)
     servers = []
     for joiner in plan.joiners:
         render = partial(render_joiner, ensemble, joiner.host, joiner.server, plan.base, release)
         servers.append(NewServer(joiner.host, joiner.server, render))
-    return check_ready(ensemble, plan, health, servers, command)
+    return prepare_new_servers(ensemble, plan, health, servers, command)
 
 
-def check_ready(
+def prepare_new_servers(
     ensemble: Ensemble, plan: Plan, health: Health, servers: Iterable[NewServer], command: str
 ) -> Plan | Refusal:
-    """Checks each new server as its first step would. The plan gets notes on what could not be checked.
+    """Gives each new server the members' release and settings, and tests it as its first step would.
+
+    This changes the hosts in `ensemble.inventory`. The plan gets notes on what they inherit, and on what could not be checked.
 
     `command`: what to type again after a refusal
     """
     topology = health.topology
+    excused = frozenset(plan.stay_down)
     notes: list[str] = []
     for new in servers:
-        notes += take_members_release(ensemble, new.host, topology)
+        # the release comes first, because the tests depend on it
+        notes += inherit_release_from_members(ensemble, new.host, topology)
         if refusal := refuse_without_archive(ensemble, new.host, command):
             return refusal
 
-        excused = frozenset(plan.stay_down)
         gates = run_preflight(ensemble, topology, name=new.host, live=plan.base, server=new.server, excused=excused)
         if failed := first_stop(gates):
             return _refuse_not_ready(new.host, failed, command)
-        for gate in gates:
-            notes += [f"{gate.gate}: {evidence}" for evidence in (*gate.evidence, *gate.warnings)]
+        notes += _notes_on_unchecked(gates)
 
         notes += line_notes(new.host, new.server, topology)
-        notes += take_from_members(ensemble, new.host, topology, new.render)
+        notes += inherit_settings_from_members(ensemble, new.host, topology, new.render)
     notes += inventory_mismatches(topology, ensemble.inventory.hosts)
 
     distinct_notes = [note for note in dict.fromkeys(notes) if note]
     return plan.with_notes(*distinct_notes)
+
+
+def _notes_on_unchecked(gates: Iterable[GateResult]) -> list[str]:
+    """The warnings of gates that let the plan continue, and their evidence, which says what they could not check."""
+    return [f"{gate.gate}: {evidence}" for gate in gates for evidence in (*gate.evidence, *gate.warnings)]
 
 
 def _refuse_not_ready(host: str, failed: GateResult, command: str) -> Refusal:
@@ -136,7 +141,7 @@ def _refuse_not_ready(host: str, failed: GateResult, command: str) -> Refusal:
     )
 
 
-def host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
+def find_host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
     """The inventory host with this name. Raises `BadInput` if there is none, and never proposes a member instead."""
     inventory = ensemble.inventory
     host = inventory.host(name)
@@ -153,7 +158,7 @@ def host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
     raise BadInput(f"no host {name!r}", place=inventory.path, remedy=remedy)
 
 
-def named_host(inventory: Inventory, name: str) -> InventoryHost:
+def find_named_host(inventory: Inventory, name: str) -> InventoryHost:
     """The inventory host with this name. Raises `BadInput` if there is none, and never proposes another one."""
     host = inventory.host(name)
     if host is None:
@@ -175,18 +180,25 @@ def _how_to_list(inventory: Inventory, name: str) -> str:
 
 
 def _address_variables(inventory: Inventory, name: str) -> dict[str, str]:
-    """The variables with addresses that a new host needs, because the other hosts need them."""
+    """The variables with addresses that a new host needs, because the other hosts need them.
+
+    An example of the line with both: `zk4 ansible_host=ADDRESS zkprov_address=zk4`.
+    """
     hosts = inventory.hosts
+    needs_ansible_host = any(_reached_at(host) != host.name for host in hosts)
+    needs_zkprov_address = any(_reached_at(host) != host.address for host in hosts)
+
     variables = {}
-    if any(_reached_at(host) != host.name for host in hosts):
+    if needs_ansible_host:
         variables["ansible_host"] = "ADDRESS"
-    if any(_reached_at(host) != host.address for host in hosts):
-        are_names_addresses = all(host.address == host.name for host in hosts)
-        variables["zkprov_address"] = name if are_names_addresses else "ADDRESS"
+    if needs_zkprov_address:
+        server_lines_use_names = all(host.address == host.name for host in hosts)
+        variables["zkprov_address"] = name if server_lines_use_names else "ADDRESS"
     return variables
 
 
 def _reached_at(host: InventoryHost) -> str:
+    """The name or address to which zkprov connects. It may differ from the one in the host's server line."""
     return host.access.host if host.access else host.address
 
 

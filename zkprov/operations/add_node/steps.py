@@ -42,10 +42,10 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
 from zkprov.model.survey.facts import Mode
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.add_node.from_members import take_from_members
+from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.add_node.undo import undo_joiner
 from zkprov.operations.stale_members import members_changed
-from zkprov.plan.admission import why_not_empty
+from zkprov.plan.admission import refuse_unless_empty
 from zkprov.plan.plan import Plan
 from zkprov.plan.promotion import (
     DigestsNotEqual,
@@ -59,9 +59,9 @@ from zkprov.plan.promotion import (
 from zkprov.plan.step import Step, StepKind
 from zkprov.system.waiting import Deadline
 
-ROLE_S = 2.0
+ROLE_CHANGE_TIMEOUT_S = 2.0
 """How long to wait for a server to change its role before the gates judge it."""
-SERVES_S = 30.0
+NEW_VOTER_TIMEOUT_S = 30.0
 """How long `zkprov abort` waits for a new voter that does not serve yet."""
 
 
@@ -73,23 +73,24 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
         return "is a member already"
     _check_still_empty(run, step, health)
 
-    take_from_members(run.ensemble, step.host, health.topology, partial(_render_files, run, step, health))
-    host = run.ensemble.host(step.host)  # now with the values from the members
+    inherit_settings_from_members(run.ensemble, step.host, health.topology, partial(_render_files, run, step, health))
+    host = run.ensemble.host(step.host)  # read after the line above, which changes the host in the inventory
     had_fence = take_fence(run, host, step)
     run.checkpoint()
     if not run.gates.fresh:
         health = run.gates.wait_until_passed()
-    if run.attempt and had_fence and host.data.has_folders():
+    if run.is_retry and had_fence and host.data.has_folders():
         _clear_earlier_attempt(run, host, step)
 
-    live = live_of(health)
-    check_one_quorum(health.topology, live, live, server)
+    before = live_of(health)
+    after = before  # a start changes no configuration
+    check_one_quorum(health.topology, before, after, server)
     preflight(run, step, health, server)
     files = _render_files(run, step, health)
     install(run, host, step, files)
     # from here on, the host's fence stops this attempt if another has taken the run over
-    began = start_server(run, step, lambda: host.new_server.configure_and_start(dict(files), run.holder))
-    return await_follower(run, host, step, began)
+    started_at = start_server(run, step, lambda: host.new_server.configure_and_start(dict(files), run.holder))
+    return await_follower(run, host, step, started_at)
 
 
 def install(run: ActiveRun, host: Host, step: Step, files: Mapping[str, str]) -> None:
@@ -98,20 +99,22 @@ def install(run: ActiveRun, host: Host, step: Step, files: Mapping[str, str]) ->
     run.events.emit(Acting(what=f"{step.host}: install, configure ({names}), start"))
     run.meters.start("installing", step.host)
     host.new_server.install()
-    run.fence(step.number)
+    run.confirm_ownership(step)
 
 
 def _check_still_empty(run: ActiveRun, step: Step, health: Health) -> None:
     """Raises `GateFailed` if the host has got what a joiner must not have, such as data or an `initialize` file (R5)."""
     host = run.ensemble.host(step.host)
     if host.fence.held_by() is not None:
-        return  # files of an earlier attempt are protected by its fence; without one, another program has written them
+        # With this run's fence, the files are from an earlier attempt, and are cleared later.
+        # Another run's fence is refused later, by `take_fence`.
+        return
     if host.service.is_active() or host.data.has_content():
         summary = f"{step.host} has a running server or data, which it did not have when the plan was made (R5)"
         raise GateFailed(failed_gate(Gate.JOINER, summary, remedy=STATUS))
 
     facts = health.topology.survey.by_name(step.host)
-    if refusal := why_not_empty(run.ensemble.inventory_host(step.host), facts, health):
+    if refusal := refuse_unless_empty(run.ensemble.inventory_host(step.host), facts, health):
         evidence = "; ".join(refusal.evidence)
         summary = f"{refusal.headline} ({evidence}) (R5)"
         raise GateFailed(failed_gate(Gate.JOINER, summary, remedy=STATUS))
@@ -125,7 +128,7 @@ def _render_files(run: ActiveRun, step: Step, health: Health) -> Mapping[str, st
 def _clear_earlier_attempt(run: ActiveRun, host: Host, step: Step) -> None:
     """Stops the server that an earlier attempt may have started, and moves its files aside."""
     host.service.stop(STOP_S)
-    run.fence(step.number)
+    run.confirm_ownership(step)
     folder = host.data.set_aside(f"set-aside-{run.plan.id}-{run.attempt}")
     run.events.emit(Acting(what=f"{step.host}: files of an earlier attempt were moved to {folder}"))
 
@@ -139,8 +142,9 @@ def preflight(run: ActiveRun, step: Step, health: Health, server: Server, excuse
     for gate in gates:
         had_nothing_to_check = gate.summary in (NO_TLS, NO_SASL)
         if not had_nothing_to_check:
-            unknown = [str(evidence) for evidence in (*gate.evidence, *gate.warnings)]
-            run.events.emit(PreflightPassed(summary=gate.summary, not_told=unknown))
+            # the evidence of a gate that lets the run continue says what it could not check
+            unchecked = [str(evidence) for evidence in (*gate.evidence, *gate.warnings)]
+            run.events.emit(PreflightPassed(summary=gate.summary, not_told=unchecked))
 
 
 def admit(run: ActiveRun, step: Step) -> str:
@@ -167,52 +171,62 @@ def promote(run: ActiveRun, step: Step) -> str:
 
 def _change_role(run: ActiveRun, step: Step, role: Role) -> None:
     """Sends the `reconfig` as soon as it is allowed, unless an earlier attempt has made the change."""
-    server = run.plan.joiner(step.server).server.with_role(role)
-    live = _await_permission(run, step, server)
-    if live is not None:
-        send_reconfig(run, step, server, live)
-        _await_role(run, step.host, role)
+    wanted = run.plan.joiner(step.server).server.with_role(role)
+    live = _await_config_to_change(run, step, wanted)
+    if live is None:
+        return  # the joiner has the role already
+    send_reconfig(run, step, wanted, live)
+    _await_role(run, step.host, role)
 
 
 def _await_agreement(run: ActiveRun, step: Step, excused: frozenset[int] = frozenset()) -> Health:
     """Waits until the members have the configuration after the step. `excused`: members that need not serve yet."""
     health = run.gates.wait_until_passed(expect=step.after, excused=excused)
     if _is_promotion_next(run.plan, step) and run.plan.options.samples > 1:
-        run.gates.keep_last()  # if the joiner served, this is the first sample of its promotion
-    run.record_intent(step)
+        # A promotion needs several healthy checks in a row. If the joiner served in this survey, it counts as the first.
+        run.gates.keep_last()
+    run.renew_intent(step)  # another process may have taken the run over during the wait
     return health
 
 
 def _is_promotion_next(plan: Plan, step: Step) -> bool:
-    later = plan.steps[step.number :]
-    return bool(later) and later[0].kind is StepKind.PROMOTE
+    next_step = plan.step_after(step)
+    return next_step is not None and next_step.kind is StepKind.PROMOTE
 
 
-def _await_permission(run: ActiveRun, step: Step, server: Server) -> Members | None:
-    """Waits until a fresh survey shows that gates and rules allow the line `server`.
+def _await_config_to_change(run: ActiveRun, step: Step, wanted: Server) -> Members | None:
+    """Waits until a fresh survey shows that gates and rules allow the joiner's role in `wanted`, and records the intent.
 
-    Returns the live configuration, or None if the change is already made.
+    Returns the live configuration, to which the `reconfig` must apply. Returns None if the joiner has the role already.
     """
-    samples = run.plan.options.samples if server.votes else 1
+    is_promotion = wanted.votes
+    samples = run.plan.options.samples if is_promotion else 1
     deadline = time_limit(run).deadline
     while True:
-        # asked before the samples are taken: an earlier time makes a newcomer younger, never older
-        now_ms = run.ledger.now_ms() if server.votes else 0
+        # Only a promotion needs the time. It is read before the survey, so a newcomer can seem too young, but never too old.
+        now_ms = run.ledger.now_ms() if is_promotion else 0
         health = run.gates.wait_until_passed(samples=samples, also=partial(_failed_joiner_gate, step))
         live = live_of(health)
 
         present = config_line_of(run.plan, live, step.server)
-        if present is not None and (present.role is server.role or present.votes):
+        if _has_role_already(present, wanted):
             return None
         if not live.same_list(step.before):
             raise members_changed(step, live)
 
         after = step.after.at_version(live.version)
-        check_one_quorum(health.topology, live, after, server)
-        if server.votes:
-            _check_promotion(run, health, after, server, now_ms)
+        check_one_quorum(health.topology, live, after, wanted)
+        if is_promotion:
+            _check_promotion(run, health, after, wanted, now_ms)
         if still_fresh_after_intent(run, step, deadline, health):
             return live
+
+
+def _has_role_already(present: Server | None, wanted: Server) -> bool:
+    """Whether the joiner's line in the configuration needs no change. A voter is never made an observer again."""
+    if present is None:
+        return False
+    return present.role is wanted.role or present.votes
 
 
 def _failed_joiner_gate(step: Step, health: Health) -> GateResult | None:
@@ -259,12 +273,13 @@ def _as_failed_gate(blocker: PromotionBlocker) -> GateResult:
 
 
 def _await_role(run: ActiveRun, host: str, role: Role) -> None:
-    """Waits until the server serves in its new role, or for `ROLE_S`; the gates judge the result.
+    """Waits until the server serves in its new role, or for `ROLE_CHANGE_TIMEOUT_S`; the gates judge the result.
 
-    It first continues in its old role, then stops serving. Full surveys would only slow the change down.
+    After the `reconfig`, the server continues in its old role for a moment, and then stops serving. Only this server is
+    asked, because full surveys would slow the change down.
     """
     should_observe = role is Role.OBSERVER
-    deadline = Deadline(run.gates.patience_s(ROLE_S), run.clock)
+    deadline = Deadline(run.gates.patience_s(ROLE_CHANGE_TIMEOUT_S), run.clock)
     while deadline.left_s > 0:
         srvr = run.ensemble.probes.ask(host).srvr.value
         if srvr is not None:
@@ -297,15 +312,16 @@ class AddHandler(Handler):
         return (Suggestion(command),)
 
     def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
-        if undone is None and step.kind is StepKind.PROMOTE:
-            # its newcomer period begins with its record, and only a server that serves gets one
+        has_become_voter = undone is None and step.kind is StepKind.PROMOTE
+        if has_become_voter:
+            # Its newcomer period begins with its record in the ledger. Only a server that serves gets such a record.
             _await_new_voter(run, step.host)
         return super().give_up(run, step, undone)
 
 
 def _await_new_voter(run: ActiveRun, host: str) -> None:
     """Waits until the server serves, or until the time for that is over."""
-    limit_s = SERVES_S + time_for_data_s(run.ensemble.surveys.data_size())
+    limit_s = NEW_VOTER_TIMEOUT_S + time_for_data_s(run.ensemble.surveys.data_size())
     deadline = Deadline(limit_s, run.clock)
     if run.ensemble.probes.ask(host).serving:
         return

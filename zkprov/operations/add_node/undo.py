@@ -14,7 +14,7 @@ from zkprov.model.errors import InterruptedRun, NotHealthyError, UnreachableErro
 from zkprov.model.suggestion import ABORT, RESUME, Suggestion
 from zkprov.plan.step import Step, StepKind
 
-TRIES = 3
+MAX_REMOVAL_REQUESTS = 3
 """How often the removal of a joiner is requested."""
 
 
@@ -33,34 +33,46 @@ def undo_joiner(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         run.report_not_undone(f"{step.host} remains as it is: {error.problem}")
         return f"{step.host} could not be reached: its server may still run, without a vote"
 
-    may_have_joined = step.kind is not StepKind.START or run.attempt > 0
-    undone = f"{step.host} is not a member" if may_have_joined else NOTHING_CHANGED
-    if has_our_fence:
-        return _clear_host(run, host, step) or undone
-    if may_have_joined and run.ensemble.probes.ask(step.host).up:
-        return f"{undone}; the server on {step.host} keeps running, because this run did not start it"
-    return undone
+    if not has_our_fence:
+        return _describe_foreign_host(run, step)
+    return _clear_host(run, host, step) or _describe_membership(run, step)
+
+
+def _describe_foreign_host(run: ActiveRun, step: Step) -> str:
+    """What was undone if the host does not have this run's fence, and so is left as it is."""
+    text = _describe_membership(run, step)
+    if _may_have_joined(run, step) and run.ensemble.probes.ask(step.host).up:
+        text += f"; the server on {step.host} keeps running, because this run did not start it"
+    return text
+
+
+def _describe_membership(run: ActiveRun, step: Step) -> str:
+    return f"{step.host} is not a member" if _may_have_joined(run, step) else NOTHING_CHANGED
+
+
+def _may_have_joined(run: ActiveRun, step: Step) -> bool:
+    """Whether this attempt or an earlier one may have added the joiner to the configuration."""
+    return step.kind is not StepKind.START or run.is_retry
 
 
 def _remove_unless_voter(run: ActiveRun, step: Step) -> bool:
-    """Removes the joiner from the configuration. Returns False if it is a voter, which stays."""
-    start = run.plan.first_step(step).number
+    """Removes the joiner from the configuration, and rewinds the run. Returns False if it is a voter, which stays."""
+    start_step = run.plan.first_step(step)
     # one more round than requests, to read the result of the last one
-    for requests in range(TRIES + 1):
-        # After this write, every earlier request of the session is decided, and the session reads the final configuration.
-        # A survey may not: servers that lag behind can miss a new voter.
-        run.fence(step.number)
+    for requests_sent in range(MAX_REMOVAL_REQUESTS + 1):
+        # After the flush, every earlier request of the session is decided, and the session reads the final configuration.
+        # A survey is not enough, because servers that lag behind can miss a new voter.
+        run.flush_session(step)
         live = run.ledger.live()
         present = config_line_of(run.plan, live, step.server)
         if present is not None and present.votes:
             return False
 
-        # if this is interrupted, `resume` begins with the start of the joiner
-        run.journal.advance(run.plan.id, start)
-        run.fence(start)
+        # if the undo is interrupted from here on, `resume` begins with the start of the joiner
+        run.rewind_to(start_step)
         if present is None:
             return True
-        if requests < TRIES:
+        if requests_sent < MAX_REMOVAL_REQUESTS:
             _request_removal(run, step.server, live)
     raise NotHealthyError(f"{step.host} is still a member", remedy=RESUME)
 
@@ -79,13 +91,21 @@ def _clear_host(run: ActiveRun, host: Host, step: Step) -> str:
     host.fence.take(run.holder)
     undone = ""
     if host.data.has_folders():
-        start = run.plan.first_step(step).number
-        run.fence(start)
+        start_step = run.plan.first_step(step)
+        run.confirm_ownership(start_step)
         host.service.stop(STOP_S)
-        run.fence(start)
-        suffix = f"-{run.attempt}.u" if run.attempt else ""
-        folder = host.data.set_aside(f"set-aside-{run.plan.id}{suffix}")
+        run.confirm_ownership(start_step)
+        folder = host.data.set_aside(_set_aside_label(run))
         undone = f"{step.host} is stopped; its data was moved to {folder}"
         run.events.emit(Undoing(what=undone))
     host.fence.release(run.holder)
     return undone
+
+
+def _set_aside_label(run: ActiveRun) -> str:
+    """The end of the name of the folder to which the undo moves the data."""
+    label = f"set-aside-{run.plan.id}"
+    if run.is_retry:
+        # `.u` stands for undo. The name must differ from the one that `_clear_earlier_attempt` uses in the same attempt.
+        label += f"-{run.attempt}.u"
+    return label

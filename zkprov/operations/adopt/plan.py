@@ -43,7 +43,7 @@ from zkprov.operations.upgrade.release_switch import first_start_notes, releases
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import REPAIRING_FORMAT, STARTING_FORMAT, Options, Plan, Refusal, Restarted
 from zkprov.plan.provenance import plan_of, with_backup
-from zkprov.plan.refusals import refusal_for, why_state_forbids
+from zkprov.plan.refusals import refusal_for, refuse_for_state
 from zkprov.plan.step import Step, StepKind
 from zkprov.proof import prove
 
@@ -87,7 +87,7 @@ def plan_adopt(health: Health, inventory: Inventory, request: AdoptRequest) -> P
 
     if gaps.restarts or not changes_no_release:
         return _plan_restarts(health, live, inventory, request, change)
-    if refusal := why_state_forbids(health, COMMAND):
+    if refusal := refuse_for_state(health, COMMAND):
         return refusal
     if not gaps.ledger:
         return change.postponed
@@ -311,5 +311,11 @@ def _final_check(health: Health, live: Members) -> Step:
     leaders = [leader.id for leader in our_leaders(health.leaders) if leader.id is not None]
     server = leaders[0] if leaders else min(live.ids)
     return make_step(
-        health, StepKind.ADOPT, server=server, host="", before=live, after=live, here=serving_voters(health.topology)
+        health,
+        StepKind.ADOPT,
+        server=server,
+        host="",
+        before=live,
+        after=live,
+        in_sync_after=serving_voters(health.topology),
     )

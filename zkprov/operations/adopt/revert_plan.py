@@ -35,7 +35,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import names_in
 from zkprov.plan.plan import STARTING_FORMAT, Plan, Refusal
 from zkprov.plan.provenance import plan_of, with_backup
-from zkprov.plan.refusals import AGAIN, refusal_for, why_state_forbids
+from zkprov.plan.refusals import AGAIN, refusal_for, refuse_for_state
 from zkprov.plan.step import FORMER, Step
 
 COMMAND = "zkprov adopt --revert"
@@ -61,7 +61,7 @@ def plan_revert(health: Health, inventory: Inventory, request: RevertRequest) ->
     if not moved:
         return None
 
-    if refusal := why_state_forbids(health, COMMAND, unneeded=frozenset({Gate.DYNAMIC})):
+    if refusal := refuse_for_state(health, COMMAND, unneeded=frozenset({Gate.DYNAMIC})):
         return refusal
     asked = in_restart_order([member_named(topology, name) for name in moved])
     if refusal := _refuse_former_releases(health, moved) or why_no_quorum_left(health, live, asked, request):

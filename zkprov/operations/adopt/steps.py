@@ -147,9 +147,7 @@ def stuck_members_first(run: ActiveRun, step: Step) -> Step:
     A member without `reconfigEnabled` waits forever once the members that have it have elected a leader.
     """
     waiting = {
-        other.server
-        for other in run.plan.steps[step.number - 1 :]
-        if other.kind is StepKind.RESTART and not other.begun
+        other.server for other in run.plan.steps_from(step.number) if other.kind is StepKind.RESTART and not other.begun
     }
     known_down = {member.server.id for member in run.plan.restarted if not member.up}
     behind = members_behind(topology_of(run.gates.take_survey()))
@@ -164,10 +162,10 @@ def stuck_members_first(run: ActiveRun, step: Step) -> Step:
                 f"{server_name(run.plan, server_id)} is not in sync, so it is restarted first"
                 for server_id in sorted(stuck)
             ],
-            steps=[other.title for other in run.plan.steps[step.number - 1 :]],
+            steps=[other.title for other in run.plan.steps_from(step.number)],
         )
     )
-    return run.plan.steps[step.number - 1]
+    return run.plan.step_numbered(step.number)
 
 
 def adopt(run: ActiveRun, step: Step) -> str:

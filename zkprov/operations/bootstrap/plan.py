@@ -22,7 +22,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import FactOutcome
-from zkprov.plan.admission import folders_text, why_not_empty
+from zkprov.plan.admission import folders_text, refuse_unless_empty
 from zkprov.plan.plan import Refusal
 
 FENCE = "bootstrap-"
@@ -145,7 +145,7 @@ def _adapt_to_disks(
     for host in inventory.hosts:
         if has_our_fence and host.name == plan.host:
             continue
-        if refusal := _why_not_bare(host, health):
+        if refusal := _refuse_unless_bare(host, health):
             return refusal
     return _after_earlier_attempt(founder_of(inventory), plan, health) if has_our_fence else plan
 
@@ -251,9 +251,9 @@ def _refuse_existing(live: Members, missing: Sequence[InventoryHost]) -> Refusal
     )
 
 
-def _why_not_bare(host: InventoryHost, health: Health) -> Refusal | None:
+def _refuse_unless_bare(host: InventoryHost, health: Health) -> Refusal | None:
     facts = health.topology.survey.by_name(host.name)
-    refusal = why_not_empty(host, facts, health)
+    refusal = refuse_unless_empty(host, facts, health)
     if refusal is None and facts is not None and facts.disk.outcome not in (FactOutcome.OK, FactOutcome.ABSENT):
         return _refuse_unread(host, str(facts.disk))
     return refusal

@@ -48,7 +48,7 @@ def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> BootstrapP
         sleep(ensemble.clock, SURVEY_EVERY_S)
 
     if isinstance(planned, BootstrapPlan) and planned.stage in (Stage.BARE, Stage.BEGUN):
-        planned = _why_certificates_unfit(ensemble, health.topology.survey.began) or planned
+        planned = _refuse_unfit_certificates(ensemble, health.topology.survey.began) or planned
     has_super_user = _has_super_user(ensemble.inventory, founder)
     if isinstance(planned, BootstrapPlan) and not has_super_user:
         problem = "no super user: without one, the members of the new ensemble could not be changed"
@@ -68,7 +68,7 @@ def _has_super_user(inventory: Inventory, host: InventoryHost) -> bool:
     return bool(host.super_dn and has_certificate) or bool(host.client_sasl and host.sasl_super)
 
 
-def _why_certificates_unfit(ensemble: Ensemble, now_s: float) -> Refusal | None:
+def _refuse_unfit_certificates(ensemble: Ensemble, now_s: float) -> Refusal | None:
     """Check the certificates of all hosts now, before the first server has data."""
     stores = [(host, read_stores(ensemble, host.name)) for host in ensemble.inventory.hosts]
     gate = founders_certificates(stores, now_s)

@@ -34,7 +34,7 @@ from zkprov.operations.heal.plan import plan_heal
 from zkprov.operations.heal.proposal import HealSurvey, histories_differ, identity_text, propose
 from zkprov.plan.plan import Options, Plan, Refusal
 
-APART_S = 0.4
+SURVEY_INTERVAL_S = 0.4
 """Seconds between two surveys. By then, the zxid of a leader that accepts writes has grown."""
 SURVEYS = 8
 """How often to repeat a survey that shows an incident, but only one side. Servers that cannot join come and go."""
@@ -55,7 +55,7 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
     watch_brokers(ensemble, earlier)
     suspected = check_health(earlier).suspected
     for _ in range(SURVEYS):
-        ensemble.clock.wait(ensemble.stop, APART_S)
+        ensemble.clock.wait(ensemble.stop, SURVEY_INTERVAL_S)
         survey = ensemble.surveys.take_patiently()
         # a leader that opens no session becomes an incident only after a while
         if not suspected:

@@ -71,7 +71,7 @@ class HealRun(HealSteps):
     def give_up(self, record: Run) -> Result:
         """End the run and release the hosts. A server that the run has stopped stays fenced, with its data aside."""
         number = min(max(record.head, 1), len(self.plan.steps))
-        self.current_step = self.plan.steps[number - 1]
+        self.current_step = self.plan.step_numbered(number)
         stays_in_ledger = self.current_step.kind not in SPLIT_STEPS and not self._end_in_ledger(record)
         with contextlib.suppress(ZkprovError):  # then `stands` says that the server may be disabled
             self.complete_fence()

@@ -43,7 +43,7 @@ from zkprov.model.repair.split_brain import Split
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Survey
-from zkprov.operations.add_node.members_release import take_members_release
+from zkprov.operations.add_node.members_release import inherit_release_from_members
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import BackupOfRun, copies_at_once, copy_disks
 from zkprov.operations.heal.brokers import with_brokers
@@ -231,7 +231,7 @@ class HealSteps(QuorumlessRun):
         host.fence.take(self.holder)
         host.service.disable()
         self._move_aside(host)
-        self.current_step = self.plan.steps[step.number]
+        self.current_step = self.plan.step_numbered(step.number + 1)
 
     def _await_alone(self, step: Step) -> str:
         """Wait until it is proved that only the kept side can elect a leader (R1)."""
@@ -279,7 +279,7 @@ class HealSteps(QuorumlessRun):
         if not (host.service.is_active() and host.data.has_folders()):
             topology = self._survey_topology()
             check_one_quorum(topology, self.members, self.members, server)
-            if take_members_release(self.ensemble, step.host, topology):
+            if inherit_release_from_members(self.ensemble, step.host, topology):
                 host = self.ensemble.host(step.host)
                 take_fence(self, host, step)
             self._install(step, host, release_of(topology))

@@ -22,7 +22,7 @@ from zkprov.operations.recover.release import with_release
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 
-APART_S = 0.4
+SURVEY_INTERVAL_S = 0.4
 """Seconds between two surveys."""
 
 
@@ -32,7 +32,7 @@ def request_recovery(ensemble: Ensemble, attested: Attested) -> Recovery | Refus
     earlier = None
     if any(facts.serving for facts in survey.servers):
         # the second survey shows whether there was only an election
-        ensemble.clock.wait(ensemble.stop, APART_S)
+        ensemble.clock.wait(ensemble.stop, SURVEY_INTERVAL_S)
         earlier = survey
         survey = ensemble.survey()
     health = check_health(survey, earlier=earlier)
@@ -90,15 +90,19 @@ def reconsider_recovery(
 
 def has_data_aside(host: Host, label: str) -> bool:
     """Whether data was moved aside with this label, next to its folder or within it. Raises UnreachableError."""
-    for place in (place_aside(host.host, label), place_aside(host.host, label, folders_of(host.host))):
-        try:
-            data_copy.files_on(host, place)
-        except UnreachableError:
-            raise
-        except NotHealthyError:
-            continue
-        return True
-    return False
+    next_to_folder = place_aside(host.host, label)
+    within_folder = place_aside(host.host, label, within=folders_of(host.host))
+    return _has_data_at(host, next_to_folder) or _has_data_at(host, within_folder)
+
+
+def _has_data_at(host: Host, place: str) -> bool:
+    try:
+        data_copy.files_on(host, place)
+    except UnreachableError:
+        raise
+    except NotHealthyError:
+        return False  # the host answers, but cannot list data there
+    return True
 
 
 def release_on(ensemble: Ensemble, name: str) -> str:
@@ -117,8 +121,11 @@ def release_on(ensemble: Ensemble, name: str) -> str:
 def fenced_error(host: Host, holder: str, command: str) -> BusyError:
     """The error for a host that the run `holder` has fenced. `command`: what to type when the host is free."""
     remove = shell_command("rm {}", host.fence.path)
-    if holder.startswith((FENCE, RESTORE_FENCE)):
-        begun_by = "zkprov recover" if holder.startswith(FENCE) else "zkprov backup restore"
+    # the id of a recovery or a restore begins with a fixed prefix
+    is_recovery = holder.startswith(FENCE)
+    is_restore = holder.startswith(RESTORE_FENCE)
+    if is_recovery or is_restore:
+        begun_by = "zkprov recover" if is_recovery else "zkprov backup restore"
         suggestions = (
             Suggestion(begun_by, "on the machine where it began"),
             manual_step(f"if it is certainly over: on {host.name}, {remove}"),

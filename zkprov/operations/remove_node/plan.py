@@ -45,8 +45,8 @@ from zkprov.plan.provenance import Request, plan_of, with_backup
 from zkprov.plan.refusals import (
     AGAIN,
     refusal_for,
+    refuse_for_state,
     refuse_maybe_running,
-    why_state_forbids,
 )
 from zkprov.plan.step import Step, StepKind
 
@@ -98,12 +98,12 @@ def _refuse_request(
     health: Health, live: Members, inventory: Inventory, request: RemoveRequest, servers: Sequence[NamedServer]
 ) -> Refusal | None:
     """The refusals that need no steps: for the state of the ensemble, for one of the servers, or for the last voter."""
-    if refusal := why_state_forbids(health, request.command):
+    if refusal := refuse_for_state(health, request.command):
         suggestions = (*refusal.next, *_suggest_removing_others(health, request, servers))
         return msgspec.structs.replace(refusal, next=suggestions)
 
     for server in servers:
-        if refusal := why_not_remove(server, health, inventory, request.command):
+        if refusal := refuse_removal(server, health, inventory, request.command):
             return refusal
 
     if live.voters <= {server.id for server in servers}:
@@ -134,7 +134,7 @@ def excused_leavers(leavers: Sequence[NamedServer]) -> frozenset[int]:
     return frozenset(leaver.id for leaver in leavers if leaver.id is not None)
 
 
-def why_not_remove(leaver: NamedServer, health: Health, inventory: Inventory, command: str) -> Refusal | None:
+def refuse_removal(leaver: NamedServer, health: Health, inventory: Inventory, command: str) -> Refusal | None:
     """R7: zkprov must be able to stop the server, and the files on its host must be its own."""
     topology = health.topology
     live = topology.live
@@ -313,7 +313,7 @@ class RemovePlanner:
             host=leaver.host,
             before=self.members,
             after=after,
-            here=self._in_sync,
+            in_sync_after=self._in_sync,
             number=len(self.steps) + 1,
         )
 

@@ -35,7 +35,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.add_node.from_members import take_from_members
+from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.add_node.steps import install, preflight
 from zkprov.operations.replace_node.plan import OthersAreNoQuorum, return_blocker
 from zkprov.operations.replace_node.undo import server_state, set_aside_label, undo_return
@@ -49,7 +49,7 @@ def bring_back(run: ActiveRun, step: Step) -> str:
     server = run.plan.server(step.server)
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
     render = partial(_render_files, run, step, health)
-    take_from_members(run.ensemble, step.host, health.topology, render)
+    inherit_settings_from_members(run.ensemble, step.host, health.topology, render)
     host = run.ensemble.host(step.host)
 
     began = run.clock.monotonic()

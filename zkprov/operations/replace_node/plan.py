@@ -32,8 +32,8 @@ from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.plan import AddPlanner, AddRequest, joiner_notes, joiners_of, plan_add
 from zkprov.operations.proved_steps import make_step, unproved, wait_after, with_wait
-from zkprov.operations.remove_node.plan import RemovePlanner, leaver_notes, why_not_remove
-from zkprov.plan.admission import why_id_not_new, why_other_release
+from zkprov.operations.remove_node.plan import RemovePlanner, leaver_notes, refuse_removal
+from zkprov.plan.admission import refuse_id_seen_elsewhere, refuse_other_release
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import failures, listed, names_in, quorum_size
 from zkprov.plan.plan import WHILE_DOWN_FORMAT, Joiner, Plan, Refusal, Restarted
@@ -44,9 +44,9 @@ from zkprov.plan.refusals import (
     SHOW_MEMBERS,
     SHOW_QUORUMS,
     refusal_for,
+    refuse_for_state,
     refuse_maybe_running,
     remove_and_add,
-    why_state_forbids,
 )
 from zkprov.plan.step import StepKind
 
@@ -55,11 +55,15 @@ class ReplaceRequest(AddRequest, frozen=True):
     """A request to put the one host of `hosts` in the place of `old`, a member by its name in the survey."""
 
     old: str
-    can_wait: ClassVar[bool] = False
+    has_wait_option: ClassVar[bool] = False
 
     @property
     def command(self) -> str:
         return f"zkprov replace-node {self.old} {self.hosts[0].name}"
+
+    def allows_shorter_period(self, *, must_still_wait: bool, follows_removal: bool) -> bool:
+        # A replacement has no `--wait`. If it removes the old server last, it needs the newcomers' whole period for that.
+        return follows_removal and not must_still_wait
 
     def inherited_seat(self, health: Health) -> Seat | None:
         live = health.topology.live
@@ -88,7 +92,7 @@ def _add_then_remove(health: Health, inventory: Inventory, request: ReplaceReque
     if isinstance(addition, Refusal):
         return addition
     old = member_named(health.topology, request.old)
-    if refusal := why_not_remove(old, health, inventory, request.command):
+    if refusal := refuse_removal(old, health, inventory, request.command):
         return refusal
 
     new = addition.joiners[0].server
@@ -109,7 +113,7 @@ def _add_then_remove(health: Health, inventory: Inventory, request: ReplaceReque
 
 def _remove_then_add(health: Health, live: Members, inventory: Inventory, request: ReplaceRequest) -> Plan | Refusal:
     old = member_named(health.topology, request.old)
-    refusal = why_state_forbids(health, request.command) or why_not_remove(old, health, inventory, request.command)
+    refusal = refuse_for_state(health, request.command) or refuse_removal(old, health, inventory, request.command)
     if refusal:
         return refusal
     # check the new server before the old one is removed
@@ -129,7 +133,7 @@ def _remove_then_add(health: Health, live: Members, inventory: Inventory, reques
         plan,
         joiners=(joiner,),
         leavers=tuple(remover.leavers),
-        unseasoned=tuple(newcomer.id for newcomer in adder.first_newcomers),
+        unseasoned=tuple(newcomer.id for newcomer in adder.newcomers_before_plan),
         notes=(
             *group_notes([joiner], adder.steps),
             *joiner_notes(health, request),
@@ -143,7 +147,7 @@ def _checked_joiner(health: Health, inventory: Inventory, request: ReplaceReques
     if isinstance(joiners, Refusal):
         return joiners
     (joiner,) = joiners
-    return why_id_not_new(joiner, health, inventory, request.command) or joiner
+    return refuse_id_seen_elsewhere(joiner, health, inventory, request.command) or joiner
 
 
 class NewDiskRequest(Request, frozen=True):
@@ -175,7 +179,7 @@ def plan_new_disk(health: Health, inventory: Inventory, request: NewDiskRequest)
     refusal = (
         _refuse_unless_down(health, request)
         or _refuse_host(health, inventory, server, request)
-        or why_state_forbids(health, request.command)
+        or refuse_for_state(health, request.command)
         or _refuse_return(health, live, server, request)
     )
     return refusal or _plan_return(health, live, inventory, server, request)
@@ -210,7 +214,7 @@ def _refuse_host(health: Health, inventory: Inventory, server: Server, request: 
     return (
         _refuse_unless_new_disk(health, server, request)
         or _refuse_empty_vote(health, host, server, request)
-        or why_other_release(host, health)
+        or refuse_other_release(host, health)
     )
 
 
@@ -327,7 +331,7 @@ def _plan_return(
         host=request.name,
         before=live,
         after=live,
-        here=voters_in_sync(health) | {server.id},
+        in_sync_after=voters_in_sync(health) | {server.id},
         proofs=prove_step(health.topology, live, live, server),
         undo=f"stop {request.name}, move its new files aside",
     )

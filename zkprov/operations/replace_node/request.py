@@ -16,7 +16,13 @@ from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput
-from zkprov.operations.add_node.request import NewServer, check_ready, check_resolves, host_to_add, with_preflight
+from zkprov.operations.add_node.request import (
+    NewServer,
+    check_resolves,
+    find_host_to_add,
+    prepare_new_servers,
+    with_preflight,
+)
 from zkprov.operations.remove_node.request import members_leaving, present_members
 from zkprov.operations.replace_node.plan import NewDiskRequest, ReplaceRequest, plan_new_disk, plan_replace
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -29,7 +35,7 @@ def request_replace(
 
     Raises `BadInput` for an unknown host or member, and if both are the same server.
     """
-    host = host_to_add(ensemble, new)
+    host = find_host_to_add(ensemble, new)
     survey = ensemble.survey()
     topology = check_health(survey).topology
     members, _ = members_leaving(ensemble, (old,))
@@ -71,4 +77,4 @@ def request_new_disk(ensemble: Ensemble, server: str, options: Options, made_by:
 
     line = plan.restarted[0].server
     render = partial(render_member, ensemble, host, server=line, live=plan.base, release=release_of(health.topology))
-    return check_ready(ensemble, plan, health, [NewServer(host, line, render)], request.command)
+    return prepare_new_servers(ensemble, plan, health, [NewServer(host, line, render)], request.command)

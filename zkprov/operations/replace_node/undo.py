@@ -74,6 +74,6 @@ def _may_stop(run: ActiveRun, host: Host) -> bool:
 def set_aside_label(run: ActiveRun) -> str:
     """The end of the name of a folder that this attempt moves aside."""
     label = f"set-aside-{run.plan.id}"
-    if run.attempt:
+    if run.is_retry:
         label += f"-{run.attempt}"
     return label

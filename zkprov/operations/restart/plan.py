@@ -47,7 +47,7 @@ from zkprov.plan.plan import (
     Restarted,
 )
 from zkprov.plan.provenance import Request, plan_of
-from zkprov.plan.refusals import AGAIN, bring_back, members_that_cannot_write_config, refusal_for, why_state_forbids
+from zkprov.plan.refusals import AGAIN, bring_back, members_that_cannot_write_config, refusal_for, refuse_for_state
 from zkprov.plan.start_checks import OTHER_RELEASE
 from zkprov.plan.step import Step, StepKind
 
@@ -102,7 +102,7 @@ class RollingRestart(NamedTuple):
             host=member.host,
             before=self.live,
             after=self.live,
-            here=self.in_sync,
+            in_sync_after=self.in_sync,
             proofs=proofs,
             number=number,
         )
@@ -130,7 +130,7 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
 
     unneeded_gates = frozenset(NEEDED) if handing_over is None else frozenset()
     refusal = (
-        why_state_forbids(health, request.command, unneeded=unneeded_gates)
+        refuse_for_state(health, request.command, unneeded=unneeded_gates)
         or why_no_quorum_left(health, live, asked, request)
         or _refuse_reboots(asked, request)
     )
@@ -199,7 +199,7 @@ def leader_last(plan: Plan, number: int, leader: int | None) -> Plan:
 
     If the plan installs several releases, it is the end of the restarts with the same release.
     """
-    remaining = [step for step in plan.steps[number - 1 :] if step.kind is StepKind.RESTART]
+    remaining = [step for step in plan.steps_from(number) if step.kind is StepKind.RESTART]
     this_round = [step for step in remaining if _round_of(step) == _round_of(remaining[0])]
     servers = [step.server for step in this_round]
     if leader is None or leader not in servers or servers[-1] == leader:
@@ -295,7 +295,7 @@ def _refuse_unstartable(topology: Topology, live: Members, asked: Sequence[Leave
     for member in as_restarted(asked, live):
         if member.up:
             continue
-        if refusal := _why_not_startable(topology, member, command) or _refuse_before_repair(topology, member.host):
+        if refusal := _refuse_unstartable(topology, member, command) or _refuse_before_repair(topology, member.host):
             return refusal
     return None
 
@@ -319,7 +319,7 @@ def _refuse_before_repair(topology: Topology, name: str) -> Refusal | None:
     )
 
 
-def _why_not_startable(topology: Topology, member: Restarted, command: str) -> Refusal | None:
+def _refuse_unstartable(topology: Topology, member: Restarted, command: str) -> Refusal | None:
     name = member.host
     server = member.server
     facts = topology.survey.by_name(name)

@@ -16,7 +16,7 @@ STOPPED = "stopped"
 
 def is_resumed(run: ActiveRun, step: Step) -> bool:
     """Whether an earlier attempt of the run was interrupted at this step."""
-    return run.attempt > 0 and step.number == run.first
+    return run.is_retry and step.number == run.first
 
 
 def process_of(survey: Survey, name: str) -> str:

@@ -26,7 +26,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.proved_steps import make_step
-from zkprov.operations.restart.start_rule import SHOW_STATUS, Extent, Start, why_data_could_be_lost
+from zkprov.operations.restart.start_rule import SHOW_STATUS, Extent, Start, refuse_data_loss
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import WHILE_DOWN_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of
@@ -74,7 +74,7 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
         return _refuse_unfit(topology, live, unfit[0], parts[unfit[0]])
 
     start = Start(topology, live, wanted, request.reached)
-    if refusal := why_data_could_be_lost(start, request.options.accepted):
+    if refusal := refuse_data_loss(start, request.options.accepted):
         return refusal
     order = start.order
     steps = _steps(health, live, order, start.running)
@@ -155,7 +155,14 @@ def _steps(health: Health, live: Members, order: Sequence[int], running: Set[int
         name = health.topology.name_of(server_id)
         here = frozenset({*running, *order[:number]})
         step = make_step(
-            health, StepKind.REVIVE, server=server_id, host=name, before=live, after=live, here=here, number=number
+            health,
+            StepKind.REVIVE,
+            server=server_id,
+            host=name,
+            before=live,
+            after=live,
+            in_sync_after=here,
+            number=number,
         )
         steps.append(step)
     return steps

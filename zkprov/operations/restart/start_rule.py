@@ -106,7 +106,7 @@ def _runs(topology: Topology, server_id: int) -> bool:
     return facts is not None and facts.up
 
 
-def why_data_could_be_lost(start: Start, accepted: Sequence[str]) -> Refusal | None:
+def refuse_data_loss(start: Start, accepted: Sequence[str]) -> Refusal | None:
     """The first reason why the start could lose acknowledged writes. `accepted`: the words of `--accept`."""
     if not start.is_quorum(start.together | start.empty):
         return None
@@ -117,10 +117,10 @@ def why_data_could_be_lost(start: Start, accepted: Sequence[str]) -> Refusal | N
     return _data_in_doubt(start) or _newer_stays_down(start)
 
 
-def why_step_could_lose_data(
+def refuse_data_loss_in_step(
     start: Start, server_id: int, earlier: Set[int], accepted: Sequence[str]
 ) -> Refusal | None:
-    """Like `why_data_could_be_lost`, before `server_id` is started.
+    """Like `refuse_data_loss`, before `server_id` is started.
 
     `start`: what remains of the plan. `earlier`: the members that the plan has started
     """
@@ -138,7 +138,7 @@ def why_step_could_lose_data(
     if is_overtaken and start.is_quorum(first | start.empty):
         headline = f"{topology.name_of(server_id)} would complete a quorum before the newest data runs."
         return Refusal(Rule.EMPTY_JOINER, headline, evidence=start.extent_lines(start.intact), next=(SHOW_STATUS,))
-    return why_data_could_be_lost(start, accepted)
+    return refuse_data_loss(start, accepted)
 
 
 def _empty_completes_quorum(start: Start) -> Refusal | None:

@@ -38,7 +38,7 @@ from zkprov.model.suggestion import STATUS, Suggestion, suggestion_lines
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.restart.start_plan import gate_against_start
 from zkprov.operations.restart.start_request import read_extents, request_start
-from zkprov.operations.restart.start_rule import Start, why_step_could_lose_data
+from zkprov.operations.restart.start_rule import Start, refuse_data_loss_in_step
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.run_state import State
@@ -49,7 +49,10 @@ class StartRun(QuorumlessRun):
     """A start of members, from its beginning to its end."""
 
     def admit(self) -> Result | None:
-        """The run may begin if the same plan would be made now."""
+        """Returns a result if all servers already serve, and None if the run may begin.
+
+        Raises `StaleError` unless the same plan would be made now.
+        """
         plan = self.plan
         if all(facts.serving for facts in self.ensemble.probes.ask_all(plan.hosts)):
             return Result(plan.id, State.DONE, ExitCode.DONE, f"nothing to do: {', '.join(plan.hosts)} already started")
@@ -62,14 +65,14 @@ class StartRun(QuorumlessRun):
         return None
 
     def admit_again(self) -> None:
-        """The hosts may have the fence of another run, which waits for these servers: see `_fenced_host`."""
+        """Checks nothing, because the hosts may have the fence of another run that waits for these servers (`_fence_host`)."""
 
     def give_up(self, record: Run) -> Result:
         """End the run. Servers that it has started keep running."""
         return self._end(Result(self.plan.id, State.ABORTED, ExitCode.DONE, f"Aborted run {self.plan.id}."))
 
     def act(self, step: Step) -> StepReport:
-        host = self._fenced_host(step.host)
+        host = self._fence_host(step.host)
         topology = self._check_safe(step)
         since = self.clock.monotonic()
         if not host.service.is_active():
@@ -89,15 +92,19 @@ class StartRun(QuorumlessRun):
         try:
             self.announce_attempt(first)
             for name in plan.hosts:
-                self._fenced_host(name)
+                self._fence_host(name)
             self.take_steps(first, len(plan.steps))
             self._await_all()
         except (GateFailed, ZkprovError) as error:
             return self._end(self._failed(error))
         return self._end(Result(plan.id, State.DONE, ExitCode.DONE, f"Done: started {', '.join(plan.hosts)}."))
 
-    def _fenced_host(self, name: str) -> Host:
-        """The host, with this run's fence, or with that of a run which cannot continue until the server is back."""
+    def _fence_host(self, name: str) -> Host:
+        """Fences the host, and returns it.
+
+        A stopped run that cannot continue until this server is back may have the fence already. Then the fence is taken in
+        that run's name, so that it still has the host when it is resumed.
+        """
         host = self.ensemble.host(name)
         holder = holder_after_release(host, self.ensemble.surveys.last, self.journal, self.runner.handlers)
         if idle := idle_run_on(self.journal, holder, name, self.runner.handlers):
@@ -120,13 +127,15 @@ class StartRun(QuorumlessRun):
     def _check_data(self, topology: Topology, step: Step) -> None:
         """Raises `GateFailed` if the rest of the plan could lose acknowledged writes, as the members are now."""
         plan = self.plan
-        earlier = {other.server for other in plan.steps[: step.number - 1]}
-        later = {other.server for other in plan.steps[step.number :]} & ids_with(
-            member_states(topology), MemberState.STARTABLE
-        )
+        earlier = {other.server for other in plan.steps_before(step.number)}
+        later = {other.server for other in plan.steps_after(step.number)}
+        startable = ids_with(member_states(topology), MemberState.STARTABLE)
+        still_to_start = (later & startable) | {step.server}
+
         live = topology.live or plan.base
-        rest = Start(topology, live, later | {step.server}, read_extents(self.ensemble, topology))
-        if refusal := why_step_could_lose_data(rest, step.server, earlier, plan.options.accepted):
+        extents = read_extents(self.ensemble, topology)
+        remaining_start = Start(topology, live, still_to_start, extents)
+        if refusal := refuse_data_loss_in_step(remaining_start, step.server, earlier, plan.options.accepted):
             evidence = tuple(Evidence("", line) for line in refusal.evidence)
             summary = refusal.headline.rstrip(".")
             raise GateFailed(

@@ -69,8 +69,8 @@ def reorder_leader_last(run: ActiveRun, step: Step) -> Step:
     if reordered == run.plan or runs_new_release(run, step, health) or was_restarted(run, step, health):
         return step
     run.plan = reordered
-    run.events.emit(StepsReordered(leader=leader, steps=[other.title for other in reordered.steps[step.number - 1 :]]))
-    return reordered.steps[step.number - 1]
+    run.events.emit(StepsReordered(leader=leader, steps=[other.title for other in reordered.steps_from(step.number)]))
+    return reordered.step_numbered(step.number)
 
 
 def _prepare_gates(run: ActiveRun, step: Step) -> None:
@@ -240,7 +240,7 @@ class _Restart:
             run.events.emit(Acting(what=f"{step.host}: write {', '.join(step.settings)} into zoo.cfg"))
             self._host.files.edit_zoo_cfg(dict(line.split("=", 1) for line in step.settings), run.holder)
         if step.files or step.settings:
-            recorded = run.plan.steps[step.number - 1]
+            recorded = run.plan.step_numbered(step.number)
             run.plan = run.plan.with_step(msgspec.structs.replace(recorded, files_written=True))
 
     def _start(self, *, others_are_quorum: bool) -> None:

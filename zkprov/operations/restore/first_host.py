@@ -12,7 +12,7 @@ from zkprov.model.inventory.adopted_settings import adopted_whitelist
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.recovery import Recovery, TakenSettings
 from zkprov.model.survey.kept_settings import kept_settings
-from zkprov.operations.add_node.from_members import take_from_members
+from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.recover.release import keeping_release
 
@@ -30,7 +30,7 @@ def complete_first_host(ensemble: Ensemble, topology: Topology, recovery: Recove
     def render() -> dict[str, str]:
         return render_first_server(ensemble, name, recovery.founder, ensemble.inventory_host(name).release or "")
 
-    notes = take_from_members(ensemble, name, topology, render)
+    notes = inherit_settings_from_members(ensemble, name, topology, render)
     host = ensemble.inventory_host(name)
     kept = kept_settings(host, None, topology.survey, {facts.name for facts in topology.members})
     host = msgspec.structs.replace(host, settings={**kept, **host.settings})

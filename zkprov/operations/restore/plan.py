@@ -38,13 +38,13 @@ from zkprov.operations.restore.seats import (
     is_unrelated,
     lost_servers,
     present_members,
+    refuse_unstoppable,
+    refuse_wrong_files,
     seat_of,
     serves,
     todays_members,
     why_members_unknown,
-    why_not_stoppable,
     why_other_ensemble_on_host,
-    why_wrong_files,
 )
 from zkprov.plan.plan import Refusal
 from zkprov.plan.server_lines import lost_address_notes
@@ -61,7 +61,7 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
     """How to restore the backup. Raises BadInput if the operator confirms something that the survey disproves."""
     foreign_signs = _signs_of_other_ensemble(request, inventory)
     is_foreign = bool(foreign_signs)
-    if refusal := _why_not_this_backup(health, request, foreign_signs):
+    if refusal := _refuse_backup(health, request, foreign_signs):
         return refusal
 
     base = todays_members(health, request, is_foreign=is_foreign)
@@ -79,7 +79,7 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
     return _RestorePlanner(health, inventory, request, base, is_foreign=is_foreign).plan()
 
 
-def _why_not_this_backup(health: Health, request: RestoreRequest, foreign_signs: tuple[str, ...]) -> Refusal | None:
+def _refuse_backup(health: Health, request: RestoreRequest, foreign_signs: tuple[str, ...]) -> Refusal | None:
     """Refuse a damaged backup, any backup during a split, and one of another ensemble unless that is accepted."""
     if request.content.damaged:
         return Refusal(
@@ -145,7 +145,7 @@ class _RestorePlanner:
                 next=(manual_step('create a new ensemble, and restore into it: docs/backup.md, "All hosts are gone"'),),
             )
         first = returning[0]
-        if refusal := _why_unreadable(first, self.request) or _why_no_space(returning, self.request):
+        if refusal := _refuse_unreadable(first, self.request) or _refuse_without_space(returning, self.request):
             return refusal
 
         founder = msgspec.structs.replace(first.server, role=Role.PARTICIPANT)
@@ -174,8 +174,8 @@ class _RestorePlanner:
         doubtful = self.former if are_members_certain else self.seats
         refusal = (
             why_other_ensemble_on_host(doubtful, self.base, topology, request)
-            or why_wrong_files(self.seats, request)
-            or why_not_stoppable(self.seats, request)
+            or refuse_wrong_files(self.seats, request)
+            or refuse_unstoppable(self.seats, request)
         )
         if refusal or are_members_certain:
             return refusal
@@ -268,7 +268,7 @@ def highest_epoch(survey: Survey) -> int:
     return max(epochs, default=0)
 
 
-def why_name_needed(request_command: str, recovery: Recovery) -> Refusal:
+def refuse_without_name(request_command: str, recovery: Recovery) -> Refusal:
     """The refusal for `--yes` without NAME while the ensemble serves."""
     return Refusal(
         Rule.NONE,
@@ -305,7 +305,7 @@ def _signs_of_other_ensemble(request: RestoreRequest, inventory: Inventory) -> t
     return ()
 
 
-def _why_unreadable(first: Seat, request: RestoreRequest) -> Refusal | None:
+def _refuse_unreadable(first: Seat, request: RestoreRequest) -> Refusal | None:
     """Refuse a release that may be unable to load the backup, or to add the other members."""
     content = request.content
     listed = first.host.release if first.host else ""
@@ -339,7 +339,7 @@ def needs_sending(restore: BackupContent | Restore, first: str) -> bool:
     return bool(restore.folder) or restore.backup.host != first
 
 
-def _why_no_space(returning: list[Seat], request: RestoreRequest) -> Refusal | None:
+def _refuse_without_space(returning: list[Seat], request: RestoreRequest) -> Refusal | None:
     """The present data stays. The first server needs space for the backup's data, and for a snapshot of its own."""
     evidence = []
     for seat in returning:

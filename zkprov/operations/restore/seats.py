@@ -174,7 +174,7 @@ def _shares_members(server: Server, own: Members, base: Members) -> bool:
     return bool(ours - {server.id}) or ours == own.ids
 
 
-def why_not_stoppable(seats: Sequence[Seat], request: RestoreRequest) -> Refusal | None:
+def refuse_unstoppable(seats: Sequence[Seat], request: RestoreRequest) -> Refusal | None:
     """Refuse a server that runs, if zkprov cannot stop it, or cannot tell whether that is an outage."""
     unreachable = []
     silent = []
@@ -205,7 +205,7 @@ def why_not_stoppable(seats: Sequence[Seat], request: RestoreRequest) -> Refusal
     return None
 
 
-def why_wrong_files(seats: Iterable[Seat], request: RestoreRequest) -> Refusal | None:
+def refuse_wrong_files(seats: Iterable[Seat], request: RestoreRequest) -> Refusal | None:
     """Refuse if moving the folders that the inventory names would leave a server or its data in place."""
     evidence = []
     for facts in (seat.facts for seat in seats if seat.facts):

@@ -46,9 +46,9 @@ from zkprov.plan.refusals import (
     AGAIN,
     bring_back,
     refusal_for,
+    refuse_for_state,
     refuse_maybe_running,
     remove_and_add,
-    why_state_forbids,
 )
 from zkprov.plan.server_lines import refuse_several_addresses
 from zkprov.plan.step import StepKind
@@ -100,7 +100,7 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
 
     host = inventory.host(request.host)
     refusal = (
-        why_state_forbids(health, request.command)
+        refuse_for_state(health, request.command)
         or _refuse_new_line(health.topology, live, moved, host, request.command)
         or _refuse_for_now(health, live, moved, request)
         or _refuse_start(health.topology, moved, host, request.command)
@@ -115,7 +115,7 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
         host=moved.host,
         before=live,
         after=live.with_server(moved.to),
-        here=voters_in_sync(health),
+        in_sync_after=voters_in_sync(health),
         proofs=prove_move(health.topology, live, moved.to),
         undo=f"{moved.host} gets its former address back" if moved.up else "",
     )

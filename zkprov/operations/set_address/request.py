@@ -19,7 +19,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import NarrowSuggestion, Suggestion
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
-from zkprov.operations.add_node.request import check_resolves, named_host
+from zkprov.operations.add_node.request import check_resolves, find_named_host
 from zkprov.operations.remove_node.request import live_members
 from zkprov.operations.set_address.plan import SetAddressRequest, line_on_disk, plan_address, wanted_line
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -62,7 +62,7 @@ def _host_by_name_or_id(inventory: Inventory, name: str) -> InventoryHost:
     with_id = [host for host in inventory.hosts if str(host.id) == name]
     if with_id and inventory.host(name) is None:
         return with_id[0]
-    return named_host(inventory, name)
+    return find_named_host(inventory, name)
 
 
 def _refuse_not_ready(failed: GateResult, request: SetAddressRequest) -> Refusal:

@@ -25,8 +25,8 @@ from zkprov.plan.quorum_groups import SeatCandidate, group_notes, refuse_early_v
 from zkprov.plan.refusals import (
     AFTER_THAT,
     refusal_for,
+    refuse_for_state,
     remove_and_add,
-    why_state_forbids,
 )
 from zkprov.plan.server_lines import refuse_id_with_ttl
 from zkprov.plan.step import Step, StepKind
@@ -52,7 +52,7 @@ def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> 
         return refusal_for(configuration_unknown(health), request.command)
     if server.role is request.role:
         return plan_of(health, live, inventory, request, kind=PlanKind.SET_ROLE, steps=())
-    if refusal := why_state_forbids(health, request.command):
+    if refusal := refuse_for_state(health, request.command):
         return refusal
 
     host = inventory.host(member.name)
@@ -99,7 +99,7 @@ def _plan_step(health: Health, live: Members, target: Joiner, request: SetRoleRe
         host=target.host,
         before=live,
         after=after,
-        here=in_sync | {server.id} if server.votes else in_sync - {server.id},
+        in_sync_after=in_sync | {server.id} if server.votes else in_sync - {server.id},
         proofs=prove_step(health.topology, live, after, server),
         undo=f"{target.host or server.id} keeps its role",
     )

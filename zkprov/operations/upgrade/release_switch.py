@@ -43,7 +43,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.provenance import plan_of, with_backup
-from zkprov.plan.refusals import AGAIN, refusal_for, why_state_forbids
+from zkprov.plan.refusals import AGAIN, refusal_for, refuse_for_state
 from zkprov.plan.step import Step, StepKind
 
 ReleasePath = tuple[Release, ...] | Refusal
@@ -91,7 +91,7 @@ def plan_release_change(health: Health, inventory: Inventory, request: SwitchReq
     if live is None:
         return refusal_for(configuration_unknown(health), request.command)
     # only a handover of leadership needs a dynamic configuration, which is checked below
-    if stop := why_state_forbids(health, request.command, unneeded=frozenset({Gate.DYNAMIC})):
+    if stop := refuse_for_state(health, request.command, unneeded=frozenset({Gate.DYNAMIC})):
         return stop
 
     running = running_releases(health.topology)
@@ -344,7 +344,7 @@ def _steps(
         host="",
         before=roll.live,
         after=roll.live,
-        here=roll.in_sync,
+        in_sync_after=roll.in_sync,
     )
     steps = [
         msgspec.structs.replace(install, number=number, release=str(release), hosts=hosts)

@@ -9,7 +9,7 @@ from tests.support.fake_ensemble import fake_ensemble
 from tests.support.surveys import FakeSurvey, healthy, inventory
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import Access
-from zkprov.operations.add_node.request import host_to_add
+from zkprov.operations.add_node.request import find_host_to_add
 
 LINE = "{ansible_host: ADDRESS}"
 
@@ -28,7 +28,7 @@ def test_a_host_that_is_not_in_the_inventory_is_bad_input(
     """A member is never proposed, because it cannot be added."""
     world = fake_ensemble(inventory(hosts), survey.survey)
     with pytest.raises(BadInput, match=f"no host '{name}'") as unknown:
-        host_to_add(world, name)
+        find_host_to_add(world, name)
     assert unknown.value.remedy == remedy
 
 
@@ -42,7 +42,7 @@ def test_the_example_looks_like_the_other_hosts(path: str, by_name: bool, line: 
     found = msgspec.structs.replace(known, path=path, hosts=hosts)
     world = fake_ensemble(found, healthy(3).down(1, 2, 3).survey)
     with pytest.raises(BadInput) as unknown:
-        host_to_add(world, "zk4")
+        find_host_to_add(world, "zk4")
     assert unknown.value.remedy == f"add zk4 to {path}: {line}"
 
 
@@ -52,5 +52,5 @@ def test_the_line_has_both_addresses_if_the_other_hosts_have_both() -> None:
     found = msgspec.structs.replace(known, hosts=hosts)
     world = fake_ensemble(found, healthy(3).down(1, 2, 3).survey)
     with pytest.raises(BadInput) as unknown:
-        host_to_add(world, "zk4")
+        find_host_to_add(world, "zk4")
     assert unknown.value.remedy.endswith("zk4: {ansible_host: ADDRESS, zkprov_address: zk4}")

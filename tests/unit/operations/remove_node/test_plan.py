@@ -16,7 +16,7 @@ from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.operations.registry import HANDLERS
-from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove, why_not_remove
+from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove, refuse_removal
 from zkprov.plan.bounds import out_of_bounds
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.step import StepKind
@@ -159,5 +159,5 @@ def test_the_confirmation_of_an_older_disk_can_be_pasted() -> None:
     """A `|` between two options would be a pipe in the shell."""
     old = Retired(2, "zk2", None, 1, "zk2:/var/lib/zookeeper.retired-2", "set aside")
     health = healthy(5).ledger((1, 2, 3, 4, 5), {}, (old,)).health(Purpose.CHANGE)
-    refused = why_not_remove(member_named(health.topology, "zk2"), health, inventory(), "zkprov remove-node zk2")
+    refused = refuse_removal(member_named(health.topology, "zk2"), health, inventory(), "zkprov remove-node zk2")
     assert refused is not None and refused.next[0][0] == "zkprov retired attest 2 --wiped --reason …"

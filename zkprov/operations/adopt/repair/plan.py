@@ -56,7 +56,7 @@ from zkprov.operations.adopt.repair.findings import (
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import REPAIRING_FORMAT, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of
-from zkprov.plan.refusals import why_state_forbids
+from zkprov.plan.refusals import refuse_for_state
 from zkprov.plan.step import Step, StepKind
 
 STARTS = (StepKind.RESTART, StepKind.REUNITE)
@@ -83,7 +83,7 @@ def plan_repair(health: Health, inventory: Inventory, request: RepairRequest) ->
     if not lost and not (ledger_in(topology) and has_dynamic_leader(topology)):
         return None
     if other_danger(health.gates):
-        return why_state_forbids(health, COMMAND) if lost else None
+        return refuse_for_state(health, COMMAND) if lost else None
     if evidence := second_side(topology):
         suggestions = (Suggestion("zkprov heal --plan", "shows the sides and their repair"), ONCE_FIXED)
         return Refusal(Rule.ONE_QUORUM, "the members may serve as two ensembles.", evidence=evidence, next=suggestions)

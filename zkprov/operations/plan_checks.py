@@ -55,7 +55,4 @@ def _joiners_without_unit(ensemble: Ensemble, plan: Plan) -> set[str]:
     if not remote_names:
         return set()
     jvms = read_jvms(ensemble, remote_names)
-    # a host that cannot be read reports no memory
-    readable = {name for name, jvm in jvms.items() if jvm.memory_kb}
-    with_operator_unit = {name for name, jvm in jvms.items() if jvm.own_unit}
-    return readable - with_operator_unit
+    return {name for name, jvm in jvms.items() if jvm.was_read and not jvm.has_operator_unit}

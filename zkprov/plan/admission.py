@@ -26,7 +26,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
-from zkprov.model.survey.ledger_entries import GONE, LedgerEntries, Retired
+from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
 from zkprov.model.survey.used_folders import is_used
 from zkprov.plan.plan import Joiner, Refusal
 from zkprov.plan.refusals import SHOW_MEMBERS, start_members
@@ -113,8 +113,7 @@ def _id_before_recovery(host: InventoryHost, known: _KnownIds) -> int | None:
         return None
     wanted = {*known.live.ids, *known.planned, *(other.id for other in known.inventory.hosts)}
     for retired in known.ledger.retired:
-        is_cleared = retired.fate in GONE and retired.label.startswith("recovered-")
-        if retired.host == host.name and is_cleared and retired.id not in wanted:
+        if retired.host == host.name and retired.was_cleared_by_recovery and retired.id not in wanted:
             return retired.id
     return None
 
@@ -172,7 +171,7 @@ def _refuse_id_of_removed_server(host: InventoryHost, server_id: int, known: _Kn
     if known.ledger is None:
         return None
     retired = next((entry for entry in known.ledger.retired if entry.id == server_id), None)
-    if retired is not None and retired.fate in GONE:
+    if retired is not None and retired.is_confirmed_gone:
         return None
 
     suggestions = [_suggest_other_id(host.name)]
@@ -245,8 +244,7 @@ def _own_ids(facts: ServerFacts) -> Iterator[Sighting]:
     if on_disk is not None:
         yield Sighting(server_id=on_disk, host=facts.name, evidence=f"its myid is {on_disk}", is_own_id=True)
 
-    only_replies = msgspec.structs.replace(facts, expected_id=None, disk=Fact("disk"))
-    reported = only_replies.id
+    reported = facts.reported_id
     if reported is not None and reported != on_disk:
         yield Sighting(server_id=reported, host=facts.name, evidence=f"reports id {reported}", is_own_id=True)
 
@@ -305,7 +303,7 @@ def refuse_id_seen_elsewhere(joiner: Joiner, health: Health, inventory: Inventor
 def _is_confirmed_gone(server_id: int, ledger: LedgerEntries | None) -> bool:
     if ledger is None:
         return False
-    return any(retired.id == server_id and retired.fate in GONE for retired in ledger.retired)
+    return any(retired.id == server_id and retired.is_confirmed_gone for retired in ledger.retired)
 
 
 def _suggest_freeing_id(
@@ -339,7 +337,7 @@ def refuse_unless_empty(host: InventoryHost, facts: ServerFacts | None, health: 
         )
     if facts.up:
         return _refuse_running(host, facts, health.topology)
-    if facts.srvr.outcome is not FactOutcome.REFUSED:
+    if not facts.is_port_closed:
         return _refuse_busy_port(host, facts)
     if facts.disk.value is None:
         return _refuse_unread_disk(host, facts.disk)
@@ -432,7 +430,7 @@ def _refuse_used_disk(host: InventoryHost, disk: Disk) -> Refusal | None:
         )
 
     # that files are missing is expected of a joiner
-    doubts = [problem for problem in disk.problems if not problem.endswith(": missing")]
+    doubts = list(disk.unexpected_problems)
     if disk.active is None:
         doubts.append("cannot determine whether a server uses its files")
     if not doubts:
@@ -479,8 +477,7 @@ def folders_text(host: InventoryHost) -> str:
 def with_members_release(host: InventoryHost, topology: Topology) -> InventoryHost:
     """The host with the release that all members run, if zkprov chooses its release; otherwise unchanged."""
     running = _running_releases(topology)
-    can_switch_release = not host.why_no_switch
-    if len(running) != 1 or not can_switch_release:
+    if len(running) != 1 or not host.can_switch_release:
         return host
 
     (release,) = running

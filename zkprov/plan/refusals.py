@@ -20,7 +20,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
-from zkprov.model.survey.facts import FactOutcome, ServerFacts
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.names import listed
@@ -185,7 +185,7 @@ def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
     """Whether the member is in the inventory, and nothing listens at the client port that the configuration gives it."""
     return (
         "inventory" in facts.known_as
-        and facts.srvr.outcome is FactOutcome.REFUSED
+        and facts.is_port_closed
         and facts.client == client_of(server)
         and not expected_elsewhere(facts)
     )

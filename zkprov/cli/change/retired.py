@@ -79,11 +79,10 @@ def _remark(server: Retired) -> str:
 
 
 def _print_next_steps(servers: Sequence[Retired]) -> None:
-    from zkprov.model.survey.ledger_entries import GONE
     from zkprov.reports.text import console, labelled
 
-    with_data = [server.id for server in servers if server.fate not in GONE]
-    without_data = [server.id for server in servers if server.fate in GONE]
+    with_data = [server.id for server in servers if not server.is_confirmed_gone]
+    without_data = [server.id for server in servers if server.is_confirmed_gone]
     steps = []
     if with_data:
         attest = f"zkprov retired attest {with_data[0]} --wiped --reason …{typed_target()}"

@@ -93,7 +93,7 @@ def comparable_value(value: str | None) -> str:
 
 def starts_by_own_command(host: InventoryHost, own_jvm: Jvm) -> bool:
     """Whether the operator's own unit or command starts the server, so that zkprov cannot set its Java flags."""
-    return own_jvm.own_unit or bool(host.start_command)
+    return own_jvm.has_operator_unit or bool(host.start_command)
 
 
 def _java_options(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm) -> _JavaOptions:
@@ -130,7 +130,7 @@ def _heap_to_take(host: InventoryHost, offered: Sequence[str], own_jvm: Jvm) -> 
     if host.heap or not heaps:
         return ""
     heap_kb = (java_size(heaps[0]) or 0) // 1024
-    fits = not own_jvm.memory_kb or heap_kb <= own_jvm.memory_kb * 3 // 4
+    fits = not own_jvm.was_read or heap_kb <= own_jvm.memory_kb * 3 // 4
     return heaps[0] if fits else ""
 
 

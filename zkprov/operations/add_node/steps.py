@@ -18,8 +18,6 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.joiner import joiner_follows
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
-from zkprov.checks.security.certificates import NO_TLS
-from zkprov.checks.security.sasl import NO_SASL
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate, first_stop, unknown_gate
 from zkprov.engine.handler import Handler, StepHandler
 from zkprov.engine.journal.event_kinds import Acting, PreflightPassed, Undoing
@@ -140,8 +138,7 @@ def preflight(run: ActiveRun, step: Step, health: Health, server: Server, excuse
     if stop := first_stop(gates):
         raise GateFailed(stop)
     for gate in gates:
-        had_nothing_to_check = gate.summary in (NO_TLS, NO_SASL)
-        if not had_nothing_to_check:
+        if gate.is_applicable:
             # the evidence of a gate that lets the run continue says what it could not check
             unchecked = [str(evidence) for evidence in (*gate.evidence, *gate.warnings)]
             run.events.emit(PreflightPassed(summary=gate.summary, not_told=unchecked))

@@ -26,8 +26,8 @@ from zkprov.operations.restart.plan import (
     RollingRestart,
     as_restarted,
     in_restart_order,
+    refuse_loss_of_quorum,
     restart_notes,
-    why_no_quorum_left,
 )
 from zkprov.operations.upgrade.plan import unreadable_features
 from zkprov.operations.upgrade.release_switch import releases_to_record
@@ -64,7 +64,7 @@ def plan_revert(health: Health, inventory: Inventory, request: RevertRequest) ->
     if refusal := refuse_for_state(health, COMMAND, unneeded=frozenset({Gate.DYNAMIC})):
         return refusal
     asked = in_restart_order([member_named(topology, name) for name in moved])
-    if refusal := _refuse_former_releases(health, moved) or why_no_quorum_left(health, live, asked, request):
+    if refusal := _refuse_former_releases(health, moved) or refuse_loss_of_quorum(health, live, asked, request):
         return refusal
 
     roll = RollingRestart(health, live, members=as_restarted(asked, live), in_sync=voters_in_sync(health))

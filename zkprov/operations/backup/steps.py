@@ -52,7 +52,7 @@ MOST_DIGESTS = 32
 def back_up(run: ActiveRun, step: Step) -> str:
     health = run.gates.wait_until_passed()
     run.checkpoint()
-    run.fence(step.number)
+    run.confirm_ownership(step)
     run.events.emit(Acting(what="back up configs, epochs and data on their hosts"))
     listed = {host.name for host in run.ensemble.inventory.hosts}
     try:

@@ -22,7 +22,6 @@ from zkprov.model.cluster.server import WILDCARDS, ClientAddress, HostPort, Serv
 from zkprov.model.errors import NotHealthyError, Unsafe, ZkprovError
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import ServerFacts
-from zkprov.model.survey.ledger_entries import GONE
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.step import StepKind
@@ -171,7 +170,7 @@ def _why_left_out(health: Health, member: Server, run: LastRun | None, wanted: W
 
 def _why_gone(topology: Topology, member: Server) -> str:
     ledger = ledger_in(topology)
-    if ledger and any(retired.id == member.id and retired.fate not in GONE for retired in ledger.retired):
+    if ledger and any(retired.id == member.id and not retired.is_confirmed_gone for retired in ledger.retired):
         return "its removal is recorded"
     address = client_of(member)
     others = topology.with_standing(ServerStanding.ROGUE, ServerStanding.STRANGER)

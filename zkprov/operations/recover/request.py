@@ -110,7 +110,7 @@ def release_on(ensemble: Ensemble, name: str) -> str:
     start = ensemble.hosts.read_next_start(name).value
     if start is not None and len(start.jars) == 1 and start.jars[0].release:
         return start.jars[0].release
-    if ensemble.inventory_host(name).why_no_switch:
+    if not ensemble.inventory_host(name).can_switch_release:
         return ""
     try:
         return ensemble.host(name).releases.current()

@@ -20,7 +20,7 @@ from zkprov.hosts.removed_data import moved_folders
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import NarrowSuggestion, Suggestion, Suggestions, manual_step
-from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, Retired, how_to_clear, how_to_delete_manually
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired, how_to_clear, how_to_delete_manually
 from zkprov.model.survey.used_folders import is_used
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import shell_command
@@ -54,7 +54,7 @@ def clear_retired(ensemble: Ensemble, server_id: int) -> bool:
     Raises `BadInput` until the disk is confirmed as gone, because it could still vote.
     """
     retired = _retired_server(ensemble, server_id)
-    if retired is not None and retired.fate not in GONE:
+    if retired is not None and not retired.is_confirmed_gone:
         raise BadInput(
             f"the disk of server {server_id} is {retired.fate}, so its server may still vote",
             place=_znode(server_id),

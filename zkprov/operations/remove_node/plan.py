@@ -34,7 +34,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
-from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, Retired
+from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.operations.proved_steps import as_proofs, make_step, unproved, wait_after
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
@@ -143,7 +143,7 @@ def refuse_removal(leaver: NamedServer, health: Health, inventory: Inventory, co
         return None
 
     for retired in _retired_servers(topology):
-        if retired.id == server.id and retired.fate not in GONE:
+        if retired.id == server.id and not retired.is_confirmed_gone:
             return _refuse_older_disk(retired, command)
     if not leaver.up:
         why = why_may_be_up(topology, leaver)

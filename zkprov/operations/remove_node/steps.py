@@ -269,7 +269,7 @@ def _move_data_aside(run: ActiveRun, host: Host, step: Step, entry: Retired) -> 
 def _check_still_removed(run: ActiveRun, step: Step) -> None:
     """Raises `StaleError` if another client has added the server again. Called before it is stopped."""
     run.checkpoint()
-    run.fence(step.number)
+    run.flush_session(step)
     live = run.ledger.live()
     if step.server in live.ids:
         problem = f"the members are {live}: another client has added {server_name(run.plan, step.server)} again"

@@ -11,7 +11,7 @@ from zkprov.plan.step import Step
 
 def undo_leaver(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """Give the server its vote back, if the operator aborts the run. None if it stays removed or an observer."""
-    run.fence(step.number)
+    run.flush_session(step)
     live = run.ledger.live()
     planned = run.plan.server(step.server)
     present = config_line_of(run.plan, live, step.server)

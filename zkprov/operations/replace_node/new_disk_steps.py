@@ -96,7 +96,7 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, server: Server,
 
     if host.data.has_folders():
         host.service.stop(STOP_S)
-        run.fence(step.number)
+        run.confirm_ownership(step)
         folder = host.data.set_aside(set_aside_label(run))
         run.events.emit(Acting(what=f"{step.host}: its former files were moved to {folder}"))
 

@@ -48,9 +48,9 @@ def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> str | None:
     if not host.data.has_folders():
         return NOTHING_CHANGED
 
-    run.fence(step.number)
+    run.confirm_ownership(step)
     host.service.stop(STOP_S)
-    run.fence(step.number)
+    run.confirm_ownership(step)
     folder = host.data.set_aside(f"{set_aside_label(run)}.u")
     undone = f"{step.host} is stopped again; its files were moved to {folder}"
     run.events.emit(Undoing(what=undone))

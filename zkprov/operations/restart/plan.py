@@ -32,7 +32,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.security.tls_mode import CHANGING
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.proved_steps import make_step, with_wait
-from zkprov.operations.restart.reboot_rules import reboot_notes, why_no_reboot
+from zkprov.operations.restart.reboot_rules import reboot_notes, refuse_reboot
 from zkprov.operations.restart.tls_rounds import Round
 from zkprov.operations.restart.traits import change_options
 from zkprov.plan.kinds import PlanKind
@@ -131,7 +131,7 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     unneeded_gates = frozenset(NEEDED) if handing_over is None else frozenset()
     refusal = (
         refuse_for_state(health, request.command, unneeded=unneeded_gates)
-        or why_no_quorum_left(health, live, asked, request)
+        or refuse_loss_of_quorum(health, live, asked, request)
         or _refuse_reboots(asked, request)
     )
     if refusal:
@@ -281,7 +281,7 @@ def _refuse_reboots(asked: Sequence[Leaver], request: RestartRequest) -> Refusal
     if not request.options.reboot:
         return None
     without_reboot = msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, reboot=False))
-    return why_no_reboot(
+    return refuse_reboot(
         [member.name for member in asked],
         request.boots,
         command=request.command,
@@ -295,7 +295,9 @@ def _refuse_unstartable(topology: Topology, live: Members, asked: Sequence[Leave
     for member in as_restarted(asked, live):
         if member.up:
             continue
-        if refusal := _refuse_unstartable(topology, member, command) or _refuse_before_repair(topology, member.host):
+        if refusal := _refuse_unstartable_member(topology, member, command) or _refuse_before_repair(
+            topology, member.host
+        ):
             return refusal
     return None
 
@@ -319,7 +321,7 @@ def _refuse_before_repair(topology: Topology, name: str) -> Refusal | None:
     )
 
 
-def _refuse_unstartable(topology: Topology, member: Restarted, command: str) -> Refusal | None:
+def _refuse_unstartable_member(topology: Topology, member: Restarted, command: str) -> Refusal | None:
     name = member.host
     server = member.server
     facts = topology.survey.by_name(name)
@@ -370,7 +372,7 @@ def _refuse_unstartable(topology: Topology, member: Restarted, command: str) -> 
     return Refusal(Rule.EMPTY_JOINER, headline, evidence=(f"{name}: {problem}",), next=(*first_steps, add_again))
 
 
-def why_no_quorum_left(
+def refuse_loss_of_quorum(
     health: Health, live: Members, asked: Sequence[Leaver], request: RestartRequest
 ) -> Refusal | None:
     """R4: a server is stopped only if the others that are in sync are a quorum."""

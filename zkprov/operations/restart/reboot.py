@@ -24,7 +24,7 @@ from zkprov.model.host.boot import Boot
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.restart.reboot_rules import Boots, why_no_reboot
+from zkprov.operations.restart.reboot_rules import Boots, refuse_reboot
 from zkprov.plan.step import Step
 from zkprov.system.tasks import at_once
 from zkprov.system.waiting import Deadline
@@ -78,7 +78,7 @@ def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
     check_not_this_machine(run.ensemble, boots, [step.host])
     boot = boots[step.host]
     overridden = Rule.SPARE_VOTER in run.plan.options.overrides
-    if refusal := why_no_reboot([step.host], boots, overridden=overridden):
+    if refusal := refuse_reboot([step.host], boots, overridden=overridden):
         what = "; ".join((refusal.headline, *refusal.evidence))
         raise GateFailed(failed_gate(Gate.REBOOT, what, rule=refusal.rule, remedy=STATUS))
     assert isinstance(boot, Boot)  # noqa: S101 — otherwise it was refused

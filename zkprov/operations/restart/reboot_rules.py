@@ -18,7 +18,7 @@ Boots = Mapping[str, Boot | str]
 """The host of each member → its boot, or why it was not read."""
 
 
-def why_no_reboot(
+def refuse_reboot(
     hosts: Sequence[str], boots: Boots, *, overridden: bool, command: str = "", without_reboot: str = ""
 ) -> Refusal | None:
     """Refuse reboots that would stop other servers too.

@@ -153,7 +153,7 @@ def _steps(health: Health, live: Members, order: Sequence[int], running: Set[int
     steps = []
     for number, server_id in enumerate(order, 1):
         name = health.topology.name_of(server_id)
-        here = frozenset({*running, *order[:number]})
+        in_sync = frozenset({*running, *order[:number]})
         step = make_step(
             health,
             StepKind.REVIVE,
@@ -161,7 +161,7 @@ def _steps(health: Health, live: Members, order: Sequence[int], running: Set[int
             host=name,
             before=live,
             after=live,
-            in_sync_after=here,
+            in_sync_after=in_sync,
             number=number,
         )
         steps.append(step)

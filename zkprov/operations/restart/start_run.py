@@ -134,7 +134,7 @@ class StartRun(QuorumlessRun):
 
         live = topology.live or plan.base
         extents = read_extents(self.ensemble, topology)
-        remaining_start = Start(topology, live, still_to_start, extents)
+        remaining_start = Start(topology, live, wanted=still_to_start, reached=extents)
         if refusal := refuse_data_loss_in_step(remaining_start, step.server, earlier, plan.options.accepted):
             evidence = tuple(Evidence("", line) for line in refusal.evidence)
             summary = refusal.headline.rstrip(".")

@@ -218,7 +218,7 @@ def return_vote(run: ActiveRun, step: Step) -> None:
 
 def _with_its_vote(run: ActiveRun, step: Step, done: str) -> str | None:
     """Make the server a voter again if it was handing over leadership. None if it stays an observer."""
-    run.fence(step.number)
+    run.flush_session(step)
     live = run.ledger.live()
     meant = run.plan.server(step.server)
     present = config_line_of(run.plan, live, step.server)

@@ -38,13 +38,13 @@ from zkprov.operations.restore.seats import (
     is_unrelated,
     lost_servers,
     present_members,
+    refuse_other_ensemble_on_host,
+    refuse_unknown_members,
     refuse_unstoppable,
     refuse_wrong_files,
     seat_of,
     serves,
     todays_members,
-    why_members_unknown,
-    why_other_ensemble_on_host,
 )
 from zkprov.plan.plan import Refusal
 from zkprov.plan.server_lines import lost_address_notes
@@ -173,13 +173,13 @@ class _RestorePlanner:
         are_members_certain = request.replaces is not None or is_confirmed(self.base, topology)
         doubtful = self.former if are_members_certain else self.seats
         refusal = (
-            why_other_ensemble_on_host(doubtful, self.base, topology, request)
+            refuse_other_ensemble_on_host(doubtful, self.base, topology, request)
             or refuse_wrong_files(self.seats, request)
             or refuse_unstoppable(self.seats, request)
         )
         if refusal or are_members_certain:
             return refusal
-        return why_members_unknown(self.seats, self.inventory, topology.survey, request)
+        return refuse_unknown_members(self.seats, self.inventory, topology.survey, request)
 
     def _state_after(self, founder: Server) -> tuple[ServerUnderProof, ...]:
         """The first server alone, and every other known server that is neither cleared nor dead."""

@@ -143,7 +143,7 @@ def is_unrelated(facts: ServerFacts | None, topology: Topology) -> bool:
     return topology.standing[facts.name] is ServerStanding.STRANGER
 
 
-def why_other_ensemble_on_host(
+def refuse_other_ensemble_on_host(
     seats: Iterable[Seat], base: Members, topology: Topology, request: RestoreRequest
 ) -> Refusal | None:
     """Refuse to stop a server that belongs to another ensemble now."""
@@ -226,7 +226,7 @@ def refuse_wrong_files(seats: Iterable[Seat], request: RestoreRequest) -> Refusa
     )
 
 
-def why_members_unknown(
+def refuse_unknown_members(
     seats: Iterable[Seat], inventory: Inventory, survey: Survey, request: RestoreRequest
 ) -> Refusal | None:
     """Without a confirmed configuration, any host of the inventory may have become a member."""

@@ -31,21 +31,20 @@ def undo_move(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """
     moved = run.plan.moved_server(step.server)
     if not moved.up:
-        run.fence(step.number)
+        run.flush_session(step)
         present = run.ledger.live().get(step.server)
         is_unchanged = _is_same_line(present, moved.server) and not _is_same_line(present, moved.to)
         return NOTHING_CHANGED if is_unchanged else None
 
-    for requests in range(TRIES):
-        # after this write, earlier requests of this session are decided
-        run.fence(step.number)
+    for requests_sent in range(TRIES):
+        run.flush_session(step)
         live = run.ledger.live()
         locate_moved_members(run.ensemble, run.plan, live)
         present = live.get(step.server)
         if _is_same_line(present, moved.server):
             if not _await_serving_at(run, step, moved.server):
                 return None
-            return _describe_undone(step, moved, was_moved_back=requests > 0)
+            return _describe_undone(step, moved, was_moved_back=requests_sent > 0)
         if not _is_same_line(present, moved.to) or _exited_after_move(run, moved):
             return None
         _request_former_line(run, moved, live)

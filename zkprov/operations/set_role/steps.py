@@ -25,7 +25,7 @@ def promote_member(run: ActiveRun, step: Step) -> str:
 
 def undo_promotion(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """None if the member has its vote already, because it then keeps it."""
-    run.fence(step.number)
+    run.flush_session(step)
     present = config_line_of(run.plan, run.ledger.live(), step.server)
     return None if present is not None and present.votes else NOTHING_CHANGED
 

@@ -35,9 +35,9 @@ from zkprov.operations.restart.plan import (
     as_restarted,
     in_restart_order,
     leader_among,
+    refuse_loss_of_quorum,
     restart_notes,
     why_no_handover,
-    why_no_quorum_left,
 )
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
@@ -114,7 +114,9 @@ def _plan_along(
     members = [member_named(health.topology, name) for name in request.names]
     behind = [member for member in members if member.id is not None and running.get(member.id) != request.target]
     asked = in_restart_order(behind)
-    refusal = _refuse_hosts(health, asked, path, inventory, request) or why_no_quorum_left(health, live, asked, request)
+    refusal = _refuse_hosts(health, asked, path, inventory, request) or refuse_loss_of_quorum(
+        health, live, asked, request
+    )
     if refusal:
         return refusal
 

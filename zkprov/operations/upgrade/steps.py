@@ -40,7 +40,7 @@ def installed_releases(ensemble: Ensemble, names: Sequence[str]) -> InstalledRel
     installed = InstalledReleases(by_host={}, unswitchable={})
     for name in names:
         host = ensemble.inventory.host(name)
-        if host is None or host.why_no_switch:
+        if host is None or not host.can_switch_release:
             continue
         try:
             installed.by_host[name] = ensemble.host(name).releases.installed()

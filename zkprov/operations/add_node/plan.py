@@ -4,9 +4,9 @@ In every planned state there is only one quorum (R1), also after a crash. Newcom
 quorum of no configuration (R2), and each step changes one vote (R3). The voters in sync are a quorum
 of the new configuration *without* the joiner (R4).
 
-A plan waits for the newcomers that it makes itself, because the operator has asked for all of them.
-If it would have to wait for earlier newcomers, it is refused without `--wait`: the operator who adds a
-fourth server may not know that the others are new.
+If the first new voter would have to wait for newcomers, the plan is refused without `--wait`: the operator
+who adds a fourth server may not know that the others are new. Each later voter of the same plan waits without
+`--wait`, because the operator has asked for several. It waits for the oldest newcomer, also one of an earlier run.
 """
 
 from __future__ import annotations
@@ -376,7 +376,7 @@ class AddPlanner:
         return refuse_early_vote(self._promotion_of(joiner), self.options, names, self.request.command)
 
     def _plan_waits_for_newcomers(self, joiner: Joiner) -> Refusal | None:
-        """R2: appends waits until the joiner may vote. For newcomers that this plan has not made, that needs `--wait`."""
+        """R2: appends waits until the joiner may vote. That needs `--wait`, unless this plan has made a newcomer already."""
         if refusal := refuse_lone_quorum(self._promotion_of(joiner).after, joiner.server.id, joiner.host):
             return refusal
         while majority := newcomers_form_quorum(self._promotion_of(joiner)):

@@ -23,6 +23,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
@@ -516,4 +517,11 @@ def refuse_other_release(host: InventoryHost, health: Health) -> Refusal | None:
 
 
 def _running_releases(topology: Topology) -> list[str]:
-    return sorted({member.srvr.value.release for member in topology.members if member.srvr.value})
+    """The releases that the members report, the oldest first."""
+    names = {member.srvr.value.release for member in topology.members if member.srvr.value}
+    return sorted(names, key=_release_order)
+
+
+def _release_order(name: str) -> tuple[Release, str]:
+    """Sorts by the numbers, so that 3.5.9 comes before 3.5.10. A name without such numbers comes first."""
+    return Release.read(name) or Release(0, 0, 0), name

@@ -27,7 +27,7 @@ from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.operations.add_node.plan import AddRequest, plan_add
-from zkprov.plan.admission import with_members_release
+from zkprov.plan.admission import refuse_other_release, with_members_release
 from zkprov.plan.plan import Options, Plan, Refusal
 
 
@@ -190,6 +190,15 @@ def test_a_joiner_of_another_release_is_refused_before_it_is_installed() -> None
     same = {"zk4": host(4, release="3.9.5")}
     again = msgspec.structs.replace(request, hosts=tuple(same.values()))
     assert isinstance(plan_add(made.health(Purpose.CHANGE), inventory(9, **same), again), Plan)
+
+
+def test_the_newest_release_of_the_members_is_advised_by_its_number() -> None:
+    """As text, 3.5.9 comes after 3.5.10."""
+    mixed = healthy(3).reading(1, release="3.5.9").reading(2, release="3.5.10").reading(3, release="3.5.10")
+    refusal = refuse_other_release(host(4, release="3.8.6"), mixed.health(Purpose.CHANGE))
+    assert refusal is not None
+    assert refusal.headline == "zk4 would run 3.8.6, but the members run 3.5.9 and 3.5.10."
+    assert refusal.next == (("", "set zkprov_release of zk4 to 3.5.10; later, zkprov upgrade changes all members"),)
 
 
 @pytest.mark.parametrize("listed", ["3.8.0", None])

@@ -17,7 +17,7 @@ import click
 from zkprov import __version__
 from zkprov.cli.common.interrupted import INTERRUPTED, exit_interrupted, on_signal, raise_on_signal
 from zkprov.cli.common.repeated_options import refuse_repeated
-from zkprov.cli.common.shared_options import HelpContext, prepare
+from zkprov.cli.common.shared_options import HELP_OPTIONS, HelpContext, prepare
 from zkprov.cli.common.sudo_option import sudo_option
 from zkprov.cli.common.suggested import completed, sources_option, target_option
 from zkprov.cli.common.surroundings import KEY, Surroundings
@@ -215,7 +215,7 @@ class LazyGroup(click.Group):
 
 @click.group(
     cls=LazyGroup,
-    context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100},
+    context_settings={"help_option_names": HELP_OPTIONS, "max_content_width": 100},
     help=ABOUT,
     epilog=EXIT_CODES,
 )

@@ -275,7 +275,7 @@ class TestWindows:
     def test_the_reason_for_running_outside_the_window_is_recorded(self, stand: Stand) -> None:
         text = steps(PASS, "{name: fails, probe: {command: ['false']}}", top=WINDOW)
         for why in ("a fire", "another fire"):
-            runner = stand.runner(text, heedless=True)
+            runner = stand.runner(text, ignores_windows=True)
             begun = stand.begin(runner, reason=why, retry=why != "a fire")
             assert begun is not None and runner.run(begun).outside == why
         assert stand.records.all()[0].outside == "another fire"

@@ -203,7 +203,7 @@ class TestWindows:
         assert (ended.state, ended.exit_code) == (State.FAILED, 4) and "there is no further window" in ended.why
 
     def test_outside_window_ignores_the_windows(self, scene: Scene) -> None:
-        assert scene.run(steps("{name: a, wait: {for: 20m}}", top=WINDOW), heedless=True).state is State.DONE
+        assert scene.run(steps("{name: a, wait: {for: 20m}}", top=WINDOW), ignores_windows=True).state is State.DONE
 
 
 class TestApprovals:

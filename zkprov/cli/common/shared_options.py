@@ -9,6 +9,7 @@ import click
 
 from zkprov.cli.common.verbose_option import add_verbose_option
 
+HELP_OPTIONS = ["-h", "--help"]
 _prepared: WeakSet[click.Command] = WeakSet()
 
 
@@ -43,4 +44,6 @@ def with_subcommands(command: click.Command, path: tuple[str, ...]) -> Iterator[
 def _prepare_one(command: click.Command) -> None:
     """The place for everything that each command gets."""
     command.context_class = HelpContext
+    # Click keeps the help option of a command's first context, and one without a parent would lack `-h`.
+    command.get_help_option(click.Context(command, help_option_names=HELP_OPTIONS))
     add_verbose_option(command)

@@ -196,7 +196,7 @@ def test_a_unit_that_starts_something_else_is_not_switched(
     lay("3.8.6", current=True)
     unit(words.format(install=host.install_dir))
     acts: tuple[Callable[[], object], ...] = (
-        remote.releases,
+        remote.releases.installed,
         remote.releases.current,
         lambda: remote.releases.install("3.8.6", FenceHolder("")),
         lambda: remote.releases.switch("3.8.6", FenceHolder("")),

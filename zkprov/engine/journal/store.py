@@ -35,7 +35,8 @@ CREATE TABLE IF NOT EXISTS event (run TEXT NOT NULL, seq INTEGER PRIMARY KEY AUT
 CREATE INDEX IF NOT EXISTS event_of_run ON event (run, seq);
 """
 # added in a later release; older releases ignore this table
-LATER = "CREATE TABLE IF NOT EXISTS document (kind TEXT NOT NULL, key TEXT NOT NULL, document BLOB NOT NULL, PRIMARY KEY (kind, key))"
+LATER = """
+CREATE TABLE IF NOT EXISTS document (kind TEXT NOT NULL, key TEXT NOT NULL, document BLOB NOT NULL, PRIMARY KEY (kind, key))"""
 LOCKED_S = 10.0
 """How long to wait for other zkprov processes that write to the journal. On a busy machine each write takes a second or more."""
 MEASURED_RUNS = 20

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import msgspec
 import pytest
 
 from tests.simulation.explore import truth
 from tests.simulation.scene import Scene
 from tests.simulation.step_views import events, records_and_acts, results_of_steps, steps_in_records
 from tests.simulation.world.oracle import live_config
+from zkprov.model.cluster.server import Role
 from zkprov.model.host import disk_mark
 
 THREE = ("healthy 3", "spare zk4")
@@ -128,6 +130,13 @@ def test_an_undone_run_suggests_the_joiners_that_are_left(role: str) -> None:
     scene = Scene("healthy 3", "spare zk4, zk5, zk6", "break start zk5", f"add zk4 zk5 zk6{role}")
     assert scene.last.result.next[-1] == f"zkprov add-node zk5 zk6{role}"
     assert "as before" not in scene.last.result.stands
+
+
+def test_an_undone_run_suggests_the_role_that_overrides_the_inventory() -> None:
+    scene = Scene(*THREE, "break start zk4")
+    scene["zk4"].host = msgspec.structs.replace(scene["zk4"].host, role=Role.OBSERVER)
+    scene.play("add zk4 --role participant")
+    assert scene.last.result.next[-1] == "zkprov add-node zk4 --role participant"
 
 
 def test_abort_waits_until_a_new_voter_serves_and_records_it() -> None:

@@ -10,6 +10,7 @@ from zkprov.engine.handler import Handler, StepHandler, Summary, UndoCause
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.model.cluster.members import Members
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Suggestions
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
@@ -47,8 +48,8 @@ class ComposedHandler(Handler):
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return self.part_for(run.plan, step).state_after_failure(run, step)
 
-    def left_to_do(self, plan: Plan, live: Members) -> Suggestions:
-        return tuple(command for part in self.parts for command in part.left_to_do(plan, live))
+    def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
+        return tuple(command for part in self.parts for command in part.left_to_do(plan, live, inventory))
 
     def commands_without_dead(self, run: ActiveRun, step: Step) -> Suggestions:
         return self.part_for(run.plan, step).commands_without_dead(run, step)

@@ -412,7 +412,7 @@ class Executor(ActiveRun):
         except ZkprovError:
             return _Remainder(UNKNOWN_STATE, commands=())
         as_before = ", as before" if live.same_list(self.plan.base) else ""
-        commands = self.handler.left_to_do(self.plan, live)
+        commands = self.handler.left_to_do(self.plan, live, self.ensemble.inventory)
         return _Remainder(f"members {live}{as_before}", commands)
 
     def _first_step_to_repeat(self, step: Step) -> Step:

@@ -151,7 +151,7 @@ class Handler:
         """What remains of a failed step that was not undone, in words."""
         return run.stands
 
-    def left_to_do(self, plan: Plan, live: Members) -> Suggestions:
+    def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         """The commands for what an undone run has not done."""
         return ()
 

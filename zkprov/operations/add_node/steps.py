@@ -36,6 +36,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
 from zkprov.model.survey.facts import Mode
@@ -299,13 +300,18 @@ class AddHandler(Handler):
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return f"{server_name(run.plan, step.server)} is a voter and remains one"
 
-    def left_to_do(self, plan: Plan, live: Members) -> Suggestions:
+    def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         missing = [joiner for joiner in plan.joiners if joiner.server.id not in live.ids]
         if not missing:
             return ()
         command = "zkprov add-node " + " ".join(joiner.host for joiner in missing)
-        if not any(joiner.server.votes for joiner in missing):
-            command += " --role observer"
+
+        # without `--role`, each host would get its `zkprov_role`
+        role = missing[0].server.role
+        hosts = (inventory.host(joiner.host) for joiner in missing)
+        overrides_inventory = any(host is not None and host.role is not role for host in hosts)
+        if role is Role.OBSERVER or overrides_inventory:
+            command += f" --role {role}"
         return (Suggestion(command),)
 
     def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:

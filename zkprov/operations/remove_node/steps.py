@@ -33,6 +33,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, LedgerEntries, Retired
@@ -383,7 +384,7 @@ class RemoveHandler(Handler):
             return f"{name} is no longer a member"
         return f"{name} is no longer a member; it must still be stopped and its data moved aside (R7)"
 
-    def left_to_do(self, plan: Plan, live: Members) -> Suggestions:
+    def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         names = names_still_to_remove(plan, live)
         if not names:
             return ()

@@ -32,6 +32,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
 from zkprov.model.text.durations import short_duration
@@ -145,7 +146,7 @@ class NewDiskHandler(Handler):
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return run.stands or f"{step.host} {server_state(run, step).text}"
 
-    def left_to_do(self, plan: Plan, live: Members) -> Suggestions:
+    def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         return tuple(Suggestion(f"zkprov replace-node {member.host} --same-host") for member in plan.restarted)
 
     def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:

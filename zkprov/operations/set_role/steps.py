@@ -9,6 +9,7 @@ from zkprov.engine.run.texts import NOTHING_CHANGED, server_name
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.model.cluster.members import Members
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Suggestions
 from zkprov.operations.add_node.steps import AddHandler, promote
 from zkprov.operations.remove_node.steps import RemoveHandler, hand_over
@@ -45,5 +46,5 @@ class RoleHandler(ComposedHandler):
         role = "an observer" if step.server in run.plan.leaving else "a voter"
         return f"{server_name(run.plan, step.server)} is {role} now"
 
-    def left_to_do(self, plan: Plan, live: Members) -> Suggestions:
+    def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         return ()

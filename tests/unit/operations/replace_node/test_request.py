@@ -21,8 +21,8 @@ def test_a_failed_replacement_suggests_the_command_for_what_remains() -> None:
     watching = Options(role=Role.OBSERVER)
     observer = plan_replace(health, inventory(), ReplaceRequest(PROVENANCE, watching, (host(4),), "zk7"))
     assert isinstance(voter, Plan) and isinstance(observer, Plan)
-    assert handler.left_to_do(voter, voter.base) == (Suggestion("zkprov replace-node zk1 zk4"),)
-    assert handler.left_to_do(voter, voter.base.without(1)) == (Suggestion("zkprov add-node zk4"),)
-    assert handler.left_to_do(observer, observer.base.without(7)) == (
+    assert handler.left_to_do(voter, voter.base, inventory()) == (Suggestion("zkprov replace-node zk1 zk4"),)
+    assert handler.left_to_do(voter, voter.base.without(1), inventory()) == (Suggestion("zkprov add-node zk4"),)
+    assert handler.left_to_do(observer, observer.base.without(7), inventory()) == (
         Suggestion("zkprov add-node zk4 --role observer"),
     )

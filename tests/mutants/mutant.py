@@ -22,7 +22,7 @@ CONTEXT = 24
 
 
 class Function(msgspec.Struct, frozen=True):
-    """A function or method of a module. `name`: such as `GateWaiter.health`. `first`, `last`: its lines."""
+    """A function or method of a module. `name`: such as `GateWaiter.survey_and_judge`. `first`, `last`: its lines."""
 
     name: str
     first: int

@@ -43,7 +43,7 @@ def test_a_kept_survey_is_the_first_sample_and_is_used_once():
     gates.wait_until_passed(samples=3)
     assert len(parts.servers.taken) == 3
     gates.keep(gates.take_survey())
-    assert gates.health().topology.survey is not gates.health().topology.survey
+    assert gates.survey_and_judge().topology.survey is not gates.survey_and_judge().topology.survey
 
 
 def test_a_survey_that_was_kept_too_long_is_not_judged():
@@ -59,12 +59,12 @@ def test_a_survey_is_compared_with_the_one_before_but_never_with_itself():
     parts = Parts()
     parts.servers.script = [under_load(), replace(under_load(), began=under_load().began + 60)]
     gates = gates_of(parts)
-    gates.keep(gates.health().topology.survey)
-    assert gates.health().gate("synced").verdict is Verdict.PASS
-    second = gates.health()
+    gates.keep(gates.survey_and_judge().topology.survey)
+    assert gates.survey_and_judge().gate("synced").verdict is Verdict.PASS
+    second = gates.survey_and_judge()
     assert second.gate("synced").verdict is Verdict.FAIL, "zk1 still lacks what the leader had before"
     gates.keep(second.topology.survey)
-    assert gates.health().gate("synced").verdict is Verdict.FAIL
+    assert gates.survey_and_judge().gate("synced").verdict is Verdict.FAIL
 
 
 def test_a_watcher_that_judges_a_survey_again_does_not_compare_it_with_itself():
@@ -104,7 +104,7 @@ def test_each_sample_reports_the_leader():
 
 def test_with_two_leaders_the_event_names_no_leader():
     parts = Parts(Scene("healthy 3", "spare zk4, zk5, zk6, zk7", "outage zk4, zk5, zk6, zk7"))
-    assert leader_fields(gates_of(parts).health())["leader"] is None
+    assert leader_fields(gates_of(parts).survey_and_judge())["leader"] is None
 
 
 def test_the_summary_of_a_gate_is_reported_once():

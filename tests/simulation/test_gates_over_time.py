@@ -20,7 +20,7 @@ def test_the_age_of_a_kept_survey_counts_from_its_beginning() -> None:
     gates = gates_of(parts)
     gates.keep(replace(healthy(3).survey, took=1.5))
     parts.world.advance(KEPT_SURVEY_MAX_AGE_S)
-    gates.health()
+    gates.survey_and_judge()
     assert (gates.age_s, gates.fresh) == (QUICK_S, True)
     parts.world.advance(0.01)
     assert not gates.fresh
@@ -29,12 +29,12 @@ def test_the_age_of_a_kept_survey_counts_from_its_beginning() -> None:
 def test_the_last_survey_is_kept_only_from_its_own_end_on() -> None:
     parts = Parts()
     gates = gates_of(parts)
-    first = gates.health().topology.survey
+    first = gates.survey_and_judge().topology.survey
     gates.keep_last()
-    assert gates.health().topology.survey is first
+    assert gates.survey_and_judge().topology.survey is first
     parts.world.advance(KEPT_SURVEY_MAX_AGE_S + 0.01)
     gates.keep_last()
-    assert gates.health().topology.survey is not first
+    assert gates.survey_and_judge().topology.survey is not first
 
 
 def test_two_claims_to_lead_are_unsafe_once_they_have_lasted_without_a_break() -> None:
@@ -46,14 +46,14 @@ def test_two_claims_to_lead_are_unsafe_once_they_have_lasted_without_a_break() -
     def verdict_after(seconds: float, survey) -> Verdict:
         parts.world.advance(seconds)
         parts.servers.script = [replace(survey, began=survey.began + parts.elapsed_s)]
-        return gates.health().gate("one leader").verdict
+        return gates.survey_and_judge().gate("one leader").verdict
 
     assert verdict_after(0, doubt) is Verdict.UNKNOWN
     assert verdict_after(11, healthy(3).survey) is Verdict.PASS
     assert [verdict_after(seconds, doubt) for seconds in (20, 6, 5.5, 1)] == [*[Verdict.UNKNOWN] * 3, Verdict.FAIL]
 
 
-@pytest.mark.parametrize("look", ["health", "survey_again"])
+@pytest.mark.parametrize("look", ["survey_and_judge", "survey_again"])
 def test_each_survey_is_judged_for_a_change_and_for_this_run(look: str) -> None:
     parts = Parts()
     gates = gates_of(parts)
@@ -70,7 +70,7 @@ def test_each_survey_is_judged_for_a_change_and_for_this_run(look: str) -> None:
 def test_a_second_survey_does_not_wait_for_a_silent_server() -> None:
     parts = Parts(Scene("healthy 3", "power off zk1"))
     gates = gates_of(parts)
-    gates.health()
+    gates.survey_and_judge()
     parts.world.advance(10)
     assert [facts.name for facts in gates.survey_again().topology.survey.servers] == ["zk2", "zk3"]
     assert gates.age_s < 0.5

@@ -219,7 +219,7 @@ def test_after_the_journal_has_failed_a_stopped_server_is_started(kind, acts):
     parts = Parts(Scene(*RESTARTING, "at after replace-files zk1: kill", "wait 10s"))
     run = parts.take_over()
     run.plan = replace(run.plan, kind=kind)
-    assert HANDLERS[kind].start_stopped(run, run.plan.steps[0]).endswith("serves again")
+    assert HANDLERS[kind].restart_stopped_server(run, run.plan.steps[0]).endswith("serves again")
     assert parts.acts_on("zk1") == ["fence", *acts]
 
 
@@ -228,7 +228,7 @@ def test_after_the_journal_has_failed_no_server_is_stopped(kind):
     parts = Parts(Scene(*RESTARTING, "at after start zk1: partition zk1; kill", "wait 10s"))
     run = parts.take_over()
     run.plan = replace(run.plan, kind=kind)
-    assert not HANDLERS[kind].start_stopped(run, run.plan.steps[0])
+    assert not HANDLERS[kind].restart_stopped_server(run, run.plan.steps[0])
     assert parts.acts_on("zk1") == []
 
 

@@ -158,8 +158,8 @@ def test_abort_ends_only_the_run_that_is_meant(kind, standing, only, ledger_only
     parts = Parts()
     aborts = NotedAborts()
     leave_in_journal(parts, kind)
-    assert HANDLERS[kind].own_run is not None
-    parts.runner.handlers = {**HANDLERS, kind: Handler({}, own_run=lambda *_: aborts)}
+    assert HANDLERS[kind].create_quorumless_run is not None
+    parts.runner.handlers = {**HANDLERS, kind: Handler({}, create_quorumless_run=lambda *_: aborts)}
     if standing:
         ensure_ledger(parts.ensemble, parts.ledger, plan())
         parts.ledger.claim(RunDocument(standing, State.STOPPED, 1, 0, "her", plan(standing, ENSEMBLE)))
@@ -184,7 +184,7 @@ def test_a_signal_to_a_refused_process_does_not_end_the_running_run():
         scene.world.advance(5)
         with pytest.raises(BusyError, match="is in progress on this machine"):
             other.runner.resume()
-        other.runner.give_up()
+        other.runner.record_forced_exit()
         assert other.journal.runs()[0].ended is None
 
     at = {"after stop zk1": resume_and_give_up}

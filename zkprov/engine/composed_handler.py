@@ -42,8 +42,8 @@ class ComposedHandler(Handler):
     def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         return self.part_for(run.plan, step).undo(run, step, cause)
 
-    def start_stopped(self, run: ActiveRun, step: Step) -> str:
-        return self.part_for(run.plan, step).start_stopped(run, step)
+    def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
+        return self.part_for(run.plan, step).restart_stopped_server(run, step)
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return self.part_for(run.plan, step).state_after_failure(run, step)
@@ -51,11 +51,11 @@ class ComposedHandler(Handler):
     def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         return tuple(command for part in self.parts for command in part.left_to_do(plan, live, inventory))
 
-    def commands_without_dead(self, run: ActiveRun, step: Step) -> Suggestions:
-        return self.part_for(run.plan, step).commands_without_dead(run, step)
+    def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
+        return self.part_for(run.plan, step).commands_skipping_failed_member(run, step)
 
-    def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
-        return self.part_for(run.plan, step).give_up(run, step, undone)
+    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+        return self.part_for(run.plan, step).record_abort(run, step, undone)
 
     def aborted(self, run: ActiveRun, abort: Abort) -> Result:
         return self.part_for(run.plan, abort.step).aborted(run, abort)

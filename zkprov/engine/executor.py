@@ -259,7 +259,7 @@ class Executor(ActiveRun):
         try:
             self.events.emit(RunAborting(head=head, by=self.who))
             undone = self.undo(step, UndoCause.ABORT)
-            live = self.handler.give_up(self, step, undone)
+            live = self.handler.record_abort(self, step, undone)
             unreached = self.unfence(is_aborted=True)
             self.end(State.ABORTED, head)
         except (ZkprovError, GateFailed) as error:
@@ -280,7 +280,7 @@ class Executor(ActiveRun):
         step = self.current_step
         if isinstance(error, NotRecorded):  # before `InterruptedRun`, which is its base class
             # the run cannot continue without its journal, but it must not leave a server stopped
-            restart_text = self.handler.start_stopped(self, step) if step is not None else ""
+            restart_text = self.handler.restart_stopped_server(self, step) if step is not None else ""
             return self.record_stop(step, error, undone=restart_text)
         if isinstance(error, InterruptedRun):
             return self.record_stop(step, error)
@@ -363,10 +363,10 @@ class Executor(ActiveRun):
 
     def _suggestions_halfway(self, failure: _Failure, undo: _UndoResult) -> Suggestions:
         """What to fix, then `resume`, then the alternatives to `resume`."""
-        alternatives = self.handler.commands_without_dead(self, failure.step)
+        alternatives = self.handler.commands_skipping_failed_member(self, failure.step)
         if REPAIR_ZOO_CFG in failure.advice:
             # `adopt` cannot repair zoo.cfg while this run is unfinished
-            return each_once(*self.handler.before_repair(self), RESUME, ABORT, REPAIR_ZOO_CFG)
+            return each_once(*self.handler.advice_before_repair(self), RESUME, ABORT, REPAIR_ZOO_CFG)
         if undo.is_undone and not alternatives:
             return each_once(*failure.advice, RESUME, ABORT)
         return each_once(*failure.advice, RESUME, *alternatives)
@@ -376,7 +376,7 @@ class Executor(ActiveRun):
         self._try_record_stop(self._first_step_to_repeat(failure.step).number)
 
         problem = "the end of the run could not be recorded" if undo.is_undone else "the step could not be undone"
-        state = self.stands or UNKNOWN_STATE
+        state = self.server_state or UNKNOWN_STATE
         result = Result(
             run=self.plan.id,
             state=State.STOPPED,
@@ -438,7 +438,7 @@ class Executor(ActiveRun):
             exit_code=interruption.exit_code,
             headline=f"Stopped {where}: {interruption}.",
             undone=undone,
-            stands="" if undone else self.stands,
+            stands="" if undone else self.server_state,
             next=suggestion_lines(_suggestions_after(interruption)),
         )
 

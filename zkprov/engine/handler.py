@@ -91,19 +91,19 @@ class Handler:
         steps: Mapping[StepKind, StepHandler],
         traits: Traits = DEFAULT_TRAITS,
         *,
-        own_run: Callable[..., QuorumlessLifeCycle] | None = None,
-        unfinished: Suggestion | None = None,
+        create_quorumless_run: Callable[..., QuorumlessLifeCycle] | None = None,
+        continue_command: Suggestion | None = None,
     ) -> None:
         """Keeps the arguments as attributes.
 
         `steps`: all steps that such a plan may have
-        `own_run`: makes a `QuorumlessRun` from a plan and the runner, if the plan begins without a quorum
-        `unfinished`: the command that continues a run without a plan, if that still has a fence on a host
+        `create_quorumless_run`: makes a `QuorumlessRun` from a plan and the runner, if the plan begins without a quorum
+        `continue_command`: the command that continues a run without a plan, if that still has a fence on a host
         """
         self.steps = steps
         self.traits = traits
-        self.own_run = own_run
-        self.unfinished = unfinished
+        self.create_quorumless_run = create_quorumless_run
+        self.continue_command = continue_command
 
     @property
     def bounds(self) -> Bounds:
@@ -143,29 +143,29 @@ class Handler:
         """
         return self.of(step).undo(run, step, cause)
 
-    def start_stopped(self, run: ActiveRun, step: Step) -> str:
+    def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
         """After the journal has failed, starts the server that `step` has stopped. Returns what was done, in words. Never raises."""
         return ""
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         """What remains of a failed step that was not undone, in words."""
-        return run.stands
+        return run.server_state
 
     def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         """The commands for what an undone run has not done."""
         return ()
 
-    def commands_without_dead(self, run: ActiveRun, step: Step) -> Suggestions:
+    def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
         """Commands that leave out a failed member, because `resume` would wait for it forever."""
         return ()
 
-    def before_repair(self, run: ActiveRun) -> Suggestions:
+    def advice_before_repair(self, run: ActiveRun) -> Suggestions:
         """The first advice if a gate finds an overwritten zoo.cfg. `adopt` cannot repair that while the run is unfinished."""
         return (ABORT,)
 
     # When the operator aborts the run
 
-    def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
         """Records what an aborted run leaves, and returns the configuration. `undone`: the result of `undo`."""
         if undone is None:
             # a promoted voter that was not recorded yet becomes a newcomer now (R2)

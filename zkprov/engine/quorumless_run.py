@@ -26,7 +26,7 @@ from zkprov.plan.run_state import OPEN_STATES, State
 
 
 class QuorumlessRun(PlanRun):
-    """Applies, resumes and aborts such a run. A capability implements `admit`, `carry_out`, `act` and `give_up`."""
+    """Applies, resumes and aborts such a run. A capability implements `check_may_begin`, `carry_out`, `act` and `record_abort`."""
 
     def __init__(self, plan: Plan, runner: Runner) -> None:
         super().__init__(plan, runner)
@@ -40,7 +40,7 @@ class QuorumlessRun(PlanRun):
         if earlier is not None and earlier.state in OPEN_STATES:
             raise self.unfinished_error(earlier)
 
-        if nothing_to_do := self.admit():
+        if nothing_to_do := self.check_may_begin():
             return nothing_to_do
         self.attempt = 0 if earlier is None else earlier.attempt + 1
         return self._run_from(1)
@@ -51,7 +51,7 @@ class QuorumlessRun(PlanRun):
             raise self.unfinished_error(record)
         self.runner.take_process_lock(record.id, record.attempt)
         check_same_sources(self.ensemble, self.plan, "or end the run: zkprov abort")
-        self.admit_again()
+        self.check_may_resume()
         self.attempt = record.attempt + 1
         return self._run_from(record.head)
 
@@ -60,7 +60,7 @@ class QuorumlessRun(PlanRun):
         self.runner.take_process_lock(record.id, record.attempt)
         self.attempt = record.attempt + 1
         self.runner.begin(self.plan, record.head, self.attempt)
-        return self.give_up(record)
+        return self.record_abort(record)
 
     def _run_from(self, first: int) -> Result:
         self.runner.begin(self.plan, first, self.attempt)
@@ -69,11 +69,11 @@ class QuorumlessRun(PlanRun):
 
     # What a capability implements
 
-    def admit(self) -> Result | None:
+    def check_may_begin(self) -> Result | None:
         """Raises `ZkprovError` if the run must not begin. Returns a result if there is nothing to do, otherwise None."""
         raise NotImplementedError
 
-    def admit_again(self) -> None:
+    def check_may_resume(self) -> None:
         """Raises `ZkprovError` if the run must not be resumed."""
         self.runner.check_free(self.plan)
 
@@ -81,7 +81,7 @@ class QuorumlessRun(PlanRun):
         """Runs the steps from number `first` on, and records how the run ends."""
         raise NotImplementedError
 
-    def give_up(self, record: Run) -> Result:
+    def record_abort(self, record: Run) -> Result:
         """Releases the hosts of an aborted run, and records its end."""
         raise NotImplementedError
 

@@ -103,7 +103,7 @@ class Runner:
         self.display_readers = list(readers)
         self.lock_timeout_s = 0.0
         """How long to wait for another run's lock. With 0, only as long as the lock of a dead run can remain."""
-        self.until: float | None = None
+        self.finish_by: float | None = None
         """When the run must pause, in seconds since 1970."""
         self.limits = NewLimits()
         """The time limits for an unfinished run that is resumed or aborted."""
@@ -136,7 +136,7 @@ class Runner:
         if record is not None and record.state is State.RUNNING and record.attempt == killed.number:
             self.journal.finish(record.id, State.STOPPED, self.clock.now())
 
-    def give_up(self) -> None:
+    def record_forced_exit(self) -> None:
         """Records that the run stopped, when a second signal ends this process at once. Never raises."""
         with contextlib.suppress(Exception):
             if self._current_run_id:
@@ -147,8 +147,8 @@ class Runner:
     def apply(self, plan: Plan) -> Result:
         """Runs a plan, or reports that it has already been applied. Raises `ZkprovError` only if nothing was changed."""
         handler = handler_of(plan, self.handlers)
-        if handler.own_run is not None:
-            return handler.own_run(plan, self).apply()
+        if handler.create_quorumless_run is not None:
+            return handler.create_quorumless_run(plan, self).apply()
 
         survey = self._survey_for(plan)
         check_same_sources(self.ensemble, plan)
@@ -385,7 +385,7 @@ class Runner:
         return find_own_run(self.journal, self.ensemble.inventory.ensemble, self.handlers)
 
     def _create_quorumless_run(self, record: Run) -> QuorumlessLifeCycle:
-        create_run = self.handlers[record.kind].own_run
+        create_run = self.handlers[record.kind].create_quorumless_run
         assert create_run is not None  # noqa: S101 - the record is that of a quorumless run
         return create_run(self.limits.applied_to(record.plan), self)
 
@@ -440,7 +440,7 @@ class Runner:
 
     def _check_time(self, plan: Plan, head: int) -> None:
         """Raises `BusyError` if step `head` would not end in time. Then nothing is begun."""
-        if shortage := find_time_shortage(plan, head, self.until, self.clock, self.journal):
+        if shortage := find_time_shortage(plan, head, self.finish_by, self.clock, self.journal):
             remedy = "start earlier, or give a later --until"
             problem = f"not started, because it must pause by {shortage.finish_by}: {shortage.reason}"
             raise BusyError(problem, remedy=remedy)
@@ -456,7 +456,7 @@ class Runner:
         """Records in the ledger that the run is in progress. Returns the executor of this attempt."""
         access.ledger.claim(self._document(plan, State.RUNNING, head, attempt))
         run = Executor(plan, self, handler_of(plan, self.handlers), access, attempt)
-        run.finish_by = self.until
+        run.finish_by = self.finish_by
         return run
 
     def _document(self, plan: Plan, state: State, head: int, attempt: int) -> RunDocument:

@@ -31,4 +31,4 @@ def check_clients(ensemble: Ensemble, plan: Plan) -> Plan:
 
 def _begins_without_quorum(plan: Plan) -> bool:
     """Such a plan has no clients to compare."""
-    return HANDLERS[plan.kind].own_run is not None
+    return HANDLERS[plan.kind].create_quorumless_run is not None

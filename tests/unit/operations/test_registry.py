@@ -17,11 +17,11 @@ def test_steps_without_a_quorum_need_a_run_of_their_own(kind: str) -> None:
         PlanKind.REPAIR,
         PlanKind.START,
     )
-    assert without_quorum is (HANDLERS[kind].own_run is not None)
+    assert without_quorum is (HANDLERS[kind].create_quorumless_run is not None)
 
 
 def test_a_bootstrap_says_how_it_is_finished() -> None:
-    assert str(HANDLERS["bootstrap"].unfinished) == "zkprov bootstrap  continues it"
+    assert str(HANDLERS["bootstrap"].continue_command) == "zkprov bootstrap  continues it"
 
 
 def test_reports_know_the_kinds_whose_traits_roll() -> None:

@@ -139,7 +139,7 @@ def _matching_runs(journal: Journal, args: HistoryArguments, limit: int | None) 
     runs: Iterator[Run]
     if args.outcome in OPEN_STATES:
         # the journal has killed runs as running, so their state must be corrected before it is compared
-        open_runs = journal.each(args.ensemble, OPEN_STATES, kinds=kinds, since=args.since, until=args.until)
+        open_runs = journal.iter_runs(args.ensemble, OPEN_STATES, kinds=kinds, since=args.since, until=args.until)
         corrected = map(journal.with_killed_stopped, open_runs)
         runs = islice((run for run in corrected if run.state == args.outcome), limit)
     else:

@@ -78,14 +78,14 @@ def _create_runner(ensemble: Ensemble, journal: Journal, readers: list[EventRead
         readers=readers,
     )
     runner.lock_timeout_s = options.lock_timeout_s
-    runner.until = options.finish_by
+    runner.finish_by = options.finish_by
 
     # Any client can write a run into the ledger. --yes does not confirm such a run: the operator must name it.
     if sys.stdin.isatty() and not options.yes:
         runner.acceptance.confirm = confirm_run
 
     # If the run does not stop in time after a signal, the process is ended by force. These functions are called first.
-    stop_signal.last_acts = [runner.give_up]
+    stop_signal.last_acts = [runner.record_forced_exit]
     if reports := current_reports():
         stop_signal.last_acts.append(reports.cut_off)
     return runner

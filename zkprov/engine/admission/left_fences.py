@@ -24,7 +24,7 @@ def continuation_without_plan(holder: str, handlers: Mapping[str, Handler]) -> S
     command, dash, _ = holder.partition("-")
     if not dash or command not in handlers:
         return ()
-    continuation = handlers[command].unfinished
+    continuation = handlers[command].continue_command
     return (continuation,) if continuation else ()
 
 

@@ -39,7 +39,7 @@ def _last_unfinished(journal: Journal, ensemble: str) -> Run | None:
 
 def begins_without_quorum(kind: str, handlers: Mapping[str, Handler]) -> bool:
     """Whether runs of this kind rely on the journal, so that the ledger may not know them."""
-    return kind in handlers and handlers[kind].own_run is not None
+    return kind in handlers and handlers[kind].create_quorumless_run is not None
 
 
 def find_own_run(journal: Journal, ensemble: str, handlers: Mapping[str, Handler]) -> Run | None:

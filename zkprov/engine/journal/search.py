@@ -32,7 +32,7 @@ def find_runs(  # noqa: PLR0913 - one keyword for each filter of `zkprov history
     refused = outcome == REFUSED
     states = (State(outcome),) if outcome and not refused else tuple(State)
     code = ExitCode.UNSAFE if refused else None
-    return journal.each(ensemble, states, kinds=kinds, since=since, until=until, limit=limit, exit_code=code)
+    return journal.iter_runs(ensemble, states, kinds=kinds, since=since, until=until, limit=limit, exit_code=code)
 
 
 def parse_time(text: str, now: float, *, end: bool = False) -> float:

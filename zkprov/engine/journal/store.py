@@ -230,9 +230,9 @@ class Journal:
     def runs(
         self, ensemble: str | None = None, states: Sequence[State] = tuple(State), *, kinds: Sequence[str] = ()
     ) -> tuple[Run, ...]:
-        return tuple(self.each(ensemble, states, kinds=kinds))
+        return tuple(self.iter_runs(ensemble, states, kinds=kinds))
 
-    def each(  # noqa: PLR0913 - one keyword for each filter of `zkprov history`
+    def iter_runs(  # noqa: PLR0913 - one keyword for each filter of `zkprov history`
         self,
         ensemble: str | None = None,
         states: Sequence[State] = tuple(State),

@@ -255,7 +255,7 @@ class ActiveRun(PlanRun):
         """The number of the first step of this attempt."""
         self.promoted_at: dict[int, float] = {}
         """The servers that this run made voters, and when by the monotonic clock."""
-        self.stands = ""
+        self.server_state = ""
         """The state of the server that is being changed, in words; empty once that server is complete."""
         self.hosts_to_restart: list[str] = []
         """Hosts that got their former files back after another client had started the server with the new ones."""
@@ -267,7 +267,7 @@ class ActiveRun(PlanRun):
 
     def forget_server_state(self) -> None:
         """Notes that no server is being changed any more."""
-        self.stands = ""
+        self.server_state = ""
 
     def checkpoint(self) -> None:
         """Raises `InterruptedRun` after a signal, or while the ensemble is paused."""

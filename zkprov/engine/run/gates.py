@@ -125,7 +125,7 @@ class GateWaiter:
         if self._last_survey is not None:
             self.keep(self._last_survey, ended=self._survey_began_at + self._last_survey.took)
 
-    def health(self, excused: Set[int] = frozenset()) -> Health:
+    def survey_and_judge(self, excused: Set[int] = frozenset()) -> Health:
         """Takes a survey, or the one that was kept, and judges it for a change. Members in `excused` need not answer.
 
         It becomes the last survey: `age_s` is its age, and the next one is compared with it.
@@ -232,7 +232,7 @@ class GateWaiter:
         healthy_checks = 0
 
         while True:
-            health = self.health(excused)
+            health = self.survey_and_judge(excused)
             began_at = self._survey_began_at
 
             if failure := self._first_failure(health, expect, also):

@@ -75,7 +75,7 @@ def _await_stable(run: ActiveRun, step: Step) -> Health:
     limit = time_limit(run)
     backlog = BacklogMeter(run.events, run.clock, limit)
     while True:
-        health = run.gates.health()
+        health = run.gates.survey_and_judge()
         facts = health.topology.member(step.server)
         is_down = facts is None or not facts.up
         has_caught_up = facts is not None and facts.config.value is not None and not awaits_digest(health.gates)

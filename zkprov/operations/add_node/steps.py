@@ -314,12 +314,12 @@ class AddHandler(Handler):
             command += f" --role {role}"
         return (Suggestion(command),)
 
-    def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
         has_become_voter = undone is None and step.kind is StepKind.PROMOTE
         if has_become_voter:
             # Its newcomer period begins with its record in the ledger. Only a server that serves gets such a record.
             _await_new_voter(run, step.host)
-        return super().give_up(run, step, undone)
+        return super().record_abort(run, step, undone)
 
 
 def _await_new_voter(run: ActiveRun, host: str) -> None:

@@ -241,19 +241,19 @@ class AdoptHandler(RollingHandler):
     def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
         return undo_adoption(run, step, cause)
 
-    def before_repair(self, run: ActiveRun) -> Suggestions:
+    def advice_before_repair(self, run: ActiveRun) -> Suggestions:
         # a member that was away when the configuration became dynamic has a static zoo.cfg too, until it rejoins
         topology = topology_of(run.ensemble.survey(clients=False))
         if not_serving(topology):
             return (suggest_bringing_back(topology),)
-        return super().before_repair(run)
+        return super().advice_before_repair(run)
 
     def without_forgeries(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:
         hosts = {member.server.id: member.host for member in plan.restarted}
         return msgspec.structs.replace(plan, lacks=known_settings(plan.lacks, hosts, survey, inventory))
 
-    def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
-        live = super().give_up(run, step, undone)
+    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+        live = super().record_abort(run, step, undone)
         for member in run.plan.restarted:
             with contextlib.suppress(ZkprovError):
                 host = run.ensemble.host(member.host)

@@ -48,7 +48,7 @@ WRITES_PER_CHECKPOINT = 32
 class HealRun(HealSteps):
     """A repair from its beginning to its end. The runner carries out the steps that need a quorum."""
 
-    def admit(self) -> Result | None:
+    def check_may_begin(self) -> Result | None:
         """The run may begin if there is still a split, and the kept side is not paused."""
         plan = self.plan
         self.runner.check_free(self.plan)
@@ -60,15 +60,15 @@ class HealRun(HealSteps):
         self.check_no_signal()
         return None
 
-    def admit_again(self) -> None:
-        super().admit_again()
+    def check_may_resume(self) -> None:
+        super().check_may_resume()
         self._check_not_paused()
 
     def unfinished_error(self, record: Run) -> BusyError:
         remedy = (RESUME, Suggestion("zkprov abort", "ends it instead"))
         return BusyError(f"run {record.id} is unfinished", place="the journal", remedy=remedy)
 
-    def give_up(self, record: Run) -> Result:
+    def record_abort(self, record: Run) -> Result:
         """End the run and release the hosts. A server that the run has stopped stays fenced, with its data aside."""
         number = min(max(record.head, 1), len(self.plan.steps))
         self.current_step = self.plan.step_numbered(number)
@@ -242,7 +242,7 @@ def _write_until_digest(run: ActiveRun) -> None:
             run.checkpoint()
 
     deadline = Deadline(run.gates.patience_s(DIGEST_S), run.clock)
-    while run.gates.health().gate(Gate.DIGESTS).verdict is Verdict.UNKNOWN and deadline.left_s > 0:
+    while run.gates.survey_and_judge().gate(Gate.DIGESTS).verdict is Verdict.UNKNOWN and deadline.left_s > 0:
         run.gates.pause(DIGEST_POLL_S)
 
 
@@ -260,4 +260,4 @@ class HealHandler(Handler):
         """Nothing is undone: `resume` continues with the present servers."""
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
-        return run.stands or "the other side is fenced; the members of the kept side are not all back yet"
+        return run.server_state or "the other side is fenced; the members of the kept side are not all back yet"

@@ -390,12 +390,12 @@ class RemoveHandler(Handler):
             return ()
         return (Suggestion("zkprov remove-node " + " ".join(names)),)
 
-    def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
         if undone is not None:
-            return super().give_up(run, step, undone)
+            return super().record_abort(run, step, undone)
         if step.server not in run.ledger.live().ids:
             # its disk can still vote, so the ledger must know it
-            ledger = ledger_in(run.gates.health().topology)
+            ledger = ledger_in(run.gates.survey_and_judge().topology)
             if _own_entry(run, step.server, ledger) is None:
                 run.ledger.retire(_new_entry(run, run.plan.leaver(step.server), last_config=None))
         return run.ledger.live()

@@ -59,9 +59,9 @@ def bring_back(run: ActiveRun, step: Step) -> str:
     if not is_started_by_earlier_attempt:
         _configure_and_start(run, host, step, server, health)
         await_serving(run, host, step)
-    run.stands = f"{step.host} runs on its new disk"
+    run.server_state = f"{step.host} runs on its new disk"
     health = _record_return(run, step, server)
-    run.stands = ""
+    run.server_state = ""
 
     took = short_duration(round(run.clock.monotonic() - began, 1))
     summary = f"serves again after {took}"
@@ -144,7 +144,7 @@ class NewDiskHandler(Handler):
     """For plans that bring a member back on a new disk."""
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
-        return run.stands or f"{step.host} {server_state(run, step).text}"
+        return run.server_state or f"{step.host} {server_state(run, step).text}"
 
     def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         return tuple(Suggestion(f"zkprov replace-node {member.host} --same-host") for member in plan.restarted)

@@ -73,7 +73,7 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
             check_may_stop(run, reboot_steps.await_others(run, step), step)
 
         run.events.emit(Acting(what=f"{step.host}: stop; reconfig joining {voter.line} meanwhile"))
-        run.stands = f"{step.host} was stopped, and may be an observer now"
+        run.server_state = f"{step.host} was stopped, and may be an observer now"
         giving_back = pool.submit(_give_vote_back, run, voter, live.with_server(observer), live.seat(voter.id))
         if not _has_stopped(stopping):
             host.service.stop(STOP_S)
@@ -81,7 +81,7 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
 
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if outcome.answer is reconfig.Answer.APPLIED:
-        run.stands = f"{step.host} was stopped"
+        run.server_state = f"{step.host} was stopped"
     _check_no_signal(run)
 
 
@@ -94,7 +94,7 @@ def _take_vote(run: ActiveRun, step: Step, observer: Server, live: Members, stop
         act += "; then its host stops it"
         state += ", and may be down"
     run.events.emit(Acting(what=act, from_config=live.version_hex))
-    run.stands = state
+    run.server_state = state
 
     outcome = run.reconfigurer.join(observer, live, patience_s=BACK_S)
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
@@ -102,7 +102,7 @@ def _take_vote(run: ActiveRun, step: Step, observer: Server, live: Members, stop
     applied = outcome.answer is reconfig.Answer.APPLIED or _has_stopped(stopping)
     _check_no_signal(run)
     if outcome.answer is reconfig.Answer.REFUSED and not applied:
-        run.stands = ""
+        run.server_state = ""
         raise GateFailed(failed_gate(Gate.RECONFIG, outcome.why, remedy=STATUS))
     return applied
 

@@ -118,14 +118,14 @@ def reboot(run: ActiveRun, host: Host, step: Step, *, others_are_quorum: bool) -
     # an earlier attempt's request may just have been carried out
     if seen.boot == former_boot and host.machine.note_reboot(step.server, run.holder):
         run.events.emit(Acting(what=f"{step.host}: reboot", boot=former_boot))
-        run.stands = f"{step.host} was stopped, and its host was told to reboot"
+        run.server_state = f"{step.host} was stopped, and its host was told to reboot"
         _request_reboot(run, host, former_boot, limit_s)
         seen = _await_boot(run, host, step, lambda now: "it has not rebooted yet" if now.boot == former_boot else "")
 
     if seen.boot != former_boot:
         took_s = round(run.clock.monotonic() - ordered_at, 1)
         run.events.emit(HostRebooted(host=step.host, was=former_boot, boot=seen.boot, took_s=took_s))
-    run.stands = f"{step.host} was stopped, and its host was rebooted"
+    run.server_state = f"{step.host} was stopped, and its host was rebooted"
     await_server(run, host, step)
 
 
@@ -134,7 +134,7 @@ def await_others(run: ActiveRun, step: Step) -> Health:
     run.gates.leaving = run.gates.leaving | {step.server}
     deadline = Deadline(run.gates.patience_s(OTHERS_S), run.clock)
     while True:
-        health = run.gates.health()
+        health = run.gates.survey_and_judge()
         gate = run.gates.first_stop(health.gates)
         if gate is None:
             return health
@@ -151,7 +151,7 @@ def may_have_rebooted(run: ActiveRun, step: Step) -> bool:
         return True
     done = seen.was_rebooted(run.plan.id, step.server)
     if done:
-        run.stands = f"{step.host} serves again, and its host was rebooted"
+        run.server_state = f"{step.host} serves again, and its host was rebooted"
     return done
 
 

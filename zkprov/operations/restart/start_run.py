@@ -48,7 +48,7 @@ from zkprov.plan.step import Step
 class StartRun(QuorumlessRun):
     """A start of members, from its beginning to its end."""
 
-    def admit(self) -> Result | None:
+    def check_may_begin(self) -> Result | None:
         """Returns a result if all servers already serve, and None if the run may begin.
 
         Raises `StaleError` unless the same plan would be made now.
@@ -64,10 +64,10 @@ class StartRun(QuorumlessRun):
             raise StaleError(what, place=f"plan {plan.id}", remedy=self.traits.command(plan))
         return None
 
-    def admit_again(self) -> None:
+    def check_may_resume(self) -> None:
         """Checks nothing, because the hosts may have the fence of another run that waits for these servers (`_fence_host`)."""
 
-    def give_up(self, record: Run) -> Result:
+    def record_abort(self, record: Run) -> Result:
         """End the run. Servers that it has started keep running."""
         return self._end(Result(self.plan.id, State.ABORTED, ExitCode.DONE, f"Aborted run {self.plan.id}."))
 

@@ -149,11 +149,11 @@ class _Restart:
             hand_over_and_stop(run, host, step, health)
         elif changes_host:
             run.events.emit(Acting(what=f"{step.host}: stop"))
-            run.stands = f"{step.host} was stopped"
+            run.server_state = f"{step.host} was stopped"
             host.service.stop(STOP_S)
         else:
             run.events.emit(Acting(what=f"{step.host}: stop and start"))
-            run.stands = f"{step.host} was stopped"
+            run.server_state = f"{step.host} was stopped"
             start_server(run, step, partial(host.service.restart, STOP_S))
             return outage
 
@@ -226,7 +226,7 @@ class _Restart:
             self._host.layout.leave(run.plan.base, run.holder)
         else:
             self._host.releases.switch(step.release, run.holder)
-        run.stands = f"{step.host} may be restarting with {step.release}: see zkprov status"
+        run.server_state = f"{step.host} may be restarting with {step.release}: see zkprov status"
 
     def _write_files(self) -> None:
         run = self._run
@@ -235,7 +235,7 @@ class _Restart:
             names = ", ".join(step.files)
             run.events.emit(Acting(what=f"{step.host}: write {names}"))
             self._files.write(run, self._host, step, self._unit)
-            run.stands = f"{step.host} may be restarting with the new {names}: see zkprov status"
+            run.server_state = f"{step.host} may be restarting with the new {names}: see zkprov status"
         if step.settings:
             run.events.emit(Acting(what=f"{step.host}: write {', '.join(step.settings)} into zoo.cfg"))
             self._host.files.edit_zoo_cfg(dict(line.split("=", 1) for line in step.settings), run.holder)
@@ -262,7 +262,7 @@ class _Restart:
             self._host.layout.confirm(run.holder)
 
         restarted = "rebooted" if step.reboots else "restarted"
-        run.stands = f"{step.host} was {restarted}{_change_text(step)}"
+        run.server_state = f"{step.host} was {restarted}{_change_text(step)}"
         if outage.began_at is None:
             return "was restarted before"
         down_s = round(run.clock.monotonic() - outage.began_at, 1)
@@ -287,7 +287,7 @@ class _Restart:
             self._host.files.put_back(run.holder, running=True)
         elif step.files or step.settings:
             self._host.files.drop_replaced(run.holder)
-        run.stands = ""
+        run.server_state = ""
         return health
 
 
@@ -391,7 +391,7 @@ class RollingHandler(Handler):
     def prepare(self, run: ActiveRun, step: Step) -> Step:
         return reorder_leader_last(run, step) if step.kind is StepKind.RESTART else step
 
-    def start_stopped(self, run: ActiveRun, step: Step) -> str:
+    def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
         if step.kind is not StepKind.RESTART:
             return ""
         try:
@@ -401,15 +401,15 @@ class RollingHandler(Handler):
         except (ZkprovError, GateFailed):
             return ""
 
-    def give_up(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
         restart_step = owning_step(run.plan, step)
         if undone is None and restart_step.kind is StepKind.RESTART:
             # its restart remains, but a former leader must not remain an observer
             return_vote(run, restart_step)
-        return super().give_up(run, step, undone)
+        return super().record_abort(run, step, undone)
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
-        return "; ".join(filter(None, (run.stands, self.progress_text(run, step))))
+        return "; ".join(filter(None, (run.server_state, self.progress_text(run, step))))
 
     def progress_text(self, run: ActiveRun, step: Step) -> str:
         """The members that were restarted, and those that were not."""
@@ -440,7 +440,7 @@ class RollingHandler(Handler):
 class RestartHandler(RollingHandler):
     """For plans that only restart members."""
 
-    def commands_without_dead(self, run: ActiveRun, step: Step) -> Suggestions:
+    def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
         survey = run.ensemble.surveys.last
         members = topology_of(survey).members if survey else ()
         down = {facts.name for facts in members if not facts.serving}

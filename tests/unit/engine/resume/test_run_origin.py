@@ -49,7 +49,7 @@ class GivenLedger:
     def read_run(self) -> RunDocument:
         return self._run
 
-    def is_protected(self, _: object) -> bool:
+    def is_run_trusted(self, _: object) -> bool:
         return self._protected
 
 

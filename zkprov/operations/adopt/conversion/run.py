@@ -37,7 +37,7 @@ from zkprov.plan.step import Step
 class ConversionRun(ConversionSteps):
     """A conversion from its beginning to its end. The runner carries out the last step, which needs the ledger."""
 
-    def admit(self) -> Result | None:
+    def check_may_begin(self) -> Result | None:
         """The run may begin if the standalone server is as it was planned."""
         plan = self.plan
         self.runner.check_free(plan)
@@ -50,7 +50,7 @@ class ConversionRun(ConversionSteps):
         self.check_no_signal()
         return None
 
-    def give_up(self, record: Run) -> Result:
+    def record_abort(self, record: Run) -> Result:
         """End the run. A server that leads stays a member, because a rollback would be a second outage."""
         plan = self.plan
         self.current_step = plan.steps[record.head - 1]

@@ -34,7 +34,7 @@ from zkprov.plan.step import Step, StepKind
 class RepairRun(RepairSteps):
     """A repair from its beginning to its end."""
 
-    def admit(self) -> Result | None:
+    def check_may_begin(self) -> Result | None:
         """The run may begin if the same plan would be made now."""
         plan = self.plan
         self.runner.check_free(plan)
@@ -53,7 +53,7 @@ class RepairRun(RepairSteps):
         self.check_no_signal()
         return None
 
-    def give_up(self, record: Run) -> Result:
+    def record_abort(self, record: Run) -> Result:
         """End the run. What it has written stays, and a restart of all members is completed first."""
         evidence = list[str]()
         if step := self._restart_to_complete(record.head):

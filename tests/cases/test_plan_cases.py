@@ -369,7 +369,7 @@ def printed(made: Plan | Refusal | None) -> str:
         return "\n".join([f"exit {made.exit_code}", str(made), *(f"  {e}" for e in made.evidence), *told])
     if made is None or not made.steps:
         return "nothing to do"
-    rows = [(str(s.number), s.title, str(s.after), s.proof or "-", str(s.spare_after)) for s in made.steps]
+    rows = [(str(s.number), s.title, str(s.after), s.proof_summary or "-", str(s.spare_after)) for s in made.steps]
     widths = [max(len(r[i]) for r in rows) for i in range(4)]
     table = ["  ".join([*(f"{c:<{w}}" for c, w in zip(r[:4], widths, strict=True)), r[4]]) for r in rows]
     states = (

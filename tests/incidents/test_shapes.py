@@ -17,7 +17,7 @@ from zkprov.lab.incident import Incident, incident_of
 from zkprov.lab.lab import Lab
 from zkprov.lab.shapes.registry import SHAPES
 from zkprov.lab.shapes.scene import logged
-from zkprov.lab.shapes.shape import Shape
+from zkprov.lab.shapes.shape import Scenario
 from zkprov.lab.writers import acknowledged, read, running_writers
 from zkprov.model.errors import BadInput
 
@@ -34,7 +34,7 @@ def test_each_scenario_matches_its_description(broken: Broken, tmp_path: Path, n
     who_writes(lab, incident, shape)
     if shape.after.lost:
         an_acknowledged_write_is_missing(lab, incident)
-    if shape.after.differ:
+    if shape.after.trees_differ:
         one_leader_and_different_data(lab, incident)
     if shape.after.logged:
         left = [lab.host(i) for side in incident.sides if side.leader is None for i in side.servers]
@@ -43,12 +43,12 @@ def test_each_scenario_matches_its_description(broken: Broken, tmp_path: Path, n
     if not shape.after.commits:
         (side,) = incident.sides
         assert side.leader and opens_no_session(lab.host(side.leader))
-    if shape.after.leaders is not None and not shape.after.differ:
+    if shape.after.leaders is not None and not shape.after.trees_differ:
         # what differs is seen with the next digest (test_ways_out.py)
         assert Zkprov(lab, tmp_path / "runs")("status").code in (3, 4)
 
 
-def who_leads_whom(lab: Lab, incident: Incident, shape: Shape) -> None:
+def who_leads_whom(lab: Lab, incident: Incident, shape: Scenario) -> None:
     if shape.after.leaders is None:
         return
     stated = sorted(side.leader for side in incident.sides if side.leader)
@@ -62,7 +62,7 @@ def who_leads_whom(lab: Lab, incident: Incident, shape: Shape) -> None:
                 assert leader_of(host) == side.leader, (side, host.name)
 
 
-def who_writes(lab: Lab, incident: Incident, shape: Shape) -> None:
+def who_writes(lab: Lab, incident: Incident, shape: Scenario) -> None:
     """Whoever is acknowledged something goes on to be, and each record is one that others can read."""
     assert {line.writer for line in acknowledged(lab.folder)} == {writer.name for writer in incident.writers}
     for writer in incident.writers:

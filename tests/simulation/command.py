@@ -62,7 +62,7 @@ class SimulatedCommand(Surroundings):
         self.process = process
         self.readers: list[Callable[[Event], object]] = []
         self.stop = process.stop
-        self.last_acts: list[Callable[[], None]] = []
+        self.on_forced_exit: list[Callable[[], None]] = []
         self._journal = journal
         self._inventory = inventory
         self._transcript = Transcript()
@@ -99,7 +99,7 @@ class SimulatedCommand(Surroundings):
 
     def _give_up(self) -> None:
         with suppress(Killed):
-            for last_act in self.last_acts:
+            for last_act in self.on_forced_exit:
                 last_act()
             self._outcome.exit_code = INTERRUPTED
         self.process.kill()

@@ -35,7 +35,7 @@ def killed_at(world, point):
 
 def recorded_runs(world, file):
     journal = SimulatedJournal(file, Process(world))
-    return [journal.with_killed_stopped(one) for one in journal.runs()]
+    return [journal.with_actual_state(one) for one in journal.runs()]
 
 
 def test_the_outcome_has_the_values_and_the_text_of_a_change(world):

@@ -21,9 +21,9 @@ def test_the_age_of_a_kept_survey_counts_from_its_beginning() -> None:
     gates.keep(replace(healthy(3).survey, took=1.5))
     parts.world.advance(KEPT_SURVEY_MAX_AGE_S)
     gates.survey_and_judge()
-    assert (gates.age_s, gates.fresh) == (QUICK_S, True)
+    assert (gates.age_s, gates.survey_is_fresh) == (QUICK_S, True)
     parts.world.advance(0.01)
-    assert not gates.fresh
+    assert not gates.survey_is_fresh
 
 
 def test_the_last_survey_is_kept_only_from_its_own_end_on() -> None:

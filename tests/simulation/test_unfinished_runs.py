@@ -114,7 +114,7 @@ def test_a_fence_is_explained_by_the_unfinished_run(fence, said):
     if fence:
         scene["zk4"].fence = fence, 0
     with pytest.raises(BusyError, match=said) as busy:
-        Parts(scene).runner.check_free(plan())
+        Parts(scene).runner.check_hosts_unfenced(plan())
     assert busy.value.remedy == "zkprov resume    continues it\nzkprov abort    ends it instead"
 
 

@@ -8,7 +8,7 @@ from typing import NamedTuple, Protocol
 
 from zkprov.checks.cluster.topology import ServerStanding, topology_of
 from zkprov.engine.admission.left_fences import continuation_without_plan, is_rebuild, last_attempt_of_ended
-from zkprov.engine.admission.write_access import acting_on, check_not_paused, locked
+from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.result import Result
 from zkprov.engine.resume.ledger_run import unfinished_run_error
@@ -52,7 +52,7 @@ def clean_up(runner: _Runner, only: str) -> Result | None:
     if not fences:
         return None
     survey = runner.ensemble.surveys.recent(clients=False)
-    with acting_on(runner, survey) as access, locked(runner, access.ledger, fences[0].run):
+    with open_write_access(runner, survey) as access, locked(runner, access.ledger, fences[0].run):
         check_not_paused(access.ledger)
         last_plan = _trusted_last_plan(runner, access.ledger)
         done = []
@@ -80,7 +80,7 @@ def _trusted_last_plan(runner: _Runner, ledger: Ledger) -> Plan | None:
         return None
     if last_run.state in OPEN_STATES:
         raise unfinished_run_error(last_run)
-    is_protected = ledger.is_protected(runner.ensemble.credentials.identities)
+    is_protected = ledger.is_run_trusted(runner.ensemble.credentials.identities)
     return last_run.plan if is_protected else None
 
 

@@ -155,8 +155,8 @@ class Executor(ActiveRun):
         """Releases the hosts, and records that the run is done."""
         last = len(self.plan.steps)
         try:
-            self.fence(last)  # a run that was taken over must not release the hosts
-            self.unfence()
+            self.record_head(last)  # a run that was taken over must not release the hosts
+            self.release_host_fences()
             self.end(State.DONE, last)
         except ZkprovError as error:
             remedy = suggestions_then(error, RESUME)
@@ -208,7 +208,7 @@ class Executor(ActiveRun):
 
     def act(self, step: Step) -> StepReport:
         self._run_hook("before", step)
-        summary = self.handler.of(step).act(self, step)
+        summary = self.handler.for_step(step).act(self, step)
         self._run_hook("after", step)
         self.dependents.after(step)
         emit_write_pauses(self)
@@ -233,7 +233,7 @@ class Executor(ActiveRun):
 
     def _run_hook(self, when: Literal["before", "after"], step: Step) -> None:
         """Runs the operator's hook `before` or `after` a step."""
-        hooks = self.handler.of(step).hooks
+        hooks = self.handler.for_step(step).hooks
         if not step.host or self.plan.may_be_silent(step.host) or hooks == "none":
             return
         if hooks == "local" and not self.ensemble.inventory_host(step.host).is_local:
@@ -260,7 +260,7 @@ class Executor(ActiveRun):
             self.events.emit(RunAborting(head=head, by=self.who))
             undone = self.undo(step, UndoCause.ABORT)
             live = self.handler.record_abort(self, step, undone)
-            unreached = self.unfence(is_aborted=True)
+            unreached = self.release_host_fences(is_aborted=True)
             self.end(State.ABORTED, head)
         except (ZkprovError, GateFailed) as error:
             remedy = suggestions_then(error, ABORT, Suggestion("zkprov resume", "continues it instead"))
@@ -311,7 +311,7 @@ class Executor(ActiveRun):
             undo = self._undo_failed_step(step)
             is_as_before = undo.is_undone and not has_restarted_others(self.plan, step)
             if is_as_before:
-                self.unfence()
+                self.release_host_fences()
                 self.end(State.UNDONE, step.number)
         except InterruptedRun as interruption:
             result = self.record_stop(self._first_step_to_repeat(step), interruption, undone=undo.text)

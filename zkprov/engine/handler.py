@@ -110,7 +110,7 @@ class Handler:
         """What a plan of this kind may do, if it comes from the ledger."""
         return Bounds(self.steps.keys(), self.traits.permits)
 
-    def of(self, step: Step) -> StepHandler:
+    def for_step(self, step: Step) -> StepHandler:
         """The functions for this step. A kind that is not in `steps` belongs to the plan's `QuorumlessRun`."""
         return self.steps.get(step.kind, StepHandler(only_without_leader))
 
@@ -141,7 +141,7 @@ class Handler:
 
         Raises `NotHealthyError` if this is not possible now, and `InterruptedRun` after a signal or if the run was taken over.
         """
-        return self.of(step).undo(run, step, cause)
+        return self.for_step(step).undo(run, step, cause)
 
     def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
         """After the journal has failed, starts the server that `step` has stopped. Returns what was done, in words. Never raises."""

@@ -75,7 +75,7 @@ class QuorumlessRun(PlanRun):
 
     def check_may_resume(self) -> None:
         """Raises `ZkprovError` if the run must not be resumed."""
-        self.runner.check_free(self.plan)
+        self.runner.check_hosts_unfenced(self.plan)
 
     def carry_out(self, first: int) -> Result:
         """Runs the steps from number `first` on, and records how the run ends."""

@@ -18,7 +18,7 @@ import msgspec
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.admission.fenced_hosts import check_no_other_fence
 from zkprov.engine.admission.open_run import (
-    find_own_run,
+    find_quorumless_run,
     names_another_run,
     not_aborted_error,
 )
@@ -29,7 +29,7 @@ from zkprov.engine.admission.staleness import (
     check_same_sources,
     check_unchanged,
 )
-from zkprov.engine.admission.write_access import WriteAccess, acting_on, check_not_paused, locked
+from zkprov.engine.admission.write_access import WriteAccess, check_not_paused, locked, open_write_access
 from zkprov.engine.executor import Executor, find_time_shortage
 from zkprov.engine.handler import Handler, QuorumlessLifeCycle, handler_of, traits_in
 from zkprov.engine.journal.event_kinds import RunResumed
@@ -156,10 +156,10 @@ class Runner:
         check_options(plan.options, self.ensemble.inventory)
         if not self._waits_for_lock:
             # a run that waits for the lock checks this afterwards, because the other run may have released the hosts by then
-            self.check_free(plan)
+            self.check_hosts_unfenced(plan)
         check_rendering(self.ensemble, plan, survey)
 
-        with acting_on(self, survey) as access:
+        with open_write_access(self, survey) as access:
             self._check_may_reconfigure(plan, access)
             if self.stop.is_set():
                 raise early_signal_error()
@@ -191,7 +191,7 @@ class Runner:
 
     def _apply_with_lock(self, plan: Plan, access: WriteAccess) -> Result:
         if self._waits_for_lock:
-            self.check_free(plan)  # `apply` has left this out
+            self.check_hosts_unfenced(plan)  # `apply` has left this out
         survey = self.ensemble.survey(clients=False)
         surveyed_at = self.clock.monotonic()
 
@@ -236,7 +236,7 @@ class Runner:
             self.journal.finish(plan.id, State.STOPPED if is_undecided else State.ABORTED, self.clock.now())
             raise
 
-    def check_free(self, plan: Plan) -> None:
+    def check_hosts_unfenced(self, plan: Plan) -> None:
         """Raises `BusyError` if another run has a host of the plan. The fence of a run that has ended is removed."""
         check_no_other_fence(self, plan)
 
@@ -263,7 +263,7 @@ class Runner:
 
     def _resume_ledger_run(self, run_id: str) -> Result | None:
         survey = repair_leftovers(self, run_id)
-        with acting_on(self, survey) as access:
+        with open_write_access(self, survey) as access:
             ledger_run = reconcile_with_ledger(self, access.ledger)
             if ledger_run is None:
                 return None
@@ -330,7 +330,7 @@ class Runner:
         if quorumless is not None and not can_read_ledger:
             raise not_aborted_error(quorumless, run_id)
 
-        with acting_on(self, survey) as access:
+        with open_write_access(self, survey) as access:
             ledger_run = reconcile_with_ledger(self, access.ledger)
             if quorumless is not None and (ledger_run is None or ledger_run.run == quorumless.id):
                 raise not_aborted_error(quorumless, run_id)
@@ -382,7 +382,7 @@ class Runner:
 
     def _find_quorumless_record(self) -> Run | None:
         """The journal's record of an unfinished quorumless run."""
-        return find_own_run(self.journal, self.ensemble.inventory.ensemble, self.handlers)
+        return find_quorumless_run(self.journal, self.ensemble.inventory.ensemble, self.handlers)
 
     def _create_quorumless_run(self, record: Run) -> QuorumlessLifeCycle:
         create_run = self.handlers[record.kind].create_quorumless_run
@@ -396,14 +396,14 @@ class Runner:
 
         Raises `BusyError` if the ensemble is paused, or if another run is unfinished.
         """
-        with acting_on(self, self.ensemble.survey()) as access, locked(self, access.ledger, plan.id):
+        with open_write_access(self, self.ensemble.survey()) as access, locked(self, access.ledger, plan.id):
             ledger = access.ledger
             check_not_paused(ledger)
             last_run = ledger.read_run()
             if last_run is not None and last_run.run == plan.id:
                 # another machine may have continued this run, so the ledger may know a later attempt, or a later step
                 attempt = max(attempt, last_run.attempt + 1)
-                if last_run.state in OPEN_STATES and ledger.is_protected(self.ensemble.credentials.identities):
+                if last_run.state in OPEN_STATES and ledger.is_run_trusted(self.ensemble.credentials.identities):
                     ledger_head = min(last_run.head, len(plan.steps))
                     head = max(head, ledger_head)
             elif last_run is not None and last_run.state in OPEN_STATES:
@@ -418,7 +418,10 @@ class Runner:
 
     def end_in_ledger(self, plan: Plan, head: int, attempt: int) -> None:
         """Records in the ledger that a run is aborted, if the ledger has it as unfinished."""
-        with acting_on(self, self.ensemble.survey()) as access, locked(self, access.ledger, plan.id, ignore_pause=True):
+        with (
+            open_write_access(self, self.ensemble.survey()) as access,
+            locked(self, access.ledger, plan.id, ignore_pause=True),
+        ):
             last_run = access.ledger.read_run()
             if last_run is not None and last_run.run == plan.id and last_run.state in OPEN_STATES:
                 access.ledger.claim(self._document(plan, State.ABORTED, head, attempt))

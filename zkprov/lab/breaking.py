@@ -17,7 +17,7 @@ from zkprov.lab.incident import FILE, Incident, incident_of, keep
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import DEFAULT_RELEASE
 from zkprov.lab.shapes.scene import Scene
-from zkprov.lab.shapes.shape import Needs, Shape
+from zkprov.lab.shapes.shape import Needs, Scenario
 from zkprov.lab.spec import LabSpec
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import InventoryHost
@@ -30,7 +30,7 @@ _QUICK_ELECTIONS = {"fastleader.maxNotificationInterval": "2000"}
 
 
 def break_lab(
-    name: str, shape: Shape, *, release: str | None = None, home: Path | None = None, timeout_s: float = 60.0
+    name: str, shape: Scenario, *, release: str | None = None, home: Path | None = None, timeout_s: float = 60.0
 ) -> Incident:
     """Raises `BadInput` if the lab does not fit, and `NotHealthyError` if the incident does not come about."""
     lab = ready_for(name, shape, release=release, home=home)
@@ -50,7 +50,7 @@ def break_lab(
     return incident
 
 
-def ready_for(name: str, shape: Shape, *, release: str | None = None, home: Path | None = None) -> Lab:
+def ready_for(name: str, shape: Scenario, *, release: str | None = None, home: Path | None = None) -> Lab:
     """The lab with that name, up, if it fits the scenario. It is created and started if it does not exist."""
     if release and shape.needs.release not in (None, release):
         raise BadInput(
@@ -84,7 +84,7 @@ def ready_for(name: str, shape: Shape, *, release: str | None = None, home: Path
     return lab
 
 
-def misfits(lab: Lab, shape: Shape) -> Iterator[str]:
+def misfits(lab: Lab, shape: Scenario) -> Iterator[str]:
     """The reasons why the scenario cannot be played in this lab."""
     needs = shape.needs
     if (lab.folder / FILE).exists():
@@ -117,7 +117,7 @@ def _setting_misfits(host: InventoryHost, needs: Needs) -> Iterator[str]:
         yield "it uses TLS or SASL"
 
 
-def _other_name(name: str, shape: Shape) -> str:
+def _other_name(name: str, shape: Scenario) -> str:
     """A name for another lab, with characters that are allowed in names."""
     other = shape.name.replace("-", "_")
     return other if other != name else f"{other}_2"

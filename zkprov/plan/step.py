@@ -188,13 +188,13 @@ class Step(msgspec.Struct, frozen=True):
         return f"{self.kind_label} {self.server}"
 
     @property
-    def undone_on_host(self) -> bool:
+    def undo_touches_host(self) -> bool:
         """Whether undoing it touches its host. A wait may name the host of the next joiner."""
         elsewhere = (StepKind.SETTLE, StepKind.SEASON, StepKind.BACKUP)
         return bool(self.host) and self.kind not in elsewhere and self.kind not in LEAVING
 
     @property
-    def proof(self) -> str:
+    def proof_summary(self) -> str:
         """The result of all its proofs, for a column of a table; empty if it needs none."""
         if not self.proofs:
             return ""

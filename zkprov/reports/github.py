@@ -110,7 +110,7 @@ def _steps(account: CiAccount, cases: Sequence[Case]) -> str:
     for case in cases:
         step = steps.get(case.number)
         title = case.name.partition(" ")[2]
-        planned = [str(step.after), step.proof, tolerated(step.spare_after)] if step else ["", "", ""]
+        planned = [str(step.after), step.proof_summary, tolerated(step.spare_after)] if step else ["", "", ""]
         ended = case.failure.kind if case.failure else case.said
         took = f"{case.took_s:.1f} s" if case.took_s else ""
         rows.append([str(case.number), title, *planned[: len(plan_columns)], ended, took])

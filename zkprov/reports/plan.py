@@ -69,8 +69,8 @@ def _step_columns(plan: Plan) -> dict[str, Callable[[Step], str]]:
         "members after": lambda step: str(step.after),
     }
     # restarts change no membership, so nothing is proved for them
-    if any(step.proof for step in plan.steps):
-        columns["proof"] = lambda step: step.proof
+    if any(step.proof_summary for step in plan.steps):
+        columns["proof"] = lambda step: step.proof_summary
     if has_tolerance(plan):
         columns["tolerates"] = lambda step: tolerated(step.spare_after)
     return columns

@@ -41,7 +41,7 @@ class AddNodeArguments(NamedTuple):
 def _make_plan(args: AddNodeArguments, change: ChangeInput) -> PlanningOutcome:
     # imported late, like all modules that `--help` does not need
     from zkprov.model.cluster.server import Role
-    from zkprov.operations.add_node.request import hosts_to_add, request_add, role_of
+    from zkprov.operations.add_node.request import non_member_hosts, request_add, role_of
 
     if args.hosts and args.all_missing:
         raise click.UsageError("name the hosts to add, or use --all-missing, not both")
@@ -49,7 +49,7 @@ def _make_plan(args: AddNodeArguments, change: ChangeInput) -> PlanningOutcome:
         raise click.UsageError("name the hosts to add, or use --all-missing")
 
     ensemble = change.ensemble
-    hosts = args.hosts or hosts_to_add(ensemble)
+    hosts = args.hosts or non_member_hosts(ensemble)
     if not hosts:
         return _nothing_to_add(change)
 

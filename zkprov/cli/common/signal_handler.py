@@ -34,7 +34,7 @@ class SignalHandler:
         self._gives_up = give_up
         self._again = again
         self._first = first
-        self.last_acts: list[Callable[[], None]] = []
+        self.on_forced_exit: list[Callable[[], None]] = []
         on_signal(self._caught)
 
     def _caught(self, _number: int, _frame: object) -> None:
@@ -47,7 +47,7 @@ class SignalHandler:
                 timer.start()
 
     def _give_up(self) -> None:
-        for last_act in self.last_acts:
+        for last_act in self.on_forced_exit:
             last_act()
         drain_before_exit()
         AREA.interject(f"interrupted\nnext   {self._again}", last=True)

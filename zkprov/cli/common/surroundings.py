@@ -26,10 +26,10 @@ KEY = "surroundings"
 
 
 class StopSignal(Protocol):
-    """Ctrl-C or SIGTERM during a change. `last_acts` are called if the process ends before the change has stopped."""
+    """Ctrl-C or SIGTERM during a change. `on_forced_exit` are called if the process ends before the change has stopped."""
 
     stop: threading.Event
-    last_acts: list[Callable[[], None]]
+    on_forced_exit: list[Callable[[], None]]
 
 
 class Surroundings:

@@ -140,13 +140,13 @@ def _matching_runs(journal: Journal, args: HistoryArguments, limit: int | None) 
     if args.outcome in OPEN_STATES:
         # the journal has killed runs as running, so their state must be corrected before it is compared
         open_runs = journal.iter_runs(args.ensemble, OPEN_STATES, kinds=kinds, since=args.since, until=args.until)
-        corrected = map(journal.with_killed_stopped, open_runs)
+        corrected = map(journal.with_actual_state, open_runs)
         runs = islice((run for run in corrected if run.state == args.outcome), limit)
     else:
         recorded = find_runs(
             journal, args.ensemble, kinds=kinds, since=args.since, until=args.until, outcome=args.outcome, limit=limit
         )
-        runs = map(journal.with_killed_stopped, recorded)
+        runs = map(journal.with_actual_state, recorded)
     return map(journal.with_first_start, runs)
 
 

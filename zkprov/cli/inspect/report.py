@@ -50,7 +50,7 @@ def report(args: ReportArguments) -> None:
     if args.md and prints_json:
         raise BadInput("both print to stdout", place="--md, --output json", remedy="use only one of them")
     with open_journal() as journal:
-        record = journal.with_killed_stopped(journal.find_run(args.run, args.ensemble))
+        record = journal.with_actual_state(journal.find_run(args.run, args.ensemble))
         document = run_report(record, journal.events(record.id), str(journal.path))
 
     if args.html is not None:

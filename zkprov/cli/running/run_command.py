@@ -85,9 +85,9 @@ def _create_runner(ensemble: Ensemble, journal: Journal, readers: list[EventRead
         runner.acceptance.confirm = confirm_run
 
     # If the run does not stop in time after a signal, the process is ended by force. These functions are called first.
-    stop_signal.last_acts = [runner.record_forced_exit]
+    stop_signal.on_forced_exit = [runner.record_forced_exit]
     if reports := current_reports():
-        stop_signal.last_acts.append(reports.cut_off)
+        stop_signal.on_forced_exit.append(reports.cut_off)
     return runner
 
 

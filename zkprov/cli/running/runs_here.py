@@ -74,15 +74,15 @@ def _unfinished_recovery(journal: Journal, survey: Survey) -> UnfinishedRepair |
         recovery.command,
         begun.needed_hosts,
         may_abort=not has_moved_data(begun, survey),
-        running=record is not None and journal.with_killed_stopped(record).state is State.RUNNING,
+        running=record is not None and journal.with_actual_state(record).state is State.RUNNING,
     )
 
 
 def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | None:
-    from zkprov.engine.admission.open_run import find_own_run
+    from zkprov.engine.admission.open_run import find_quorumless_run
     from zkprov.operations.registry import HANDLERS
 
-    record = find_own_run(journal, survey.ensemble, HANDLERS)
+    record = find_quorumless_run(journal, survey.ensemble, HANDLERS)
     if record is None:
         return None
     left = record.plan.steps[record.head - 1 :]
@@ -91,7 +91,7 @@ def _unfinished_own_run(journal: Journal, survey: Survey) -> UnfinishedRepair | 
         "zkprov resume",
         record.plan.hosts,
         needs_leader=record.kind == PlanKind.HEAL and all(step.kind not in SPLIT_STEPS for step in left),
-        running=journal.with_killed_stopped(record).state is State.RUNNING,
+        running=journal.with_actual_state(record).state is State.RUNNING,
     )
 
 

@@ -51,7 +51,7 @@ def with_open_run(ensemble: Ensemble, refusal: Refusal) -> Refusal:
 
 def check_journal(ensemble: Ensemble, *, own_runs: bool = True) -> None:
     """Raises `BusyError` if this machine has an unfinished recovery, restore, or (`own_runs`) run without a quorum."""
-    from zkprov.engine.admission.open_run import find_open_run, find_own_run, open_run_error
+    from zkprov.engine.admission.open_run import find_open_run, find_quorumless_run, open_run_error
     from zkprov.model.repair.recovery import UNFINISHED
     from zkprov.operations.recover.steps import unfinished_recovery
     from zkprov.operations.registry import HANDLERS
@@ -63,7 +63,7 @@ def check_journal(ensemble: Ensemble, *, own_runs: bool = True) -> None:
     # a journal that cannot be used is reported when a run needs it
     with contextlib.suppress(ZkprovError), open_journal() as journal:
         is_recovering = bool(journal.documents(UNFINISHED, name))
-        if own_runs and find_own_run(journal, name, HANDLERS):
+        if own_runs and find_quorumless_run(journal, name, HANDLERS):
             own_run = find_open_run(None, journal, name, HANDLERS)
         recovery = unfinished_recovery(journal, name)
 

@@ -28,7 +28,7 @@ def find_open_run(
     ledger = ledger_of(survey) if survey is not None else None
     record = _last_unfinished(journal, ensemble)
     if record is not None and (ledger is None or begins_without_quorum(record.kind, handlers)):
-        is_running = journal.with_killed_stopped(record).state is State.RUNNING
+        is_running = journal.with_actual_state(record).state is State.RUNNING
         return OpenRun(run=record.id, step=record.head, who=record.who, running=is_running)
     return ledger.open_run if ledger is not None else None
 
@@ -42,7 +42,7 @@ def begins_without_quorum(kind: str, handlers: Mapping[str, Handler]) -> bool:
     return kind in handlers and handlers[kind].create_quorumless_run is not None
 
 
-def find_own_run(journal: Journal, ensemble: str, handlers: Mapping[str, Handler]) -> Run | None:
+def find_quorumless_run(journal: Journal, ensemble: str, handlers: Mapping[str, Handler]) -> Run | None:
     """The last unfinished run of this machine, if it began without a quorum."""
     record = _last_unfinished(journal, ensemble)
     if record is None or not begins_without_quorum(record.kind, handlers):
@@ -86,5 +86,5 @@ def idle_run_on(journal: Journal, holder: str | None, host: str, handlers: Mappi
 
     step = record.plan.steps[record.head - 1]
     is_changing = host in step.hosts or (host == step.host and step.kind not in LEAVE_STARTABLE)
-    is_stopped = journal.with_killed_stopped(record).state is State.STOPPED
+    is_stopped = journal.with_actual_state(record).state is State.STOPPED
     return record if is_stopped and not is_changing else None

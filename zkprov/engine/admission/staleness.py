@@ -143,7 +143,7 @@ def check_same_place(ensemble: Ensemble, document: RunDocument, traits: Traits) 
     _check_hosts_in_inventory(ensemble, plan)
 
     step = plan.steps[document.head - 1]
-    if not step.undone_on_host:
+    if not step.undo_touches_host:
         return
     if traits.rolls and ensemble.inventory.has_digest(plan.inventory_digest):
         # zoo.cfg may have a member's name where the inventory has its address, and an unchanged inventory names the same hosts

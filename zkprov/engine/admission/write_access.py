@@ -52,7 +52,7 @@ class WriteAccess(NamedTuple):
 
 
 @contextlib.contextmanager
-def acting_on(context: RunContext, survey: Survey) -> Iterator[WriteAccess]:
+def open_write_access(context: RunContext, survey: Survey) -> Iterator[WriteAccess]:
     """Opens a session for this block. Raises `NotHealthyError` if no member serves."""
     with acting_session(context.ensemble, survey, context.stop) as client:
         static_config = unchangeable_config(topology_of(survey))

@@ -35,7 +35,7 @@ CREATE TABLE IF NOT EXISTS event (run TEXT NOT NULL, seq INTEGER PRIMARY KEY AUT
 CREATE INDEX IF NOT EXISTS event_of_run ON event (run, seq);
 """
 # added in a later release; older releases ignore this table
-LATER = """
+DOCUMENT_TABLE = """
 CREATE TABLE IF NOT EXISTS document (kind TEXT NOT NULL, key TEXT NOT NULL, document BLOB NOT NULL, PRIMARY KEY (kind, key))"""
 LOCKED_S = 10.0
 """How long to wait for other zkprov processes that write to the journal. On a busy machine each write takes a second or more."""
@@ -113,7 +113,7 @@ class Journal:
         if create:
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         elif not path.exists():
-            self._db = database.in_memory(f"{SCHEMA};{LATER}")
+            self._db = database.in_memory(f"{SCHEMA};{DOCUMENT_TABLE}")
             return
         self._db = database.connect(path, "rwc", timeout=1, check_same_thread=False, factory=_Connection)
         file_format = self._format()
@@ -128,12 +128,12 @@ class Journal:
             raise BadInput(
                 "this file is not a zkprov journal", place=str(path), remedy="name another file with --journal"
             )
-        database.check_structure(self._db, f"{SCHEMA};{LATER}")
+        database.check_structure(self._db, f"{SCHEMA};{DOCUMENT_TABLE}")
         self._db.execute("PRAGMA journal_mode=WAL")
         self._db.execute("PRAGMA synchronous=FULL")
         if file_format == 0:
             self._create_tables()
-        self._db.execute(LATER)
+        self._db.execute(DOCUMENT_TABLE)
         self._check_columns()
         path.chmod(0o600)
         database.share_between_threads(self._db)
@@ -321,7 +321,7 @@ class Journal:
         remedy = "use the zkprov that wrote it"
         return BadInput(f"{what} cannot be read: {error}", place=str(self.path), remedy=remedy)
 
-    def with_killed_stopped(self, run: Run) -> Run:
+    def with_actual_state(self, run: Run) -> Run:
         """The run with its actual state. A killed process leaves RUNNING in the journal; such a run is returned as STOPPED.
 
         A run whose lock is not on this machine stays as it is recorded.

@@ -45,7 +45,7 @@ class Acceptance:
         return self._journal.get_run(document.run) is not None or self._is_protected(ledger)
 
     def _is_protected(self, ledger: Ledger) -> bool:
-        return ledger.is_protected(self._ensemble.credentials.identities)
+        return ledger.is_run_trusted(self._ensemble.credentials.identities)
 
     def blocked_by(self, document: RunDocument, ledger: Ledger) -> BusyError:
         """The error for a run that began without a quorum, and now finds this unfinished run in the ledger.

@@ -44,7 +44,7 @@ def _run_to_continue(runner: _Runner, last_run: RunDocument, ledger: Ledger) -> 
     """The last run of the ledger, unless it has certainly ended."""
     if last_run.state in OPEN_STATES:
         return last_run
-    if last_run.state is State.DONE and not ledger.is_protected(runner.ensemble.credentials.identities):
+    if last_run.state is State.DONE and not ledger.is_run_trusted(runner.ensemble.credentials.identities):
         # Any client could have written "done". If the journal has the run as unfinished, it continues at the journal's step.
         return journal_version_of(last_run, runner.journal.get_run(last_run.run))
     return None

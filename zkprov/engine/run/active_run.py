@@ -98,7 +98,7 @@ class BaseRun:
         """Reports long phases. The journal has no record of a run without a plan."""
         return Meters.outside_run(*self._context.display_readers, clock=self.clock)
 
-    def checkpoint(self) -> None:
+    def raise_if_interrupted(self) -> None:
         """Raises `InterruptedRun` after a signal."""
         self._raise_after_signal()
 
@@ -111,14 +111,14 @@ class BaseRun:
         if self.clock.wait(self.stop, wait_s):
             raise signal_error(self.again)
 
-    def attempts(self, *, timeout_s: float, every_s: float) -> Iterator[None]:
+    def polls(self, *, timeout_s: float, every_s: float) -> Iterator[None]:
         """Yields at once and after each pause, until a poll ends after the timeout. Raises like `pause`."""
         deadline = waiting.Deadline(timeout_s, self.clock)
         return waiting.attempts(deadline, every_s=every_s, pause=self.pause)
 
     def wait_until(self, condition: Callable[[], object], *, timeout_s: float, every_s: float) -> bool:
         """Tests `condition` in each poll, until it is true. Returns False if it never was."""
-        return any(condition() for _ in self.attempts(timeout_s=timeout_s, every_s=every_s))
+        return any(condition() for _ in self.polls(timeout_s=timeout_s, every_s=every_s))
 
 
 class PlanRun(BaseRun):
@@ -178,7 +178,7 @@ class PlanRun(BaseRun):
     def _run_step(self, step: Step) -> None:
         self.move_to(step)
         step = self.prepare(step)
-        self.checkpoint()
+        self.raise_if_interrupted()
 
         began = self.clock.monotonic()
         self.events.emit(StepBegun(step=step.name, title=step.title, host=step.host))
@@ -212,15 +212,15 @@ class PlanRun(BaseRun):
 
     def record_intent(self, step: Step) -> None:
         """Records that `step` begins. The record is on disk when this returns."""
-        self.fence(step.number)
+        self.record_head(step.number)
 
-    def fence(self, head: int) -> None:
+    def record_head(self, head: int) -> None:
         """Records that the run is at step `head`. Raises `InterruptedRun` if another process has taken the run over."""
         self.journal.advance(self.plan.id, head, self.plan)
 
     def confirm_ownership(self, step: Step) -> None:
         """Raises `InterruptedRun` if another process has taken the run over. Checks that by recording the run at `step`."""
-        self.fence(step.number)
+        self.record_head(step.number)
 
     def ensure_alone(self) -> None:
         """Called before a host is changed while no member commits writes. Normally the lock of the ensemble is enough."""
@@ -269,7 +269,7 @@ class ActiveRun(PlanRun):
         """Notes that no server is being changed any more."""
         self.server_state = ""
 
-    def checkpoint(self) -> None:
+    def raise_if_interrupted(self) -> None:
         """Raises `InterruptedRun` after a signal, or while the ensemble is paused."""
         self._raise_after_signal()
         reason = self.ledger.paused()
@@ -279,9 +279,9 @@ class ActiveRun(PlanRun):
     def record_intent(self, step: Step) -> None:
         """Records that `step` begins, in the journal and in the ledger."""
         self.journal.advance(self.plan.id, step.number, self.plan)
-        self.fence(step.number)
+        self.record_head(step.number)
 
-    def fence(self, head: int) -> None:
+    def record_head(self, head: int) -> None:
         """Records that the run is at step `head`. Raises `InterruptedRun` if the run was taken over.
 
         This is a quorum write. After it, the outcome of every earlier request of this session is final.
@@ -290,7 +290,7 @@ class ActiveRun(PlanRun):
 
     def flush_session(self, step: Step) -> None:
         """Returns when the outcome of every earlier request of this session is final. Records the run at `step` for that."""
-        self.fence(step.number)
+        self.record_head(step.number)
 
     def renew_intent(self, step: Step) -> None:
         """Like `record_intent`, after a wait within `step`, during which another process may have taken the run over.
@@ -302,9 +302,9 @@ class ActiveRun(PlanRun):
     def rewind_to(self, step: Step) -> None:
         """Records an earlier step in the journal and in the ledger, so that `resume` begins with it."""
         self.journal.advance(self.plan.id, step.number)
-        self.fence(step.number)
+        self.record_head(step.number)
 
-    def unfence(self, *, is_aborted: bool = False) -> tuple[str, ...]:
+    def release_host_fences(self, *, is_aborted: bool = False) -> tuple[str, ...]:
         """Removes the run's fence from every host. Returns the hosts that could not be reached and still have it.
 
         Only the host of a server that is being removed may keep its fence. If the run `is_aborted`, any host

@@ -148,7 +148,7 @@ class ClientWatch:
                 run.events.emit(SessionsExpiring(systems=systems, left_s=round(left_s, 1)))
             # a large system is read for at most half of the time
             run.pause(max(POLL_S, run.clock.monotonic() - asked_at))
-            run.checkpoint()
+            run.raise_if_interrupted()
 
     def _read_again(self) -> Interval:
         self._interval = self._interval.until(look_at_clients(self._run.ensemble, self.systems))

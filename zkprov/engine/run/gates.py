@@ -17,7 +17,7 @@ from zkprov.engine.run.start_meter import BacklogMeter
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.logged_gates import log_gates
-from zkprov.ensemble.surveys.next_digest import cause_digest
+from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import STATUS
@@ -192,7 +192,7 @@ class GateWaiter:
         return self._clock.monotonic() - self._survey_began_at
 
     @property
-    def fresh(self) -> bool:
+    def survey_is_fresh(self) -> bool:
         """Whether zkprov may act on the last survey without another one."""
         return self.age_s <= QUICK_S
 
@@ -240,7 +240,7 @@ class GateWaiter:
                 self.failure = failure
                 failures.record(failure, health, began_at)
                 failures.check_worth_waiting(failure, health)
-                cause_digest(self._ensemble, health)
+                trigger_new_digest(self._ensemble, health)
                 self.pause(limit.pause_s(POLL_S))
                 continue
 

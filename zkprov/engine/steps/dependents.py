@@ -117,7 +117,7 @@ class DependentChecks:
         run = self._run
         remaining = run.plan.steps[step.number - 1 :] if step is not None else ()
         excused = {later.server for later in remaining if later.kind is StepKind.RETIRE}
-        for _ in run.attempts(timeout_s=run.gates.patience_s(ELSEWHERE_S), every_s=POLL_S):
+        for _ in run.polls(timeout_s=run.gates.patience_s(ELSEWHERE_S), every_s=POLL_S):
             topology = topology_of(run.ensemble.survey())
             gate = clients_on_members(topology, self.clients.accepted, excused)
             if not gate.stops:
@@ -158,7 +158,7 @@ def _interrupted_by(error: BadInput) -> InterruptedRun:
 def _ask_command(run: ActiveRun, dependent: Dependent) -> None:
     """Runs the operator's command on this machine. Raises `InterruptedRun` unless it ends with exit code 0."""
     ended = execute(shlex.split(dependent.command), stop=run.stop, timeout_s=COMMAND_S, show=False, whole=True)
-    run.checkpoint()
+    run.raise_if_interrupted()
     if ended.late:
         why = f"not finished within {COMMAND_S:g} s"
     elif ended.exit_code:

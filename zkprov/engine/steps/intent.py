@@ -33,7 +33,7 @@ def take_fence(run: PlanRun, host: Host, step: Step) -> bool:
     return had_fence
 
 
-def still_fresh_after_intent(run: ActiveRun, step: Step, deadline: float, health: Health) -> bool:
+def record_intent_and_confirm_survey(run: ActiveRun, step: Step, deadline: float, health: Health) -> bool:
     """Records that the step begins. Returns whether it may then still act on the survey in `health`.
 
     These writes take time on a busy machine, over a slow link or during an election. If the survey is too old after them
@@ -41,9 +41,9 @@ def still_fresh_after_intent(run: ActiveRun, step: Step, deadline: float, health
     gates. After `deadline`, raises `GateFailed` instead.
     """
     run.record_intent(step)
-    run.checkpoint()
+    run.raise_if_interrupted()
     recorded_at = run.clock.monotonic()
-    if run.gates.fresh:
+    if run.gates.survey_is_fresh:
         return True
 
     age = _tenths(run.gates.age_s)

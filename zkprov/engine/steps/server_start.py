@@ -29,11 +29,11 @@ if TYPE_CHECKING:
     from zkprov.hosts.host import Host
     from zkprov.system.clock import Clock
 
-GLANCE_S = 0.02
+PROBE_INTERVAL_S = 0.02
 """Time between two checks of a server that starts."""
 CLOSED_PORT_INTERVAL_S = 0.1
 """Time between two checks while its port is closed. Java needs the processor then, and the port opens long before the server serves."""
-START_S = 60.0
+ASSUMED_START_AGE_S = 60.0
 """How long ago a server may have been started, if the time is unknown."""
 PROCESS_CHECK_INTERVAL_S = 2.0
 """Shortest time between two checks of its process."""
@@ -109,7 +109,7 @@ def _await_gate(run: ActiveRun, name: str, watch: StartWatch, ask_gate: Callable
             is_admin_server_awake = True
 
         watch.check(facts, result)
-        shortest_s = CLOSED_PORT_INTERVAL_S if facts.srvr.outcome is FactOutcome.REFUSED else GLANCE_S
+        shortest_s = CLOSED_PORT_INTERVAL_S if facts.srvr.outcome is FactOutcome.REFUSED else PROBE_INTERVAL_S
         run.pause(watch.limit.pause_s(shortest_s))
 
 
@@ -218,7 +218,7 @@ class _StartWatchWithQuorum(StartWatch):
 
     def __init__(self, run: ActiveRun, host: Host, gate: Gate, since: float | None) -> None:
         if since is None:
-            since = run.clock.monotonic() - START_S
+            since = run.clock.monotonic() - ASSUMED_START_AGE_S
         super().__init__(run, host, time_limit(run), since)
         self.own_gate = gate
 

@@ -13,7 +13,7 @@ from zkprov.engine.run.gates import POLL_S
 from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.start_meter import BacklogMeter
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.ensemble.surveys.next_digest import cause_digest
+from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import StaleError
@@ -37,7 +37,7 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, planned: Server) -
         return None
 
     seat = run.plan.base.seat(planned.id)
-    run.fence(step.number)
+    run.record_head(step.number)
     what = f"reconfig joining {planned.line} from config {live.version_hex}"
     run.events.emit(Undoing(what=what, from_config=live.version_hex))
     outcome = run.reconfigurer.join(planned, live, seat=seat)
@@ -45,7 +45,7 @@ def give_vote_back(run: ActiveRun, step: Step, live: Members, planned: Server) -
     if run.stop.is_set():
         raise signal_error(remedy=(ABORT, Suggestion("zkprov resume", "continues it instead")))
 
-    run.fence(step.number)  # after this write, the outcome of the reconfig is final
+    run.record_head(step.number)  # after this write, the outcome of the reconfig is final
     votes_again = run.ledger.live().get(step.server) == planned
     return f"{step.host} votes again" if votes_again else None
 
@@ -84,7 +84,7 @@ def _await_stable(run: ActiveRun, step: Step) -> Health:
             return health
         if has_caught_up and not current_blockers(health):
             return health
-        cause_digest(run.ensemble, health)
+        trigger_new_digest(run.ensemble, health)
         run.pause(limit.pause_s(POLL_S))
 
 

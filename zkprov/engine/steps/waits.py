@@ -50,7 +50,7 @@ def settle(run: ActiveRun, step: Step) -> str:
             left_s = step.wait_s
 
         healthy_checks += 1
-        run.checkpoint()
+        run.raise_if_interrupted()
         run.events.emit(Settling(left_s=round(max(0.0, left_s), 1), of_s=step.wait_s, good=healthy_checks))
         if left_s <= 0:
             break
@@ -89,7 +89,7 @@ def season(run: ActiveRun, step: Step) -> str:
         left_s = min((newcomer.left_s for newcomer in newcomers), default=1.0)
         ids = [str(newcomer.id) for newcomer in newcomers]
         run.events.emit(Seasoning(left_s=round(left_s, 1), of_s=step.wait_s, newcomers=ids))
-        run.checkpoint()
+        run.raise_if_interrupted()
         run.pause(min(max(left_s, SHORTEST_SEASON_PAUSE_S), LONGEST_SEASON_PAUSE_S))
 
 

@@ -187,7 +187,7 @@ class Ledger:
         with self._requests.translating_errors(LEDGER):
             return self._requests.retry(lambda: close_ledger(self._client, self.acl, ours))
 
-    def is_protected(self, ours: Set[Identity]) -> bool:
+    def is_run_trusted(self, ours: Set[Identity]) -> bool:
         """Whether the run in the ledger was written after the ACLs were closed, so that only a client with rights can have written it."""
         if not ours:
             return False

@@ -15,7 +15,7 @@ SESSIONS = DIGEST_EVERY
 WITHIN_S = 5.0
 
 
-def cause_digest(ensemble: Ensemble, health: Health) -> bool:
+def trigger_new_digest(ensemble: Ensemble, health: Health) -> bool:
     """Opens and closes sessions until the leader has logged another digest, if the gate waits for one.
 
     This needs no rights and changes no znode. Returns whether there is a new digest.

@@ -11,7 +11,7 @@ from zkprov.checks.health import Health, check_health
 from zkprov.checks.verdict import Purpose, Verdict, first_stop
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.logged_gates import log_gates
-from zkprov.ensemble.surveys.next_digest import cause_digest
+from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.ensemble.write.write_session import open_ledger
 from zkprov.model.errors import NotAllowed
 from zkprov.model.survey.facts import Survey
@@ -36,7 +36,7 @@ def steady_health(
     health = check_health(survey, Purpose.CHANGE, excused=silent, releases=releases)
 
     deadline = Deadline.at(began + patience_s(survey, REST_S), ensemble.clock)
-    if cause_digest(ensemble, health):
+    if trigger_new_digest(ensemble, health):
         deadline = Deadline(patience_s(survey, REST_S), ensemble.clock)
 
     while _may_pass_later(health) and deadline.left_s > 0:

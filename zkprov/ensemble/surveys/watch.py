@@ -16,7 +16,7 @@ from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.dependents import watch_brokers
 from zkprov.ensemble.surveys.logged_gates import log_gates
-from zkprov.ensemble.surveys.next_digest import cause_digest
+from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.model.survey.facts import Mode, Survey
 from zkprov.model.survey.znode_stats import Compared, Scope
 from zkprov.system.clock import Clock, sleep
@@ -180,7 +180,7 @@ class Watcher:
             may_be_in_sync = health.gate(Gate.SYNCED).verdict is Verdict.FAIL and self._before is None
             if not may_be_in_sync and not awaits_digest(health.gates):
                 break
-            cause_digest(self._ensemble, health)
+            trigger_new_digest(self._ensemble, health)
             sleep(self.clock, AGAIN_S)
             health = self.once()
         return health

@@ -6,48 +6,48 @@ import difflib
 from collections.abc import Mapping
 
 from zkprov.lab.shapes import beside, failing, restored, rolled, wiped
-from zkprov.lab.shapes.shape import Aftermath, Needs, Shape
+from zkprov.lab.shapes.shape import Aftermath, Needs, Scenario
 from zkprov.model.errors import BadInput
 
 _AUTOCREATE = {"db.autocreate": None}
 
 _ALL = (
-    Shape(
+    Scenario(
         name="outage",
         what="Four new servers are started with a static configuration of seven, while three are running.",
         why="They are a quorum of it, ignore the old leader, and elect a second one.",
         make=beside.outage,
         needs=Needs(spares=4, static=None),
     ),
-    Shape(
+    Scenario(
         name="static-3-5",
         what="Three servers become five by editing static files, and the old leader is restarted first.",
         why="Two of three and three of five are both a quorum: two leaders, with the same history until then.",
         make=rolled.static_3_5,
         needs=Needs(spares=2, static=True),
     ),
-    Shape(
+    Scenario(
         name="blind-joiners",
         what="Four new servers, voters in a dynamic configuration of seven, cannot reach the old ones when they start.",
         why="Otherwise they would adopt the newer configuration; so they elect a leader of their own.",
         make=beside.blind_joiners,
         needs=Needs(spares=4, static=None),
     ),
-    Shape(
+    Scenario(
         name="paused-seed",
         what="Two new servers know only one member, which is paused while they start.",
         why="Two of three are a quorum. A long garbage collection at the wrong moment is enough.",
         make=beside.paused_seed,
         needs=Needs(spares=2, static=None),
     ),
-    Shape(
+    Scenario(
         name="pair",
         what="Two new servers have a configuration with only these two.",
         why="They elect a leader. Clients that have one of them in their connect string use another ensemble.",
         make=beside.pair,
         needs=Needs(spares=2, static=None),
     ),
-    Shape(
+    Scenario(
         name="lonely",
         what="One new server has a configuration with only itself, and another one has none (standalone).",
         why="Both accept writes on their own at once, without a warning.",
@@ -55,14 +55,14 @@ _ALL = (
         needs=Needs(spares=2, static=None),
         after=Aftermath(leaders=3),
     ),
-    Shape(
+    Scenario(
         name="promoted-rogue",
         what="A server that leads its own ensemble is made a voter by reconfig.",
         why="reconfig needs only a quorum in sync, so it succeeds; the new voter continues to lead.",
         make=beside.promoted_rogue,
         needs=Needs(spares=1),
     ),
-    Shape(
+    Scenario(
         name="wiped-two",
         what="Two of three servers return with empty disks, while the third is down.",
         why="Without db.autocreate=false, empty servers can vote. All acknowledged writes are missing.",
@@ -70,7 +70,7 @@ _ALL = (
         needs=Needs(settings=_AUTOCREATE),
         after=Aftermath(leaders=1, lost=True),
     ),
-    Shape(
+    Scenario(
         name="wiped-and-stale",
         what="One server is down and misses writes. Then the second loses its data, and the third stops.",
         why="The outdated and the empty server are a quorum: the last acknowledged writes are missing.",
@@ -78,22 +78,22 @@ _ALL = (
         needs=Needs(settings=_AUTOCREATE),
         after=Aftermath(leaders=1, lost=True),
     ),
-    Shape(
+    Scenario(
         name="restored-founders",
         what="Former members are restored from a backup, after all of them were replaced.",
         why="They are a quorum of their old configuration: the same history, and a second leader.",
         make=restored.restored_founders,
         needs=Needs(spares=3),
     ),
-    Shape(
+    Scenario(
         name="merged",
         what="Like static-3-5, but both sides accept writes, and then the rolling restart is completed.",
         why="All servers follow one leader and all checks pass, but their data differs forever.",
         make=rolled.merged,
         needs=Needs(spares=2, static=True),
-        after=Aftermath(leaders=1, differ=True),
+        after=Aftermath(leaders=1, trees_differ=True),
     ),
-    Shape(
+    Scenario(
         name="epoch-loop",
         what="After the outage, the old members are restarted with the configuration of all seven.",
         why="The second leader has a lower epoch, so they try to follow it again and again, without success.",
@@ -101,7 +101,7 @@ _ALL = (
         needs=Needs(spares=4, static=True),
         after=Aftermath(leaders=1, logged=rolled.EPOCH_LOOP),
     ),
-    Shape(
+    Scenario(
         name="captured",
         what="After the outage, the old members are restarted one by one with the configuration of all seven.",
         why="The second leader has a higher epoch, so they follow it, and its data replaces theirs.",
@@ -109,14 +109,14 @@ _ALL = (
         needs=Needs(spares=4, static=True),
         after=Aftermath(leaders=1, lost=True),
     ),
-    Shape(
+    Scenario(
         name="full-disk-leader",
         what="The leader's disk is full, while clients continue to write.",
         why="It steps down with the highest zxid, so it may be elected and fail again and again.",
         make=failing.full_disk_leader,
         after=Aftermath(leaders=None, logged=failing.DISK_FULL),
     ),
-    Shape(
+    Scenario(
         name="unresolvable-name",
         what="A server whose own name did not resolve at its start becomes leader (3.8.3, ZOOKEEPER-4708).",
         why="All servers follow it, but it commits nothing: no writes, no new sessions.",
@@ -124,7 +124,7 @@ _ALL = (
         needs=Needs(static=True, release="3.8.3", settings={"quorumListenOnAllIPs": "true"}, uses_host_names=True),
         after=Aftermath(leaders=1, commits=False),
     ),
-    Shape(
+    Scenario(
         name="pending-promotion",
         what="An observer becomes a voter while one of three voters is frozen for too long.",
         why="Only two servers acknowledge the configuration of four, so nothing can be committed any more.",
@@ -133,10 +133,10 @@ _ALL = (
         after=Aftermath(leaders=1, commits=False),
     ),
 )
-SHAPES: Mapping[str, Shape] = {shape.name: shape for shape in _ALL}
+SHAPES: Mapping[str, Scenario] = {shape.name: shape for shape in _ALL}
 
 
-def shape_of(name: str) -> Shape:
+def shape_of(name: str) -> Scenario:
     """Raises `BadInput` if there is no scenario with that name."""
     if name not in SHAPES:
         near = difflib.get_close_matches(name, SHAPES, n=1)

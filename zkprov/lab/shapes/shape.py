@@ -33,7 +33,7 @@ class Aftermath(msgspec.Struct, frozen=True):
     """How many servers report that they lead or are standalone; None if that changes."""
     lost: bool = False
     """Whether acknowledged creates of the old side are missing on the side that serves."""
-    differ: bool = False
+    trees_differ: bool = False
     """Whether servers with the same leader have different trees."""
     logged: str = ""
     """A regular expression for what a server of a side without a leader logs again and again."""
@@ -41,7 +41,7 @@ class Aftermath(msgspec.Struct, frozen=True):
     """Whether each leader can commit."""
 
 
-class Shape(msgspec.Struct, frozen=True):
+class Scenario(msgspec.Struct, frozen=True):
     """A scenario of `zkprov lab break`."""
 
     name: str

@@ -61,7 +61,7 @@ def request_add(
     return with_preflight(ensemble, plan, health, request.command)
 
 
-def hosts_to_add(ensemble: Ensemble) -> tuple[str, ...]:
+def non_member_hosts(ensemble: Ensemble) -> tuple[str, ...]:
     """The inventory hosts that are not members. Raises `NotHealthyError` if no server reports the configuration."""
     live = topology_of(ensemble.survey()).live
     if live is None:
@@ -149,7 +149,7 @@ def find_host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
         return host
 
     try:
-        similar = get_close_matches(name, hosts_to_add(ensemble), n=1)
+        similar = get_close_matches(name, non_member_hosts(ensemble), n=1)
     except NotHealthyError:
         similar = []  # the members are unknown
     remedy = _how_to_list(inventory, name)

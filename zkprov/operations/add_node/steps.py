@@ -25,10 +25,10 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
+from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, promoted_recently, record_newcomer
 from zkprov.engine.steps.reconfiguration import agreement_text, check_one_quorum, live_of, send_reconfig
-from zkprov.engine.steps.server_start import GLANCE_S, await_follower, start_server
+from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_follower, start_server
 from zkprov.engine.steps.undo import config_line_of
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.hosts.server_files import render_joiner
@@ -75,8 +75,8 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     inherit_settings_from_members(run.ensemble, step.host, health.topology, partial(_render_files, run, step, health))
     host = run.ensemble.host(step.host)  # read after the line above, which changes the host in the inventory
     had_fence = take_fence(run, host, step)
-    run.checkpoint()
-    if not run.gates.fresh:
+    run.raise_if_interrupted()
+    if not run.gates.survey_is_fresh:
         health = run.gates.wait_until_passed()
     if run.is_retry and had_fence and host.data.has_folders():
         _clear_earlier_attempt(run, host, step)
@@ -216,7 +216,7 @@ def _await_config_to_change(run: ActiveRun, step: Step, wanted: Server) -> Membe
         check_one_quorum(health.topology, live, after, wanted)
         if is_promotion:
             _check_promotion(run, health, after, wanted, now_ms)
-        if still_fresh_after_intent(run, step, deadline, health):
+        if record_intent_and_confirm_survey(run, step, deadline, health):
             return live
 
 
@@ -284,7 +284,7 @@ def _await_role(run: ActiveRun, host: str, role: Role) -> None:
             observes = srvr.mode is Mode.OBSERVER
             if observes == should_observe:
                 return
-        run.pause(GLANCE_S)
+        run.pause(PROBE_INTERVAL_S)
 
 
 STEPS = {
@@ -331,6 +331,6 @@ def _await_new_voter(run: ActiveRun, host: str) -> None:
 
     run.events.emit(Undoing(what=f"{host} is a voter: waiting up to {short_duration(limit_s)} until it serves"))
     while deadline.left_s > 0:
-        run.pause(GLANCE_S)
+        run.pause(PROBE_INTERVAL_S)
         if run.ensemble.probes.ask(host).serving:
             return

@@ -69,14 +69,14 @@ def write_settings(run: ActiveRun, step: Step) -> str:
 
     # check all hosts before the first file is written
     for member, host in members:
-        run.checkpoint()
+        run.raise_if_interrupted()
         take_fence(run, host, step)
         host.files.check_replaceable({ZOO_CFG: ""}, run.holder)
         check_uses_zoo_cfg(run, health, host, member.server.id)
 
     changed = []
     for member, host in members:
-        run.checkpoint()
+        run.raise_if_interrupted()
         take_fence(run, host, step)
         lines = settings[member.server.id]
         run.events.emit(Acting(what=f"{member.host}: write {', '.join(lines)} into zoo.cfg"))

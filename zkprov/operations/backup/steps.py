@@ -51,7 +51,7 @@ MOST_DIGESTS = 32
 
 def back_up(run: ActiveRun, step: Step) -> str:
     health = run.gates.wait_until_passed()
-    run.checkpoint()
+    run.raise_if_interrupted()
     run.confirm_ownership(step)
     run.events.emit(Acting(what="back up configs, epochs and data on their hosts"))
     listed = {host.name for host in run.ensemble.inventory.hosts}

@@ -12,7 +12,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import mentions, suggestions_for
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.runner import Runner
-from zkprov.engine.steps.server_start import GLANCE_S, StartWatch
+from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, StartWatch
 from zkprov.ensemble.hosts.server_files import render_first_server
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.hosts.transport import FenceHolder
@@ -63,14 +63,14 @@ class FirstServerRun(BaseRun):
             facts = self.ensemble.probes.ask(name)
             if facts.srvr.value is not None and facts.srvr.value.mode is Mode.LEADER:
                 return
-            self.checkpoint()
+            self.raise_if_interrupted()
             try:
                 watch.check(facts)
             except GateFailed as failure:
                 causes = "".join(f"; {evidence.what}" for evidence in failure.gate.evidence)
                 problem = f"the first server does not lead: {facts.srvr}{causes}"
                 raise NotHealthyError(problem, place=name, remedy=failure.gate.next) from None
-            self.clock.wait(self.stop, limit.pause_s(GLANCE_S))
+            self.clock.wait(self.stop, limit.pause_s(PROBE_INTERVAL_S))
 
     @contextlib.contextmanager
     def first_session(self, name: str, founder: Server) -> Iterator[FirstSession]:

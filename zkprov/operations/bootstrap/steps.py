@@ -22,7 +22,7 @@ from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion, manual_step, parse_suggestion
-from zkprov.operations.add_node.request import hosts_to_add, request_add
+from zkprov.operations.add_node.request import non_member_hosts, request_add
 from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_bootstrap
 from zkprov.plan.plan import Options, Refusal
@@ -86,7 +86,7 @@ class BootstrapRun(FirstServerRun):
     def _install(self, host: Host) -> None:
         name = self.plan.host
         files = self.render_first_files(name, self.plan.founder)
-        self.checkpoint()
+        self.raise_if_interrupted()
         if host.data.has_folders():
             if host.data.has_content():
                 problem = "data appeared there since the hosts were checked"
@@ -98,7 +98,7 @@ class BootstrapRun(FirstServerRun):
         self.say(f"{name}: install, configure ({', '.join(sorted(files))})")
         self.meters.start("installing", name)
         host.new_server.install()
-        self.checkpoint()
+        self.raise_if_interrupted()
         host.new_server.configure(files, self.holder)
 
     def _start(self, host: Host) -> None:
@@ -136,7 +136,7 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
         result = runner.resume()
         if result is not None and result.exit_code:
             return _continued_by_bootstrap(result)
-        missing = hosts_to_add(ensemble)
+        missing = non_member_hosts(ensemble)
         plan = msgspec.structs.replace(plan, others=tuple(name for name in plan.others if name in missing))
 
     with resumable(CONTINUE):
@@ -169,7 +169,7 @@ def _add_others(runner: Runner, plan: BootstrapPlan, options: Options) -> Result
     ensemble = runner.ensemble
     result = None
     for role in (Role.PARTICIPANT, Role.OBSERVER):
-        missing = hosts_to_add(ensemble)
+        missing = non_member_hosts(ensemble)
         names = [name for name in plan.others if name in missing and ensemble.inventory_host(name).role is role]
         if not names:
             continue

@@ -46,7 +46,7 @@ def record_brokers_to_restart(run: ActiveRun) -> None:
 
     limit_s = run.gates.patience_s(REGISTER_S)
     run.meters.start("waiting for the Kafka brokers to register", limit_s=limit_s)
-    for _ in run.attempts(timeout_s=limit_s, every_s=SURVEY_EVERY_S):
+    for _ in run.polls(timeout_s=limit_s, every_s=SURVEY_EVERY_S):
         survey = run.ensemble.survey(clients=False)
         if brokers.keys() <= _registered_again(survey, brokers):
             break

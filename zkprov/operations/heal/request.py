@@ -22,7 +22,7 @@ from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.dependents import watch_brokers
-from zkprov.ensemble.surveys.next_digest import cause_digest
+from zkprov.ensemble.surveys.next_digest import trigger_new_digest
 from zkprov.hosts import backups
 from zkprov.hosts.backups import DataHistory
 from zkprov.model.errors import NotHealthyError, ZkprovError
@@ -67,7 +67,7 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
             return split
 
         is_one_side = has_no_incident(health)
-        cause_digest(ensemble, health)
+        trigger_new_digest(ensemble, health)
         # a server that has just stopped serving may be on another side without a leader; the next survey reads its disk
         no_new_side = servers_without_leader(survey) <= servers_without_leader(earlier)
         if is_one_side and no_new_side and not awaits_digest(health.gates):

@@ -51,7 +51,7 @@ class HealRun(HealSteps):
     def check_may_begin(self) -> Result | None:
         """The run may begin if there is still a split, and the kept side is not paused."""
         plan = self.plan
-        self.runner.check_free(self.plan)
+        self.runner.check_hosts_unfenced(self.plan)
         if survey_sides(self.ensemble) is None:
             headline = f"nothing to heal: there is one side, {plan.base}"
             nothing = nothing_to_heal(headline, self.ensemble, self.journal, plan.id)
@@ -205,7 +205,7 @@ def confirm(run: ActiveRun, step: Step) -> str:
     unlisted = [name for name, address in serving.items() if keyring.withholds_from(address)]
     tried = [name for name in serving if name not in unlisted]
     for name in tried:
-        run.checkpoint()
+        run.raise_if_interrupted()
         _check_write_through(run, name, serving[name])
 
     record_brokers_to_restart(run)
@@ -239,7 +239,7 @@ def _write_until_digest(run: ActiveRun) -> None:
     for number in range(DIGEST_EVERY + 1):
         run.ledger.now_ms()
         if number % WRITES_PER_CHECKPOINT == 0:
-            run.checkpoint()
+            run.raise_if_interrupted()
 
     deadline = Deadline(run.gates.patience_s(DIGEST_S), run.clock)
     while run.gates.survey_and_judge().gate(Gate.DIGESTS).verdict is Verdict.UNKNOWN and deadline.left_s > 0:

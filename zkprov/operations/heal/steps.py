@@ -197,7 +197,7 @@ class HealSteps(QuorumlessRun):
         self._survey_same_sides()
         host = self.ensemble.host(step.host)
         take_fence(self, host, step)
-        self.checkpoint()
+        self.raise_if_interrupted()
         self.has_begun_fencing = True
         self.events.emit(Acting(what=f"{step.host}: disable, stop, move its data aside"))
         host.service.disable()

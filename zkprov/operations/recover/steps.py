@@ -33,7 +33,7 @@ from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion, manual
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LedgerMember, Retired
 from zkprov.operations.add_node.members_release import replace_host
-from zkprov.operations.add_node.request import hosts_to_add, request_add
+from zkprov.operations.add_node.request import non_member_hosts, request_add
 from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.operations.capacity import check_capacity
@@ -175,7 +175,7 @@ class RecoverRun(FirstServerRun):
         """Stop the survivor's server and back up its disk, unless an earlier attempt has done that."""
         backup = self.begun.backup
         name = survivor.host
-        self.checkpoint()
+        self.raise_if_interrupted()
         if any(one.name == backup and one.state == "whole" and one.data for one in backups.list_backups(host)):
             return
         self._check_has_data(host)
@@ -238,7 +238,7 @@ class RecoverRun(FirstServerRun):
         survey = self._current_survey()
         others = [name for name in self.recovery.hosts if name != self.recovery.host]
         for name in (*others, self.recovery.host):
-            self.checkpoint()
+            self.raise_if_interrupted()
             host = hosts[name]
             host.fence.take(self.holder)
             host.service.disable()
@@ -251,7 +251,7 @@ class RecoverRun(FirstServerRun):
             self.say(f"{name}: data moved to {where}")
 
     def _restore(self, first: Host, files: dict[str, str]) -> None:
-        self.checkpoint()
+        self.raise_if_interrupted()
         file_names = ", ".join(sorted(files))
         self.say(f"{first.name}: install, configure ({file_names}), restore its data from {self.begun.backup}")
         self._install(first, files)
@@ -266,7 +266,7 @@ class RecoverRun(FirstServerRun):
         first.fence.take(self.holder)
 
     def _start(self, host: Host) -> None:
-        self.checkpoint()
+        self.raise_if_interrupted()
         host.fence.take(self.holder)
         host.service.enable()
         if not host.service.is_active():
@@ -355,7 +355,7 @@ def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
     plan = None
     result = None
     for role, names in ((Role.PARTICIPANT, joins.voters), (Role.OBSERVER, joins.observers)):
-        missing = hosts_to_add(runner.ensemble) if names else ()
+        missing = non_member_hosts(runner.ensemble) if names else ()
         if wanted := [name for name in names if name in missing]:
             plan = _plan_to_add(runner, wanted, msgspec.structs.replace(options, role=role))
             result = runner.apply(plan)

@@ -22,7 +22,7 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
+from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of, send_reconfig
 from zkprov.engine.steps.undo import config_line_of
@@ -100,7 +100,7 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
         becomes_observer = present.votes and (leads or step.server in step.after.ids)
         after = live.with_server(observer) if becomes_observer else live.without(step.server)
         _check_rules(run, health, live, after, present)
-        if not still_fresh_after_intent(run, step, deadline, health):
+        if not record_intent_and_confirm_survey(run, step, deadline, health):
             continue
 
         tries += 1
@@ -269,7 +269,7 @@ def _move_data_aside(run: ActiveRun, host: Host, step: Step, entry: Retired) -> 
 
 def _check_still_removed(run: ActiveRun, step: Step) -> None:
     """Raises `StaleError` if another client has added the server again. Called before it is stopped."""
-    run.checkpoint()
+    run.raise_if_interrupted()
     run.flush_session(step)
     live = run.ledger.live()
     if step.server in live.ids:
@@ -346,7 +346,7 @@ def _drain(run: ActiveRun, leaver: Leaver) -> str:
         if left_s <= 0:
             return f"; {describe_sessions(len(sessions))} still open after {short_duration(drain_s)}"
         run.events.emit(Draining(clients=len(sessions), left_s=round(left_s, 1), of_s=drain_s))
-        run.checkpoint()
+        run.raise_if_interrupted()
         run.pause(min(left_s, DRAIN_POLL_S))
 
 

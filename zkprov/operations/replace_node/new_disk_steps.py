@@ -91,8 +91,8 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, server: Server,
         _check_disk_is_new(health, step, server)
     _check_rules(run, health, step, server)
     take_fence(run, host, step)
-    run.checkpoint()
-    if not run.gates.fresh:
+    run.raise_if_interrupted()
+    if not run.gates.survey_is_fresh:
         health = run.gates.wait_until_passed()
 
     if host.data.has_folders():

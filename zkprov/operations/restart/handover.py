@@ -15,7 +15,7 @@ from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.steps.reconfiguration import live_of
-from zkprov.engine.steps.server_start import GLANCE_S
+from zkprov.engine.steps.server_start import PROBE_INTERVAL_S
 from zkprov.ensemble.write import reconfig
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S, ObserverWatch
@@ -115,7 +115,7 @@ def _check_no_signal(run: ActiveRun) -> None:
 def _check_may_hand_over(run: ActiveRun, step: Step) -> None:
     """Raises `InterruptedRun` after a signal, and `GateFailed` if the wait for the host took so long that the others may have changed."""
     _check_no_signal(run)
-    if run.gates.fresh:
+    if run.gates.survey_is_fresh:
         return
     health = run.gates.survey_again()
     if why_not := why_no_transfer(health, step.server, voters_in_sync(health)):
@@ -149,10 +149,10 @@ def _others_run(run: ActiveRun, step: Step, health: Health) -> bool:
         facts = health.topology.member(server_id)
         if facts is not None and run.ensemble.inventory.host(facts.name):
             ids[facts.name] = server_id
-    if not run.gates.fresh or not ids:
+    if not run.gates.survey_is_fresh or not ids:
         return False
     running = {ids[facts.name] for facts in run.ensemble.probes.ask_all(list(ids)) if facts.up}
-    return run.gates.fresh and live_of(health).quorums.contains_quorum(running)
+    return run.gates.survey_is_fresh and live_of(health).quorums.contains_quorum(running)
 
 
 def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: Seat | None) -> reconfig.ReconfigReply:
@@ -172,5 +172,5 @@ def _give_vote_back(run: ActiveRun, meant: Server, as_observer: Members, seat: S
             left_s = max(0.1, deadline.left_s)
             last = run.reconfigurer.join(meant, now, seat=seat, patience_s=left_s)
         if last.answer is not reconfig.Answer.APPLIED:
-            run.clock.wait(run.stop, GLANCE_S)
+            run.clock.wait(run.stop, PROBE_INTERVAL_S)
     return last

@@ -26,7 +26,7 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
+from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import await_serving, log_advice, start_server
@@ -191,7 +191,7 @@ class _Restart:
             if hands_over:
                 check_proofs(transfer_proofs(health, live, step.server))
 
-            if not still_fresh_after_intent(run, step, deadline, health):
+            if not record_intent_and_confirm_survey(run, step, deadline, health):
                 continue
             if not self._host.service.run_hook_before_stop():
                 return health, hands_over
@@ -371,7 +371,7 @@ def _restore_vote(run: ActiveRun, step: Step) -> None:
         live = live_of(health)
         seat = step.after.seat(meant.id)
         check_one_quorum(health.topology, live, live.with_server(meant, seat), meant)
-        if still_fresh_after_intent(run, step, deadline, health):
+        if record_intent_and_confirm_survey(run, step, deadline, health):
             what = f"reconfig joining {meant.line} from config {live.version_hex}"
             run.events.emit(Acting(what=what, from_config=live.version_hex))
             outcome = run.reconfigurer.join(meant, live, seat=seat)

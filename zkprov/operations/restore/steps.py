@@ -14,7 +14,7 @@ import msgspec
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.health import Health
-from zkprov.engine.admission.write_access import acting_on, check_not_paused, locked
+from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.journal.result import Result
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.runner import Runner
@@ -149,7 +149,10 @@ class RestoreRun(RecoverRun):
             self._fence(hosts)
             return
         survey = health.topology.survey
-        with acting_on(self.runner, survey) as access, locked(self.runner, access.ledger, self.begun.id, begins=True):
+        with (
+            open_write_access(self.runner, survey) as access,
+            locked(self.runner, access.ledger, self.begun.id, begins=True),
+        ):
             check_not_paused(access.ledger)
             run = access.ledger.read_run()
             if run is not None and run.state in OPEN_STATES:
@@ -197,7 +200,7 @@ class RestoreRun(RecoverRun):
         meter = self.meters.start("copying the backup", first.name)
 
         def copied(size: int) -> None:
-            self.checkpoint()
+            self.raise_if_interrupted()
             meter.report("copying the backup", min(size, backup.size), total=backup.size, unit="bytes")
 
         source.send(first, copied)
@@ -208,7 +211,7 @@ class RestoreRun(RecoverRun):
         before = self._current_health().topology.survey
         leaders = {facts.name for facts in before.servers if leads(facts)}
         for name in sorted(hosts, key=lambda name: name in leaders):
-            self.checkpoint()
+            self.raise_if_interrupted()
             hosts[name].fence.take(self.holder)
             self._stop_server(hosts[name])
 
@@ -217,12 +220,12 @@ class RestoreRun(RecoverRun):
             raise NotHealthyError("its server still answers", place=running[0], remedy="stop it there")
         epoch = max(self.restore.epoch, highest_epoch(before), highest_epoch(after))
         restore = msgspec.structs.replace(self.restore, epoch=epoch)
-        self.checkpoint()
+        self.raise_if_interrupted()
         self._advance(recovery=msgspec.structs.replace(self.recovery, restore=restore), moving=True)
 
     def _move_aside(self, hosts: dict[str, Host]) -> None:
         for name, host in hosts.items():
-            self.checkpoint()
+            self.raise_if_interrupted()
             # also without folders: a disk that is mounted later must not start a server
             host.service.disable()
             if host.data.has_folders():
@@ -231,7 +234,7 @@ class RestoreRun(RecoverRun):
         self._advance(moved=True)
 
     def _load(self, first: Host, copy: BackupCopy, files: dict[str, str]) -> None:
-        self.checkpoint()
+        self.raise_if_interrupted()
         if first.data.has_folders():
             where = first.data.set_aside(f"unfinished-{self.attempt}")
             self.say(f"{first.name}: files of an earlier attempt were moved to {where}")

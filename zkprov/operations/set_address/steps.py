@@ -16,10 +16,10 @@ from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.intent import still_fresh_after_intent, take_fence
+from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import agreement_text, live_of, send_reconfig
-from zkprov.engine.steps.server_start import GLANCE_S, await_serving, log_advice
+from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_serving, log_advice
 from zkprov.ensemble.hosts.reachability import listening_places
 from zkprov.ensemble.surveys.moved_members import locate_moved_members
 from zkprov.hosts.host import Host
@@ -79,7 +79,7 @@ def _reconfigure(run: ActiveRun, step: Step, moved: Moved) -> Health:
         _check_may_move(run, health, live, step, moved)
         _check_ports_free(run, step, moved)
         check_proofs(prove_move(health.topology, live, moved.to))
-        if not still_fresh_after_intent(run, step, deadline, health):
+        if not record_intent_and_confirm_survey(run, step, deadline, health):
             continue
 
         send_reconfig(run, step, moved.to, live)
@@ -132,7 +132,7 @@ def _await_listening(run: ActiveRun, step: Step, to: Server) -> None:
 
     ZooKeeper tries to listen three times, and then exits (3.9.5: after 3 s).
     """
-    for _ in run.attempts(timeout_s=run.gates.patience_s(LISTENS_S), every_s=GLANCE_S):
+    for _ in run.polls(timeout_s=run.gates.patience_s(LISTENS_S), every_s=PROBE_INTERVAL_S):
         silent = silent_places(run, step, to)
         if not silent:
             return

@@ -8,7 +8,7 @@ from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
-from zkprov.engine.steps.server_start import GLANCE_S, log_advice
+from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, log_advice
 from zkprov.ensemble.hosts.reachability import listening_places
 from zkprov.ensemble.surveys.moved_members import locate_moved_members
 from zkprov.model.cluster.members import Members
@@ -85,7 +85,7 @@ def _await_serving_at(run: ActiveRun, step: Step, line: Server) -> bool:
     while not run.ensemble.probes.ask(step.host).serving or silent_places(run, step, line):
         if limit.is_over or not run.ensemble.host(step.host).service.is_active():
             return False
-        run.pause(GLANCE_S)
+        run.pause(PROBE_INTERVAL_S)
     return True
 
 

@@ -56,7 +56,7 @@ def install_releases(run: ActiveRun, step: Step, *, any_unit: bool = False) -> s
     """
     run.gates.wait_until_passed()
     for name in step.hosts:
-        run.checkpoint()
+        run.raise_if_interrupted()
         host = run.ensemble.host(name)
         take_fence(run, host, step)
         run.events.emit(Acting(what=f"{name}: install {step.release}"))

@@ -107,7 +107,7 @@ def _step(plan: Plan, number: int, reader: RunReader) -> StepRow:
         server=step.server,
         host=step.host,
         list_after=str(step.after),
-        proof=step.proof,
+        proof=step.proof_summary,
         may_fail_after=step.spare_after,
         ending=last.ending if last else Ending.NOT_REACHED,
         said=last.said if last else "",

@@ -20,7 +20,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Reach
-from zkprov.operations.add_node.request import hosts_to_add
+from zkprov.operations.add_node.request import non_member_hosts
 from zkprov.resources import program
 
 NAMES = {"zk1": ("10.0.0.1",), "zk4": ("10.0.0.4",)}
@@ -104,7 +104,7 @@ def test_a_member_is_found_by_name_or_address(address: str, line: str, port: int
     ensemble = fake_ensemble(inventory_of(*hosts), facts_made.ensemble(live, 1).survey, dns=ADDRESSES)
     found = members_on_hosts(ensemble, "zk4", live)
     assert [(host.name, server.id) for host, server in found] == ([("zk1", 1)] if known else [])
-    assert hosts_to_add(ensemble) == (("zk4",) if known else ("zk1", "zk4"))
+    assert non_member_hosts(ensemble) == (("zk4",) if known else ("zk1", "zk4"))
 
 
 class TestTheProgram:

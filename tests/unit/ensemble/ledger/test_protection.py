@@ -71,14 +71,14 @@ def test_an_open_ledger_is_closed_and_its_old_run_is_not_trusted(ensemble: Ensem
     stranger = ensemble.client()
     opened(ensemble, stranger)
     mine = ledger(operator)
-    assert not mine.is_protected(ours(operator))
+    assert not mine.is_run_trusted(ours(operator))
     assert set(mine.close_to_others(ours(operator))) >= {"/zkprov", LOCK, RUN, "/zkprov/members", "/zkprov/members/1"}
     assert not ensemble.writable(stranger)
-    assert not mine.is_protected(ours(operator)), "it was written while any client could"
+    assert not mine.is_run_trusted(ours(operator)), "it was written while any client could"
     assert mine.close_to_others(ours(operator)) == ()
     mine.read_run()
     mine.claim(document())
-    assert mine.is_protected(ours(operator))
+    assert mine.is_run_trusted(ours(operator))
 
 
 def test_the_first_command_of_an_ensemble_may_close_a_ledger_that_does_not_exist(
@@ -94,7 +94,7 @@ def test_the_first_command_of_an_ensemble_may_close_a_ledger_that_does_not_exist
 def test_without_credentials_nothing_is_protected(ensemble: Ensemble) -> None:
     nobody = ensemble.client()
     assert begin(nobody).close_to_others(frozenset()) == ()
-    assert not ledger(nobody).is_protected(frozenset())
+    assert not ledger(nobody).is_run_trusted(frozenset())
 
 
 def test_a_client_that_hides_that_it_was_there_is_not_trusted(ensemble: Ensemble, operator: Client) -> None:
@@ -108,9 +108,9 @@ def test_a_client_that_hides_that_it_was_there_is_not_trusted(ensemble: Ensemble
     for path in [p for p in ensemble.nodes if p.startswith("/zkprov") and p != "/zkprov/closed/since"]:
         stranger.set_acls_async(path, right).get()
     assert not ensemble.writable(ensemble.client())
-    assert not ledger(operator).is_protected(ours(operator))
+    assert not ledger(operator).is_run_trusted(ours(operator))
     begin(operator)
-    assert ledger(operator).is_protected(ours(operator))
+    assert ledger(operator).is_run_trusted(ours(operator))
 
 
 def test_a_ledger_that_shuts_zkprov_out_is_taken_back_by_the_super_user(ensemble: Ensemble, operator: Client) -> None:
@@ -121,7 +121,7 @@ def test_a_ledger_that_shuts_zkprov_out_is_taken_back_by_the_super_user(ensemble
         begin(ensemble.client(KAFKA))
     assert "super user" in refused.value.remedy
     begin(operator)
-    assert not ensemble.writable(stranger) and ledger(operator).is_protected(ours(operator))
+    assert not ensemble.writable(stranger) and ledger(operator).is_run_trusted(ours(operator))
 
 
 def test_identities_that_may_reconfigure_keep_their_rights_to_the_ledger(ensemble: Ensemble, operator: Client) -> None:
@@ -135,7 +135,7 @@ def test_identities_that_may_reconfigure_keep_their_rights_to_the_ledger(ensembl
         client = ensemble.client(who)
         assert ensemble.writable(client) >= {"/zkprov", RUN, LOCK}
         begin(client)
-    assert ledger(ensemble.client(OPS)).is_protected(frozenset({OPS}))
+    assert ledger(ensemble.client(OPS)).is_run_trusted(frozenset({OPS}))
 
 
 def test_what_kazoo_creates_by_itself_is_not_open_either(operator: Client) -> None:

@@ -89,7 +89,7 @@ def test_each_step_keeps_the_rules(data: st.DataObject) -> None:
         if step.kind is StepKind.RETIRE:
             assert step.after.same_list(before) and step.server not in step.after.ids
         else:
-            assert step.proof == "one quorum"
+            assert step.proof_summary == "one quorum"
         before = step.after
     assert sum(s.kind is StepKind.HAND_OVER for s in plan.steps) == (leader in leaving)
     # a leader is never removed as one

@@ -71,7 +71,7 @@ def test_no_server_is_stopped_that_the_quorum_needs(data: st.DataObject) -> None
     # who leads hands over, with three voters or more, and nobody else does
     handing = [s.server for s in plan.steps if s.hands_over]
     assert handing == ([leader] if leader in asked and count > 2 else [])
-    assert all(s.proof == "one quorum" for s in plan.steps if s.hands_over)
+    assert all(s.proof_summary == "one quorum" for s in plan.steps if s.hands_over)
     assert plan.reconfigures == bool(handing) and traits_of(plan).unneeded_gates(plan) == (
         frozenset() if handing else {"dynamic", "release"}
     )

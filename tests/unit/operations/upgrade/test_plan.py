@@ -89,7 +89,7 @@ def test_all_releases_are_installed_first_and_every_member_follows_the_path(data
         first = turn[0]
         assert first.server == (min(observers) if observers else min(set(range(1, count + 1)) - {leader}))
         assert plan.steps[first.number].kind is StepKind.SETTLE and plan.steps[first.number].wait_s == 60.0
-        assert turn[-1].server == leader and turn[-1].hands_over and turn[-1].proof == "one quorum"
+        assert turn[-1].server == leader and turn[-1].hands_over and turn[-1].proof_summary == "one quorum"
     assert sum(s.kind is StepKind.SETTLE for s in plan.steps) == len(hops)
     assert set(releases_before(plan, 1).values()) == {old} and set(
         releases_before(plan, len(plan.steps) + 1).values()

@@ -40,7 +40,7 @@ class ConversionRun(ConversionSteps):
     def check_may_begin(self) -> Result | None:
         """The run may begin if the standalone server is as it was planned."""
         plan = self.plan
-        self.runner.check_free(plan)
+        self.runner.check_hosts_unfenced(plan)
 
         if self._is_member():
             live = topology_of(self.ensemble.survey(clients=False)).live
@@ -89,7 +89,7 @@ class ConversionRun(ConversionSteps):
             self.ensemble.surveys.forget_recent()
         try:
             self.current_step = self.plan.steps[-1]
-            self.fence(last)
+            self.record_head(last)
             return self.runner.continue_with_quorum(self.plan, last, self.attempt, self._with_outage)
         except ZkprovError as error:
             return self._stopped(error)

@@ -22,7 +22,7 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.engine.steps.former_release import next_start_differs, restore_former_start
 from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.server_start import GLANCE_S, StartWatch, log_advice
+from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, StartWatch, log_advice
 from zkprov.hosts import backups
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
@@ -158,14 +158,14 @@ class ConversionSteps(QuorumlessRun):
             self.files.write_myid(step.server, self.plan.id, self.attempt)
         if not step.release:
             host.files.edit_zoo_cfg(settings, self.holder)
-            self.checkpoint()
+            self.raise_if_interrupted()
             stopped_at = self.clock.monotonic()
             host.service.restart(STOP_S)
             return stopped_at
 
         if step.writes_drop_in and host.service.is_active() and not self._is_switched():
             host.layout.note(former_release_of(self.plan, step), self.holder)
-        self.checkpoint()
+        self.raise_if_interrupted()
         stopped_at = self.clock.monotonic()
         host.service.stop(STOP_S)
         if step.writes_drop_in:
@@ -221,7 +221,7 @@ class ConversionSteps(QuorumlessRun):
         while not is_back(facts := self.ensemble.probes.ask(self.name)):
             summary = f"{self.name} does not {verb}"
             watch.check(facts, failed_gate(Gate.RESTART, summary, remedy=log_advice(self.host.host)))
-            self.pause(watch.limit.pause_s(GLANCE_S))
+            self.pause(watch.limit.pause_s(PROBE_INTERVAL_S))
 
     def _run_hook(self, when: str, kind: StepKind) -> None:
         if self.ensemble.hosts.run_hooks(when, str(kind), self.name, self.plan.id):

@@ -37,7 +37,7 @@ class RepairRun(RepairSteps):
     def check_may_begin(self) -> Result | None:
         """The run may begin if the same plan would be made now."""
         plan = self.plan
-        self.runner.check_free(plan)
+        self.runner.check_hosts_unfenced(plan)
 
         survey = self.ensemble.surveys.take_patiently()
         if (ledger := ledger_of(survey)) is not None and ledger.paused:

@@ -27,7 +27,7 @@ from zkprov.engine.runner import Runner
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.other_release import report_other_release
 from zkprov.engine.steps.reconfiguration import agreement_text
-from zkprov.engine.steps.server_start import START_S, StartWatch
+from zkprov.engine.steps.server_start import ASSUMED_START_AGE_S, StartWatch
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
@@ -103,7 +103,7 @@ class RepairSteps(QuorumlessRun):
             host.files.check_replaceable({"zoo.cfg": ""}, self.holder)
         config = self._config_to_write()
         for host in hosts:
-            self.checkpoint()
+            self.raise_if_interrupted()
             settings = self._settings_of(host.name)
             if config.version:
                 settings[POINTER] = host.files.add_dynamic_file(config, self.holder)
@@ -178,7 +178,7 @@ class RepairSteps(QuorumlessRun):
         # a hook may take long
         self._check_repaired(self.ensemble.survey(clients=False))
         self._on_hosts(silent, "stop", lambda host: host.service.stop(STOP_S))
-        self.checkpoint()
+        self.raise_if_interrupted()
 
         stopped_at = self.clock.monotonic()
         self._on_hosts(serving, "stop", lambda host: host.service.stop(STOP_S))
@@ -270,7 +270,7 @@ class RepairSteps(QuorumlessRun):
     def _await_serving(self, names: Sequence[str]) -> None:
         """Raises `GateFailed` if one of these servers exits, cannot succeed, or does not serve in time."""
         limit = time_limit(self)
-        since = self.clock.monotonic() - START_S
+        since = self.clock.monotonic() - ASSUMED_START_AGE_S
         watches = {name: StartWatch(self, self._hosts[name], limit, since) for name in names}
         while names:
             silent = [facts for facts in self.ensemble.probes.ask_all(names) if not facts.serving]

@@ -324,7 +324,7 @@ class _Claims:
                     yield BadInput(what, place=place, remedy=remedy)
 
     def claim_paths(self, host: InventoryHost, place: str) -> Iterator[BadInput]:
-        machine = "this machine" if host.connection == "local" else host.address.lower()
+        machine = "this machine" if host.is_local else host.address.lower()
         if host.config_file:
             owner = self._paths.setdefault((machine, host.config_file), host.name)
             if owner != host.name:

@@ -116,7 +116,7 @@ def why_not_installable(host: InventoryHost, release: str) -> str:
     source = host.source_of(release)
     if source is None:
         return f"zkprov_releases does not name {release}"
-    if host.connection == "local":
+    if host.is_local:
         return "" if source.classpath else f"zkprov_releases has no classpath for {release}"
     return "" if source.archive else f"zkprov_releases has no archive for {release}"
 

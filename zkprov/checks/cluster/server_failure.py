@@ -78,7 +78,7 @@ def _correction(failure: ServerFailure, host: InventoryHost) -> Suggestion | Non
         return Suggestion(move, f"on {name}; no transaction is lost by that")
 
     folders = _data_folders(host)
-    flags = "-Xmx in zkprov_jvm_flags" if host.connection == "local" else "zkprov_heap, or -Xmx in your own unit"
+    flags = "-Xmx in zkprov_jvm_flags" if host.is_local else "zkprov_heap, or -Xmx in your own unit"
     ports = f"{host.client_port}, {host.quorum_port} and {host.election_port}"
     manual_steps = {
         FailureKind.THREADS: f"raise TasksMax of the unit on {name}, or ulimit -u of the server's user",

@@ -101,7 +101,7 @@ def show_steps(first_steps: list[str], recovery: Recovery, ensemble: Ensemble, *
 def unit_notes(names: Sequence[str], inventory: Inventory) -> tuple[str, ...]:
     """What happens to the files of the operator on hosts whose servers systemd starts."""
     hosts = filter(None, map(inventory.host, names))
-    with_unit = [host.name for host in hosts if host.connection != "local" and not host.start_command]
+    with_unit = [host.name for host in hosts if host.has_unit]
     if not with_unit:
         return ()
     return (

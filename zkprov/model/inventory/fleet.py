@@ -127,7 +127,7 @@ def _places(host: InventoryHost) -> Iterator[tuple[tuple[str, int | str], str]]:
         machine = f"{machine} by {host.access.host} {host.access.options}"
     for port in dict.fromkeys((host.client.port, host.quorum_port, host.election_port)):
         yield (machine, port), f"port {port} at {host.address}"
-    is_local = host.connection == "local"
+    is_local = host.is_local
     disk_owner = "this machine" if is_local else machine
     shown_owner = "this machine" if is_local else host.address
     for folder in dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir)):

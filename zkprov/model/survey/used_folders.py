@@ -28,7 +28,7 @@ def _uses(host: InventoryHost, folder: str) -> bool:
 
 
 def _share_machine(one: InventoryHost, other: InventoryHost) -> bool:
-    return one.address == other.address or one.connection == other.connection == "local"
+    return one.address == other.address or (one.is_local and other.is_local)
 
 
 def _is_within(path: str, folder: str) -> bool:

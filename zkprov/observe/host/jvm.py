@@ -11,7 +11,7 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import ZkprovError
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.observe.host.programs import HostProgram, is_local, starts_by_unit
+from zkprov.observe.host.programs import HostProgram
 from zkprov.remote.read import jvm
 
 
@@ -29,7 +29,7 @@ def server_arguments(host: InventoryHost) -> dict[str, Any]:
     return {
         "zoo_cfg": host.zoo_cfg,
         "config_dir": host.config_dir,
-        "user": "" if is_local(host) else host.user,
+        "user": "" if host.is_local else host.user,
         "folders": [host.data_dir, host.data_log_dir],
-        "unit": host.unit if starts_by_unit(host) else "",
+        "unit": host.unit if host.has_unit else "",
     }

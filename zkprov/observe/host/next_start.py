@@ -11,7 +11,7 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.survey.facts import Fact, FactOutcome
-from zkprov.observe.host.programs import HostProgram, starts_by_unit
+from zkprov.observe.host.programs import HostProgram
 from zkprov.remote.shell.trace import SERVER_CLASS
 from zkprov.remote.start.next_start import next_start_facts
 
@@ -47,7 +47,7 @@ def read_next_start(
 def _arguments(
     host: InventoryHost, change: StartChange, software: ReleaseSource | None, *, own_playbook: bool
 ) -> dict[str, Any]:
-    by_unit = starts_by_unit(host)
+    by_unit = host.has_unit
     if by_unit and change.new_unit:
         software = ReleaseSource(host.classpath or f"{host.install_dir}/current/lib/*", host.java)
     return {

@@ -12,15 +12,6 @@ if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
 
 
-def is_local(host: InventoryHost) -> bool:
-    return host.connection == "local"
-
-
-def starts_by_unit(host: InventoryHost) -> bool:
-    """Whether systemd starts the host's server. On this machine, zkprov starts Java itself."""
-    return not is_local(host) and not host.start_command
-
-
 class HostProgram(NamedTuple):
     """`name`: as `resources.program` takes it. `function`: returns in this process what the program prints on a host."""
 
@@ -29,6 +20,6 @@ class HostProgram(NamedTuple):
 
     def run(self, host: InventoryHost, connections: Callable[[], Connections], arguments: dict[str, Any]) -> Any:
         """The program's answer. Raises `UnreachableError`, or for a local host what `function` raises."""
-        if is_local(host):
+        if host.is_local:
             return self.function(arguments)
         return connections().run(host, program(self.name), arguments)

@@ -13,7 +13,7 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.observe.host.programs import HostProgram, starts_by_unit
+from zkprov.observe.host.programs import HostProgram
 from zkprov.remote.files.safe_files import open_file
 from zkprov.remote.read import server_error
 
@@ -42,7 +42,7 @@ def first_cause(host: InventoryHost, connections: Callable[[], Connections], wit
     """
     arguments = {
         "folder": host.log_dir,
-        "unit": host.unit if starts_by_unit(host) else "",
+        "unit": host.unit if host.has_unit else "",
         "within_s": within_s,
         "transactions": f"{host.data_log_dir}/version-2",
     }

@@ -42,6 +42,20 @@ def test_a_stopped_run_is_named_with_its_operator():
     assert f"run {run} by root@vm is unfinished" in str(scene.play("zkprov plan add zk5").error)
 
 
+def test_add_all_missing_reports_an_unfinished_run_whose_joiner_is_a_member():
+    scene = Scene("healthy 3", "spare zk4", "add zk4", "before step 3: interrupt")
+    run = scene.last.result.run
+    outcome = scene.play("add --all-missing")
+    assert isinstance(outcome.error, BusyError)
+    assert f"run {run} " in str(outcome.error)
+    assert "nothing to do" not in outcome.text
+
+    scene.play("zkprov resume")
+    outcome = scene.play("add --all-missing")
+    assert outcome.exit_code == 0
+    assert "every host is a member; nothing to do" in outcome.text
+
+
 def test_a_running_run_is_a_note_for_a_command_that_can_wait():
     scene = Scene(*ADDING, "before step 2: zkprov plan add zk5; add zk5")
     planned, refused, _ = scene.stage.outcomes

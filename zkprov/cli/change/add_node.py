@@ -12,6 +12,7 @@ from zkprov.cli.common.output import exit_with
 from zkprov.cli.common.step_options import season_option
 from zkprov.cli.running.change_command import ChangeDefinition
 from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
+from zkprov.cli.running.unfinished_run import check_no_open_run
 from zkprov.model.exit_codes import ExitCode
 
 _options = with_options(
@@ -58,8 +59,12 @@ def _make_plan(args: AddNodeArguments, change: ChangeInput) -> PlanningOutcome:
 
 
 def _nothing_to_add(change: ChangeInput) -> PlanningOutcome:
-    """Tells a person why there is nothing to do, and ends the command. JSON gets the usual document without a plan."""
+    """Tells a person why there is nothing to do, and ends the command. JSON gets the usual document without a plan.
+
+    Raises `BusyError` if a run is unfinished: its joiner may be a member that has no vote yet.
+    """
     if change.output == "text":
+        check_no_open_run(change.ensemble, plan=None, needs_lock_now=False)
         click.echo(f"{change.ensemble.inventory.ensemble}: every host is a member; nothing to do")
         exit_with(ExitCode.DONE)
     return None

@@ -374,8 +374,11 @@ class Journal:
 
     def events(self, run_id: str) -> tuple[Event, ...]:
         rows = self._read("SELECT event FROM event WHERE run=? ORDER BY seq", run_id)
+        return tuple(self._decoded_event(run_id, encoded) for (encoded,) in rows)
+
+    def _decoded_event(self, run_id: str, encoded: bytes) -> Event:
         try:
-            return tuple(msgspec.json.decode(row[0], type=Event) for row in rows)
+            return msgspec.json.decode(encoded, type=Event)
         except (msgspec.MsgspecError, ValueError) as error:
             raise self._unreadable(f"an event of run {run_id}", error) from None
 
@@ -419,7 +422,7 @@ class Journal:
             'SELECT event FROM event WHERE run=? AND CAST(event AS TEXT) LIKE \'%"kind":"run.ended"%\' ORDER BY seq DESC LIMIT 1',
             run_id,
         )
-        ended = msgspec.json.decode(rows[0][0], type=Event).body if rows else None
+        ended = self._decoded_event(run_id, rows[0][0]).body if rows else None
         return ended.exit_code if isinstance(ended, RunEnded) else None
 
     def close(self) -> None:

@@ -325,6 +325,14 @@ def test_only_one_thread_at_a_time_uses_the_connection(path: Path, monkeypatch: 
     assert had_to_wait == [True]
 
 
+def test_a_damaged_last_event_is_bad_input_when_runs_are_filtered_by_exit_code(path: Path) -> None:
+    journal = begun(path, "4f1c00")
+    with contextlib.closing(sqlite3.connect(path)) as db, db:
+        db.execute("INSERT INTO event (run, event) VALUES (?,?)", ("4f1c00", b'{"kind":"run.ended","ti'))
+    with pytest.raises(BadInput, match="an event of run 4f1c00 cannot be read"):
+        list(journal.iter_runs(exit_code=0))
+
+
 def test_remembers_that_a_plan_was_aborted_before_it_was_applied_again(path: Path) -> None:
     journal = begun(path, "4f1c00")
     for kind, state in (("run.begun", ""), ("run.ended", "aborted"), ("run.begun", ""), ("run.ended", "undone")):

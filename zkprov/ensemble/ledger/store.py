@@ -321,6 +321,7 @@ class Ledger:
         """
         znode = self._requests.get(RUN)
         if znode is None:
+            self._run_version = NO_ZNODE
             return None
         self._run_version = int(znode.stat.version)
         if not znode.data:

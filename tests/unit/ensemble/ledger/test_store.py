@@ -131,6 +131,17 @@ def test_a_run_that_is_written_is_read() -> None:
     assert found is not None and msgspec.structs.replace(found, holder="") == document(2)
 
 
+def test_a_run_can_begin_after_the_entry_was_deleted_between_two_reads() -> None:
+    tree = Tree()
+    ledger(tree).claim(document())
+    mine = ledger(tree)
+    assert mine.read_run() is not None
+    del tree.nodes[RUN]
+    assert mine.read_run() is None
+    mine.claim(document(2))
+    assert msgspec.json.decode(tree.nodes[RUN][0], type=RunDocument).head == 2
+
+
 def test_an_older_zkprov_refuses_a_run_in_a_newer_format(monkeypatch: pytest.MonkeyPatch) -> None:
     tree = Tree()
     ledger(tree).claim(document(plan=plan(format=FORMAT)))

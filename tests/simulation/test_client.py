@@ -85,7 +85,7 @@ def test_a_seed_repeats_the_ids() -> None:
 def test_the_ledger_is_closed_with_the_identity_of_the_client(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(SUPER_PASSWORD, "a-password-of-this-test")
     operator = Operator(world, "zk1")
-    operator.ledger.close_to_others(operator.ensemble.credentials.identities)
+    operator.ledger.restrict_acls(operator.ensemble.credentials.identities)
     operator.found_ledger()
     assert operator.ensemble.survey().servers[0].ledger.value.open == ()
     assert {entry.id.scheme for entry in operator.client.get_acls("/zkprov")[0]} == {"world", "digest"}

@@ -53,13 +53,13 @@ def test_two_claims_to_lead_are_unsafe_once_they_have_lasted_without_a_break() -
     assert [verdict_after(seconds, doubt) for seconds in (20, 6, 5.5, 1)] == [*[Verdict.UNKNOWN] * 3, Verdict.FAIL]
 
 
-@pytest.mark.parametrize("look", ["survey_and_judge", "survey_again"])
+@pytest.mark.parametrize("look", ["survey_and_judge", "take_confirming_survey"])
 def test_each_survey_is_judged_for_a_change_and_for_this_run(look: str) -> None:
     parts = Parts()
     gates = gates_of(parts)
     parts.servers.script = [healthy(3).down(1).reading(2, release="3.8.6").survey]
     assert getattr(gates, look)().gate("members answer").stops
-    gates.leaving = {1}
+    gates.always_excused = {1}
     gates.releases = {number: {"3.8.6"} for number in (1, 2, 3)}
     health = getattr(gates, look)()
     assert not health.gate("members answer").stops
@@ -72,7 +72,7 @@ def test_a_second_survey_does_not_wait_for_a_silent_server() -> None:
     gates = gates_of(parts)
     gates.survey_and_judge()
     parts.world.advance(10)
-    assert [facts.name for facts in gates.survey_again().topology.survey.servers] == ["zk2", "zk3"]
+    assert [facts.name for facts in gates.take_confirming_survey().topology.survey.servers] == ["zk2", "zk3"]
     assert gates.age_s < 0.5
     assert gates.max_age_of_second_survey_s == QUICK_S
 

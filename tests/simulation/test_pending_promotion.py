@@ -13,7 +13,7 @@ from tests.simulation.world.build import ENSEMBLE
 from tests.support.plans import plan
 from tests.support.surveys import VERSION, FakeSurvey, disk_of, ensemble, members
 from tests.unit.engine.steps.test_uncommitted_reconfig import AFTER, BEFORE, STUCK, waiting
-from zkprov.engine.steps.uncommitted_reconfig import force_commit_of_pending_reconfig
+from zkprov.engine.steps.uncommitted_reconfig import unblock_if_reconfig_is_stuck
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.survey.facts import Survey
@@ -48,7 +48,7 @@ class Promotion(Parts):
 
     def commit_pending(self, after: Members = AFTER) -> Survey:
         step = Step(3, StepKind.PROMOTE, 4, "zk4", BEFORE, after, 1, ())
-        return force_commit_of_pending_reconfig(self.run(plan(steps=(step,))), step, self.servers.script[0])
+        return unblock_if_reconfig_is_stuck(self.run(plan(steps=(step,))), step, self.servers.script[0])
 
 
 def test_a_run_restarts_only_its_joiner():

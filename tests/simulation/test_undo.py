@@ -14,7 +14,7 @@ from tests.simulation.world import build
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.reconfig import ANY_CONFIG
 from zkprov.engine.handler import UndoCause
-from zkprov.engine.steps.undo import config_line_of
+from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.model.cluster.members import Seat
 from zkprov.model.cluster.server import ClientAddress, Role
 from zkprov.model.errors import InterruptedRun, StaleError
@@ -66,8 +66,8 @@ def test_another_server_with_the_joiners_id_is_not_removed():
 def test_the_joiners_line_is_recognized_in_another_spelling():
     plan = Scene("healthy 3", "spare zk4", "zkprov plan add zk4").last.plan
     spelt = replace(plan.server(4).with_role(Role.OBSERVER), client=ClientAddress(2181, "0.0.0.0"))
-    assert config_line_of(plan, plan.base.with_server(spelt), 4) == spelt
-    assert config_line_of(plan, plan.base, 4) is None
+    assert planned_server_in_config(plan, plan.base.with_server(spelt), 4) == spelt
+    assert planned_server_in_config(plan, plan.base, 4) is None
 
 
 def test_abort_names_what_remains_on_a_host_that_does_not_answer():

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 import click
 
 from zkprov.cli import COMMANDS, zkprov
-from zkprov.cli.common.config_file import VARIABLE, WITHOUT_DEFAULTS, configured, default_map, places
+from zkprov.cli.common.config_file import COMMANDS_WITHOUT_DEFAULTS, VARIABLE, configured, default_map, places
 from zkprov.cli.common.output import warn
 
 OVERRIDING = {"inventory": "ZKPROV_INVENTORY", "ensemble": "ZKPROV_ENSEMBLE"}
@@ -37,7 +37,7 @@ def config(ctx: click.Context) -> None:
             click.echo(f"#   {place.absolute()}")
         return
     for name in COMMANDS:
-        if name not in WITHOUT_DEFAULTS and (command := zkprov.get_command(ctx, name)):
+        if name not in COMMANDS_WITHOUT_DEFAULTS and (command := zkprov.get_command(ctx, name)):
             default_map(defaults, command, (name,))
     chosen_by = f", named by {VARIABLE}" if VARIABLE in os.environ else ""
     click.echo(f"# {os.path.abspath(defaults.path)}{chosen_by}")  # noqa: PTH100

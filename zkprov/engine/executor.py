@@ -46,7 +46,7 @@ from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import has_restarted_others, owning_step
 from zkprov.plan.run_state import State
-from zkprov.plan.step import LEAVING, Step, StepKind
+from zkprov.plan.step import LEAVING_STEP_KINDS, Step, StepKind
 from zkprov.plan.time_window import too_late
 from zkprov.system.clock import Clock
 
@@ -127,6 +127,7 @@ class Executor(ActiveRun):
         self.finish_by: float | None = None
         """When the run must pause, in seconds since 1970."""
         self.dependents = DependentChecks(self)
+        """Checks between the steps that what depends on the ensemble, such as its clients, is still there."""
         self._endpoints = access.endpoints
         self.ensemble.on_play = self._on_play_event
 
@@ -200,7 +201,7 @@ class Executor(ActiveRun):
         self.dependents.before(step)
 
     def prepare(self, step: Step) -> Step:
-        self.gates.leaving = excused_ids(self.plan, step.number)
+        self.gates.always_excused = excused_ids(self.plan, step.number)
         step = self.handler.prepare(self, step)
         self.current_step = step
         self._move_sessions(step)
@@ -217,7 +218,7 @@ class Executor(ActiveRun):
 
     def _move_sessions(self, step: Step) -> None:
         """Connects zkprov's sessions to members that stay during this step."""
-        stops_members = self.plan.leavers or self.plan.restarted
+        stops_members = bool(self.plan.leavers or self.plan.restarted)
         survey = self.ensemble.surveys.last
         if not stops_members or survey is None:
             return
@@ -255,7 +256,7 @@ class Executor(ActiveRun):
     def abort(self, head: int) -> Result:
         """Ends the run at step `head`, and undoes that step if it can. If that fails, the run remains unfinished."""
         step = self.plan.steps[head - 1]
-        self.gates.leaving = excused_ids(self.plan, step.number)
+        self.gates.always_excused = excused_ids(self.plan, step.number)
         try:
             self.events.emit(RunAborting(head=head, by=self.who))
             undone = self.undo(step, UndoCause.ABORT)
@@ -269,11 +270,14 @@ class Executor(ActiveRun):
         return with_missing_members(self, result)
 
     def undo(self, step: Step, cause: UndoCause = UndoCause.FAILURE) -> str | None:
-        """Undoes `step` with the restart that it belongs to. See `Handler.undo`."""
-        owner = owning_step(self.plan, step)
-        if owner != step:
-            self.rewind_to(owner)  # if the undo is interrupted, `resume` begins with that restart
-        return self.handler.undo(self, owner, cause)
+        """Undoes `step`. For the result, see `Handler.undo`.
+
+        If `step` is the wait after a restart in an upgrade or downgrade, that restart is undone instead.
+        """
+        step_to_undo = owning_step(self.plan, step)
+        if step_to_undo != step:
+            self.rewind_to(step_to_undo)  # if the undo is interrupted, `resume` begins with that restart
+        return self.handler.undo(self, step_to_undo, cause)
 
     def _end_after_error(self, error: RunError) -> Result:
         """Ends the run after an error in `current_step`. An interruption stops the run; only a failure is undone."""
@@ -384,7 +388,7 @@ class Executor(ActiveRun):
             headline=failure.headline,
             evidence=(*failure.evidence, f"{problem}: {error}"),
             undone=undo.text,
-            stands="" if undo.text else state,
+            stands="" if undo.text else state,  # the text of an undo says the state already
         )
         advice = suggestions_for(error) or failure.advice
         return self._with_suggestions(result, failure, each_once(*advice, RESUME, ABORT))
@@ -419,7 +423,7 @@ class Executor(ActiveRun):
         """The step with which `resume` begins. If the joiner was removed again, that is the joiner's first step."""
         with contextlib.suppress(ZkprovError):
             if step.server not in self.ledger.live().ids:
-                return self.plan.first_step(step)
+                return self.plan.start_step_for(step)
         return owning_step(self.plan, step)
 
     def record_stop(self, step: Step | None, interruption: InterruptedRun, *, undone: str = "") -> Result:
@@ -449,7 +453,11 @@ class Executor(ActiveRun):
         except ZkprovError as error:
             self.events.try_emit(LedgerMissed(why=str(error)))
         with contextlib.suppress(ZkprovError):
-            # the same step as in the ledger, because `resume` uses the journal if no member serves
+            # The process lock does not keep these writes from a later attempt that has taken the run over, because each
+            # attempt has a lock of its own. If both use one journal, it shows this stop until that attempt writes again,
+            # or until `resume` or `abort` compares it with the ledger (`reconcile_with_ledger`).
+            #
+            # The step is the same as in the ledger, because `resume` uses the journal if no member serves.
             self.journal.advance(self.plan.id, head, self.plan)
             self.journal.finish(self.plan.id, State.STOPPED, self.clock.now())
 
@@ -462,4 +470,4 @@ def _avoided_servers(plan: Plan, step: Step) -> frozenset[int]:
     """The servers on which a run keeps no session in `step`: the one that is restarted, or those that leave."""
     if step.kind is StepKind.RESTART:
         return frozenset({step.server})
-    return plan.leaving if step.kind in LEAVING else frozenset()
+    return plan.leaving if step.kind in LEAVING_STEP_KINDS else frozenset()

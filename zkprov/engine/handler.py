@@ -39,16 +39,17 @@ class UndoCause(Enum):
 
 
 def cannot_undo(run: ActiveRun, step: Step, cause: UndoCause) -> None:
-    """For a step whose effect remains; `resume` continues from there."""
+    """The undo of a step whose effect remains; `resume` continues from there. None says so: see `Handler.undo`."""
+    return None  # noqa: RET501 - None is the answer
 
 
 def nothing_to_undo(run: ActiveRun, step: Step, cause: UndoCause) -> str:
-    """For a step that changes no member."""
+    """The undo of a step that changes no member. It succeeds, and has nothing to report."""
     return ""
 
 
-def only_without_leader(run: ActiveRun, step: Step) -> str:
-    """For a step that only a `QuorumlessRun` can take."""
+def reject_quorumless_step(run: ActiveRun, step: Step) -> str:
+    """Takes the place of a step that only a `QuorumlessRun` can take. Always raises `NotHealthyError`."""
     raise NotHealthyError(
         f"step {step.number} of this run is only possible while the ensemble has no single leader",
         remedy=ABORT,
@@ -61,9 +62,12 @@ class StepHandler(NamedTuple):
     act: Callable[[ActiveRun, Step], str]
     """Returns what was done, in words. After a crash at any moment, it is called again."""
     undo: Callable[[ActiveRun, Step, UndoCause], str | None] = cannot_undo
-    """See `Handler.undo`."""
+    """Returns what was undone, in words; None if the effect of the step remains. See `Handler.undo`."""
     hooks: Literal["all", "local", "none"] = "all"
-    """The hosts on which the engine runs the operator's hooks. `local` is for steps whose playbooks run them on other hosts."""
+    """The hosts for which the engine itself runs the operator's hooks.
+
+    `local`: only for hosts on this machine. Over SSH, the playbooks of such a step run the hooks.
+    """
 
 
 class Summary(NamedTuple):
@@ -112,7 +116,7 @@ class Handler:
 
     def for_step(self, step: Step) -> StepHandler:
         """The functions for this step. A kind that is not in `steps` belongs to the plan's `QuorumlessRun`."""
-        return self.steps.get(step.kind, StepHandler(only_without_leader))
+        return self.steps.get(step.kind, StepHandler(reject_quorumless_step))
 
     def is_responsible(self, plan: Plan, step: Step) -> bool:
         """Whether the step belongs to this handler's change, if it is a part of a `ComposedHandler`."""
@@ -137,7 +141,11 @@ class Handler:
     # After a failure
 
     def undo(self, run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-        """Undoes a step. Returns what was undone, in words, or None if its effect remains. May be repeated.
+        """Undoes a step. May be repeated. The result is one of three:
+
+            a text   the step is undone; the text says how, such as "zk4 votes again"
+            ""       the step is undone, because there was nothing to undo
+            None     the step is NOT undone: its effect remains
 
         Raises `NotHealthyError` if this is not possible now, and `InterruptedRun` after a signal or if the run was taken over.
         """
@@ -167,7 +175,8 @@ class Handler:
 
     def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
         """Records what an aborted run leaves, and returns the configuration. `undone`: the result of `undo`."""
-        if undone is None:
+        effect_remains = undone is None
+        if effect_remains:
             # a promoted voter that was not recorded yet becomes a newcomer now (R2)
             ensure_ledger(run.ensemble, run.ledger, run.plan)
         return run.ledger.live()
@@ -178,7 +187,8 @@ class Handler:
 
     def aborted(self, run: ActiveRun, abort: Abort) -> Result:
         """The result of an aborted run."""
-        if abort.undone is not None:
+        is_undone = abort.undone is not None
+        if is_undone:
             return aborted_result(run, abort, ServerState())
         step = owning_step(run.plan, abort.step)
         state = self.state_after_abort(run, step, abort.live)

@@ -39,7 +39,7 @@ from zkprov.engine.journal.store import Journal, Run
 from zkprov.engine.resume.ledger_run import Acceptance, unfinished_run_error
 from zkprov.engine.resume.reconcile import reconcile_with_ledger
 from zkprov.engine.resume.repair import repair_leftovers
-from zkprov.engine.run.canary import with_writes, writing
+from zkprov.engine.run.canary import with_canary_stats, writing
 from zkprov.engine.run.signals import early_signal_error
 from zkprov.engine.run.suggestions import suggestions_then
 from zkprov.engine.run.time_limit import NewLimits
@@ -109,6 +109,7 @@ class Runner:
         """The time limits for an unfinished run that is resumed or aborted."""
         ensemble.stop = stop
         self.acceptance = Acceptance(ensemble, journal, handlers)
+        """Checks a run from the ledger before it is trusted, and may ask the operator: another client may have written it."""
         self._current_run_id: str | None = None
         self._process_lock = journal.process_lock()
         self._inherited_attempt: _Attempt | None = None
@@ -207,9 +208,9 @@ class Runner:
 
         attempt = self._next_attempt(plan, last_run)
         self.begin(plan, head=1, attempt=attempt)
-        run = self._open_new_run(plan, access, survey, attempt)
-        run.gates.keep(survey, surveyed_at)
-        return self._carry_out(run, first=1)
+        executor = self._open_new_run(plan, access, survey, attempt)
+        executor.gates.keep(survey, surveyed_at)
+        return self._carry_out(executor, first=1)
 
     def _next_attempt(self, plan: Plan, last_run: RunDocument | None) -> int:
         """The number of the next attempt at the plan.
@@ -224,15 +225,18 @@ class Runner:
         return max(attempts, default=-1) + 1
 
     def _open_new_run(self, plan: Plan, access: WriteAccess, survey: Survey, attempt: int) -> Executor:
-        """Like `_open_run`. If that fails, the run ends in the journal, unless the ledger may have it."""
-        may_be_recorded = False
+        """Like `_open_run`. If that fails, the run is aborted in the journal; or only stopped, if it may have reached the ledger."""
         try:
             ensure_ledger(self.ensemble, access.ledger, plan, survey)
-            may_be_recorded = True
+        except ZkprovError:
+            self.journal.finish(plan.id, State.ABORTED, self.clock.now())
+            raise
+
+        try:
             return self._open_run(plan, access, head=1, attempt=attempt)
         except ZkprovError as error:
             # a write that got no answer can still be committed by the next leader
-            is_undecided = may_be_recorded and isinstance(error, NoAnswerError)
+            is_undecided = isinstance(error, NoAnswerError)
             self.journal.finish(plan.id, State.STOPPED if is_undecided else State.ABORTED, self.clock.now())
             raise
 
@@ -292,9 +296,9 @@ class Runner:
         attempt = trusted.attempt + 1
         plan = self._take_over(trusted, access.ledger, attempt)
         ensure_ledger(self.ensemble, access.ledger, plan)
-        run = self._open_run(plan, access, head, attempt)
-        run.events.emit(RunResumed(head=head, attempt=attempt, first_by=trusted.who))
-        return self._carry_out(run, head)
+        executor = self._open_run(plan, access, head, attempt)
+        executor.events.emit(RunResumed(head=head, attempt=attempt, first_by=trusted.who))
+        return self._carry_out(executor, head)
 
     # Abort
 
@@ -302,7 +306,7 @@ class Runner:
         """Ends the unfinished run, and removes a joiner that has no vote yet. Returns None if there is no such run.
 
         `run_id`: the run that the operator has named; empty for any
-        `ledger_only`: change no host, wherever the run came from. The same holds for a run that no zkprov can have written.
+        `ledger_only`: change no host, wherever the run came from. An invalid run (`Acceptance.why_invalid`) is always aborted so.
 
         If this machine has an unfinished quorumless run, the ledger may have another unfinished run too. Then this is aborted:
 
@@ -337,33 +341,33 @@ class Runner:
             if ledger_run is None:
                 return None
 
-            may_touch_hosts = self._why_spare_hosts(ledger_run, ledger_only=ledger_only) is None
+            may_touch_hosts = self._why_hosts_must_stay_untouched(ledger_run, ledger_only=ledger_only) is None
             if may_touch_hosts:
                 # this may ask the operator; no other run must wait for the lock meanwhile
                 self.acceptance.accept(ledger_run, access.ledger, run_id)
             with locked(self, access.ledger, ledger_run.run, ignore_pause=True):
                 return self._abort_with_lock(access, run_id, ledger_only=ledger_only)
 
-    def _why_spare_hosts(self, ledger_run: RunDocument, *, ledger_only: bool) -> str | None:
+    def _why_hosts_must_stay_untouched(self, ledger_run: RunDocument, *, ledger_only: bool) -> str | None:
         """Why `abort` must touch no host for this run; None if it may touch them."""
         if ledger_only:
             return "as requested (--ledger-only)"
-        return self.acceptance.flaw(ledger_run) or None
+        return self.acceptance.why_invalid(ledger_run) or None
 
     def _abort_with_lock(self, access: WriteAccess, run_id: str, *, ledger_only: bool) -> Result | None:
         # the ledger may have changed during the wait for the lock, so read and accept its run again
         ledger_run = reconcile_with_ledger(self, access.ledger)
         if ledger_run is None:
             return None
-        if reason := self._why_spare_hosts(ledger_run, ledger_only=ledger_only):
+        if reason := self._why_hosts_must_stay_untouched(ledger_run, ledger_only=ledger_only):
             return self._abort_without_hosts(ledger_run, access.ledger, run_id, reason)
         accepted = self.acceptance.accept(ledger_run, access.ledger, run_id)
         check_same_place(self.ensemble, accepted, self.traits_of(accepted.plan))
 
         attempt = accepted.attempt + 1
         plan = self._take_over(accepted, access.ledger, attempt)
-        run = self._open_run(plan, access, accepted.head, attempt)
-        return emit_run_ended(run, run.abort(accepted.head))
+        executor = self._open_run(plan, access, accepted.head, attempt)
+        return emit_run_ended(executor, executor.abort(accepted.head))
 
     def _abort_without_hosts(self, ledger_run: RunDocument, ledger: Ledger, run_id: str, reason: str) -> Result:
         if names_another_run(run_id, ledger_run.run):
@@ -411,10 +415,10 @@ class Runner:
 
             self.begin(plan, head, attempt)
             ensure_ledger(self.ensemble, ledger, plan)
-            run = self._open_run(plan, access, head, attempt)
-            with writing(run.open_canary()) as canary:
-                result = complete(run.carry_out(head))
-                return emit_run_ended(run, with_writes(canary, result))
+            executor = self._open_run(plan, access, head, attempt)
+            with writing(executor.open_canary()) as canary:
+                result = complete(executor.carry_out(head))
+                return emit_run_ended(executor, with_canary_stats(canary, result))
 
     def end_in_ledger(self, plan: Plan, head: int, attempt: int) -> None:
         """Records in the ledger that a run is aborted, if the ledger has it as unfinished."""
@@ -458,25 +462,25 @@ class Runner:
     def _open_run(self, plan: Plan, access: WriteAccess, head: int, attempt: int) -> Executor:
         """Records in the ledger that the run is in progress. Returns the executor of this attempt."""
         access.ledger.claim(self._document(plan, State.RUNNING, head, attempt))
-        run = Executor(plan, self, handler_of(plan, self.handlers), access, attempt)
-        run.finish_by = self.finish_by
-        return run
+        executor = Executor(plan, self, handler_of(plan, self.handlers), access, attempt)
+        executor.finish_by = self.finish_by
+        return executor
 
     def _document(self, plan: Plan, state: State, head: int, attempt: int) -> RunDocument:
         return RunDocument(run=plan.id, state=state, head=head, attempt=attempt, who=self.who, plan=plan)
 
-    def _carry_out(self, run: Executor, first: int) -> Result:
+    def _carry_out(self, executor: Executor, first: int) -> Result:
         """Runs the steps from number `first` on, while the canary writes."""
-        with writing(run.open_canary()) as canary:
+        with writing(executor.open_canary()) as canary:
             if first > 1:
                 # without this, a stop before that step would record step 1, and `resume` would repeat finished steps
-                run.current_step = run.plan.steps[first - 1]
+                executor.current_step = executor.plan.steps[first - 1]
             try:
-                run.announce()
-                run.dependents.begin()
+                executor.announce()
+                executor.dependents.begin()
             except InterruptedRun as interruption:
-                result = run.record_stop(run.current_step, interruption)
+                result = executor.record_stop(executor.current_step, interruption)
             else:
-                result = run.carry_out(first)
-            result = with_writes(canary, run.with_warnings(result))
-            return emit_run_ended(run, result)
+                result = executor.carry_out(first)
+            result = with_canary_stats(canary, executor.with_warnings(result))
+            return emit_run_ended(executor, result)

@@ -17,29 +17,29 @@ from zkprov.inventory.source_files import YAML_SUFFIXES, Kind, SourceFile
 from zkprov.model.errors import BadInput
 
 IGNORE_IT = "if it is no inventory, add it to inventory_ignore_patterns in ansible.cfg"
-_DOCUMENT = re.compile(r"(?i)(readme|license|changelog|notes|todo)\b")
+_README_NAME = re.compile(r"(?i)(readme|license|changelog|notes|todo)\b")  # README.md
 _COMMENT = re.compile(r"(?m)^[ \t]*[#;].*")
 _OUR_VARIABLE = re.compile(r"\bzkprov_\w{1,100}[\"']?[ \t]*[=:]")
-_SECTION = re.compile(r"(?m)^[ \t]*\[([\w.-]+)(?::\w+)?\]?[^\S\n]*(?:[#;].*)?$")
-_KEY = re.compile(r"(?m)(?:^|[{,])[^\S\n]*[\"']?([\w.-]+)[\"']?[^\S\n]*:")
-_LIST = re.compile(r"\s*(---\s+)?- ")
+_INI_SECTION = re.compile(r"(?m)^[ \t]*\[([\w.-]+)(?::\w+)?\]?[^\S\n]*(?:[#;].*)?$")  # [group] or [group:vars]
+_YAML_KEY = re.compile(r"(?m)(?:^|[{,])[^\S\n]*[\"']?([\w.-]+)[\"']?[^\S\n]*:")  # hosts: or {"hosts":
+_YAML_LIST_START = re.compile(r"\s*(---\s+)?- ")  # - name: a playbook
 _INVENTORY_KEYS = frozenset({"hosts", "children", "vars", "plugin"})
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """A file that Ansible has skipped or misread.
-
-    `owners`: the groups and hosts that the fault changes. `mentioned`: the groups that a skipped file mentions.
-    `is_ours`: a skipped file has variables of zkprov. `skipped`: its path; empty for a file that was misread.
-    """
+    """A file that Ansible has skipped or misread. Findings are stored in the cache."""
 
     problem: str
     place: str
     remedy: str
     owners: tuple[str, ...] = ()
+    """Of a misread file: the names of the groups and hosts that the fault affects."""
     mentioned: tuple[str, ...] = ()
+    """Of a skipped file: the groups that it mentions."""
     is_ours: bool = False
+    """Of a skipped file: whether it has variables of zkprov."""
     skipped: str = ""
+    """The path of a skipped file; empty for a misread one."""
 
     @property
     def error(self) -> BadInput:
@@ -56,7 +56,7 @@ def skipped(file: SourceFile, fault: BadInput, groups: Collection[str]) -> Findi
     if file.is_dynamic:
         names = {*re.findall(r"[\w-]+", text), file.path.name.partition(".")[0]}
     else:
-        names = {*_SECTION.findall(text), *_KEY.findall(text)}
+        names = {*_INI_SECTION.findall(text), *_YAML_KEY.findall(text)}
     return Finding(
         problem=fault.problem,
         place=fault.place,
@@ -74,11 +74,11 @@ def looks_like_inventory(file: SourceFile) -> bool:
     if file.is_dynamic or file.is_vaulted:
         return True
     text = _without_comments(file)
-    if _DOCUMENT.match(file.path.name) or _LIST.match(text):
+    if _README_NAME.match(file.path.name) or _YAML_LIST_START.match(text):
         return False
     if file.path.suffix == ".ini" or file.path.stem in ("hosts", "inventory"):
         return bool(text.strip())
-    has_groups = _SECTION.search(text) or _INVENTORY_KEYS.intersection(_KEY.findall(text))
+    has_groups = _INI_SECTION.search(text) or _INVENTORY_KEYS.intersection(_YAML_KEY.findall(text))
     return bool(has_groups or _OUR_VARIABLE.search(text))
 
 
@@ -88,11 +88,15 @@ def blocking(
     """The first finding that may change the hosts of the ensemble `group`, or their variables."""
     if not findings:
         return None
-    parts = _with_subgroups(group, children)
+    own_groups = _with_subgroups(group, children)
     hosts = set(groups[group])
-    owners = hosts | parts | {name for name, members in groups.items() if hosts.intersection(members)}
+    groups_of_hosts = {name for name, members in groups.items() if hosts.intersection(members)}
+    names_of_ensemble = hosts | own_groups | groups_of_hosts
+
     for finding in findings:
-        if finding.is_ours or parts.intersection(finding.mentioned) or owners.intersection(finding.owners):
+        mentions_ensemble = not own_groups.isdisjoint(finding.mentioned)
+        affects_ensemble = not names_of_ensemble.isdisjoint(finding.owners)
+        if finding.is_ours or mentions_ensemble or affects_ensemble:
             return finding
     return None
 
@@ -109,9 +113,17 @@ def _with_subgroups(group: str, children: Mapping[str, Sequence[str]]) -> set[st
 
 def possible_cause(findings: Sequence[Finding], group: str | None) -> Finding | None:
     """The finding that may be the reason why the ensemble is missing. `group`: None if none was named."""
-    own = [finding for finding in findings if finding.is_ours or group in finding.owners]
-    others = [finding for finding in findings if finding.skipped or group is None]
-    return next(iter(own + others), None)
+    for finding in findings:
+        affects_group = group in finding.owners
+        if finding.is_ours or affects_group:
+            return finding
+
+    # A skipped file may define any group. If no group was named, any fault may have hidden the ensemble.
+    for finding in findings:
+        is_skipped_file = bool(finding.skipped)
+        if is_skipped_file or group is None:
+            return finding
+    return None
 
 
 def warn_of_skipped(findings: Sequence[Finding]) -> None:

@@ -488,7 +488,11 @@ def with_members_release(host: InventoryHost, topology: Topology) -> InventoryHo
 
 
 def _keeps_unnamed_release(host: InventoryHost, members_release: str) -> bool:
-    """Whether the host keeps files that may be the members' release, because the inventory has no other source of it."""
+    """Whether the host keeps the files that the inventory gives it, instead of getting the members' release.
+
+    A local host, or an archive without a version, may be that release already. It is kept unless `host.releases` has
+    a source for the release.
+    """
     # the jars on this machine, and an archive without a release, can be of any release
     has_unnamed_release = host.is_local or (host.archive and not host.release)
     return bool(has_unnamed_release) and members_release not in host.releases

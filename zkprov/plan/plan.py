@@ -286,7 +286,7 @@ class Plan(msgspec.Struct, frozen=True):
         later = self.steps_after(step.number)
         return later[0] if later else None
 
-    def first_step(self, step: Step) -> Step:
+    def start_step_for(self, step: Step) -> Step:
         """The step that starts the joiner which `step` is about; `step` itself if there is none."""
         starts = [other for other in self.steps if other.kind is StepKind.START and other.server == step.server]
         return starts[0] if starts else step

@@ -41,7 +41,7 @@ class StepKind(StrEnum):
     VERIFY = "verify"  # check that the members have one dynamic configuration, in memory and on disk
 
 
-LEAVING = frozenset({StepKind.HAND_OVER, StepKind.DEMOTE, StepKind.REMOVE, StepKind.RETIRE})
+LEAVING_STEP_KINDS = frozenset({StepKind.HAND_OVER, StepKind.DEMOTE, StepKind.REMOVE, StepKind.RETIRE})
 """The steps that remove a server or take its vote."""
 
 
@@ -77,10 +77,13 @@ _ABOUT_ALL_SERVERS = frozenset(
 """The steps whose name has no server."""
 
 
+# The values of `Step.layout`: how the systemd unit starts the server after a restart
 CURRENT = "current"
+"""A drop-in makes the unit start the release that the link `current` points to."""
 CORRECTED = "corrected"
+"""The same, but the unit has such a drop-in already, and the step replaces it."""
 FORMER = "former"
-"""Values of `Step.layout`."""
+"""The unit starts the server as it did before the adoption."""
 
 
 class Proof(msgspec.Struct, frozen=True):
@@ -118,6 +121,8 @@ class Step(msgspec.Struct, frozen=True):
     `files_written`: whether the step has written all its files and settings
     """
 
+    # The docstring above is published in the JSON schemas. To read the code, the texts at the fields are enough.
+
     # what every step has
     number: int
     """Its position in the plan, from 1."""
@@ -128,6 +133,7 @@ class Step(msgspec.Struct, frozen=True):
     """The host of `server`, if it has one. For SEASON, it may be the host of the next joiner instead."""
     before: Members
     after: Members
+    """The configurations before and after the step. They have no version, because ZooKeeper assigns it."""
     spare_after: int
     """How many failures of voters the ensemble tolerates after the step."""
     proofs: tuple[Proof, ...] = ()
@@ -137,17 +143,23 @@ class Step(msgspec.Struct, frozen=True):
     undo: str = ""
     """What zkprov does if the step fails, in words for the reader of the plan."""
 
-    # what only some kinds of steps use, restarts above all; the class docstring describes each field
+    # what only some kinds of steps use, restarts above all
     wait_s: float = 0.0
+    """How long SETTLE or SEASON waits."""
     files: tuple[str, ...] = ()
+    """The files that a restart writes."""
     hands_over: bool = False
+    """Whether a leader first hands over leadership, by two reconfigs that restore the configuration."""
     release: str = ""
+    """The release that is installed on `hosts`, or that the server runs after its restart; empty if that stays the same."""
     hosts: tuple[str, ...] = ()
     """The hosts of a step that works on several."""
     settings: tuple[str, ...] = ()
+    """The lines that are written into zoo.cfg of `hosts`, or of the restarted server, for one start."""
     begun: bool = False
     """Progress, which the run records: it may have stopped a server for this step."""
     reboots: bool = False
+    """Whether the host is rebooted while its server is stopped."""
     layout: str = ""
     """`CURRENT`, `CORRECTED` or `FORMER`; empty if the unit starts the server as before."""
     stopped_process: str = ""
@@ -191,7 +203,7 @@ class Step(msgspec.Struct, frozen=True):
     def undo_touches_host(self) -> bool:
         """Whether undoing it touches its host. A wait may name the host of the next joiner."""
         elsewhere = (StepKind.SETTLE, StepKind.SEASON, StepKind.BACKUP)
-        return bool(self.host) and self.kind not in elsewhere and self.kind not in LEAVING
+        return bool(self.host) and self.kind not in elsewhere and self.kind not in LEAVING_STEP_KINDS
 
     @property
     def proof_summary(self) -> str:

@@ -11,7 +11,7 @@ from zkprov.checks.cluster.standalone import lone_standalone, stopped_standalone
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.incidents.recognize import BESIDE_US
+from zkprov.checks.incidents.recognize import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict
 from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
@@ -39,7 +39,7 @@ def _about_incidents_and_repair(health: Health, here: RunsHere) -> list[str]:
     unfinished = about_repair(health, here.repair) if here.repair else []
     if not health.incidents:
         return unfinished
-    steps = [BESIDE_US] if any(len(incident.sides) > 1 for incident in health.incidents) else []
+    steps = [ADVICE_DURING_SPLIT] if any(len(incident.sides) > 1 for incident in health.incidents) else []
     steps += unfinished
     steps += [step for incident in health.incidents for step in incident.next]
     return list(dict.fromkeys(steps))

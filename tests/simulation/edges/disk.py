@@ -17,7 +17,7 @@ from tests.simulation.edges.host_data import last_logged, log_names
 from tests.simulation.world.machine import Data, Server
 from tests.simulation.world.world import World
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.host.disk_facts import READS_WITHIN_S, Disk, DiskSpace, History, Peer, ProcessFacts
+from zkprov.model.host.disk_facts import CONFIG_READ_WINDOW_S, Disk, DiskSpace, History, Peer, ProcessFacts
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.disk import read_host
@@ -114,7 +114,7 @@ def _history(data: Data | None, *, is_in_use: bool) -> History:
 
 def _with_process(disk: Disk, server: Server, host: InventoryHost) -> Disk:
     machine = server.machine
-    is_edited = machine.written_at > server.started_at + READS_WITHIN_S
+    is_edited = machine.written_at > server.started_at + CONFIG_READ_WINDOW_S
     has_written = server.written_zoo_cfg is not None
     return replace(
         disk,

@@ -17,7 +17,7 @@ from tests.simulation.explore.properties import RISKS, CheckedStage, Promise, Vi
 from tests.simulation.language.script import Fault
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.oracle import is_healthy, live_config
-from zkprov.checks.incidents.recognize import BESIDE_US, NAME_DIFFERENCES
+from zkprov.checks.incidents.recognize import ADVICE_DURING_SPLIT, NAME_DIFFERENCES
 from zkprov.cli import LOOKING, SECTIONS
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Suggestion, parse_suggestion
@@ -29,7 +29,7 @@ MOST_COMMANDS = 14
 STATUS = ("status",)
 ONLY_LOOK = frozenset({*SECTIONS[LOOKING], "history", "report", "plan"})
 HARMLESS = frozenset({"resume", "abort", "restart", "replace-node", "remove-node", "set-address", "bootstrap"})
-_NOT_FOLLOWED = (str(BESIDE_US), str(NAME_DIFFERENCES), "zkprov salvage")
+_NOT_FOLLOWED = (str(ADVICE_DURING_SPLIT), str(NAME_DIFFERENCES), "zkprov salvage")
 """A warning, and commands that only read znodes or logs, whose content the simulation does not have."""
 _TO_FILL_IN = re.compile(r"…|\b(?!R\d)[A-Z]{3,}\b")
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Set
+from collections.abc import Iterable, Sequence, Set
 from graphlib import CycleError, TopologicalSorter
 from itertools import pairwise
 from typing import NamedTuple
@@ -71,16 +71,30 @@ def newest_first(backups: Iterable[Backup]) -> tuple[Backup, ...]:
     Names contain the time of a clock, which may be set back. So they decide only between backups
     that no host has both of.
     """
+    # one `Backup` is one host's part of a backup; all parts of a backup have the same name
     parts = sorted(backups, key=lambda part: (part.name, part.data), reverse=True)
-    order: TopologicalSorter[str] = TopologicalSorter({part.name: () for part in parts})
-    for host in {part.host for part in parts}:
-        sealed = [part for part in parts if part.host == host and part.state == "whole"]
-        for newer, older in pairwise(sorted(sealed, key=lambda part: part.number, reverse=True)):
-            order.add(older.name, newer.name)
+    order = _completion_order(parts)
     try:
         order.prepare()
     except CycleError:  # two backups were made at once, and the hosts completed them in different order
         return tuple(parts)
+    position = _rank_by_order_then_name(order)
+    return tuple(sorted(parts, key=lambda part: position[part.name]))
+
+
+def _completion_order(parts: Sequence[Backup]) -> TopologicalSorter[str]:
+    """The names of the backups, each before those that some host has completed earlier."""
+    order: TopologicalSorter[str] = TopologicalSorter({part.name: () for part in parts})
+    for host in {part.host for part in parts}:
+        complete = [part for part in parts if part.host == host and part.state == "whole"]
+        complete.sort(key=lambda part: part.number, reverse=True)
+        for newer, older in pairwise(complete):
+            order.add(older.name, newer.name)
+    return order
+
+
+def _rank_by_order_then_name(order: TopologicalSorter[str]) -> dict[str, int]:
+    """Name → its position, from 0. Where the prepared `order` leaves a choice, the greatest name comes first."""
     ready: set[str] = set()
     position: dict[str, int] = {}
     while order.is_active():
@@ -89,7 +103,7 @@ def newest_first(backups: Iterable[Backup]) -> tuple[Backup, ...]:
         ready.remove(name)
         position[name] = len(position)
         order.done(name)
-    return tuple(sorted(parts, key=lambda part: position[part.name]))
+    return position
 
 
 def check_loaded_backup(backup: Backup, loaded: LoadResult) -> tuple[Check, ...]:
@@ -97,8 +111,9 @@ def check_loaded_backup(backup: Backup, loaded: LoadResult) -> tuple[Check, ...]
     if loaded.damaged:
         return tuple(Check("checksums", ok=False, said=what) for what in loaded.damaged)
     checksums = Check("checksums", ok=True, said=f"all {backup.count} files are unchanged")
-    if loaded.said:
-        return checksums, Check("loads", ok=False, said=f"a server does not start with it: {loaded.said}")
+    start_error = loaded.said
+    if start_error:
+        return checksums, Check("loads", ok=False, said=f"a server does not start with it: {start_error}")
     loads = Check("loads", ok=True, said=f"release {loaded.release} loaded it in {loaded.took_s:.1f} s")
     return (
         checksums,
@@ -117,12 +132,13 @@ def _compare_zxid(backup: Backup, loaded: LoadResult) -> Check:
 
 def _compare_znodes(backup: Backup, loaded: LoadResult) -> Check:
     """Compare the number of znodes, if the server had the same number before and after its data was copied."""
-    if not backup.looks:
+    readings = backup.looks
+    if not readings:
         return Check("znodes", ok=None, said=f"{loaded.nodes}; the server did not report its number")
-    at = " and ".join(dict.fromkeys(f"{reading.zxid:#x}" for reading in backup.looks))
-    counts = {reading.nodes for reading in backup.looks}
+    at = " and ".join(dict.fromkeys(f"{reading.zxid:#x}" for reading in readings))
+    counts = {reading.nodes for reading in readings}
     if len(counts) > 1:
-        before_and_after = " and ".join(str(reading.nodes) for reading in backup.looks)
+        before_and_after = " and ".join(str(reading.nodes) for reading in readings)
         return Check(
             "znodes",
             ok=None,
@@ -139,11 +155,12 @@ def _compare_digests(backup: Backup, loaded: LoadResult) -> Check:
     note = ""
     digests = loaded.digests
     if loaded.mismatches:
-        if (why := _not_due_to_repeats(loaded)) is not None:
+        repeats = _judge_repeats(loaded)
+        if not repeats.explain_mismatches:
             return Check(
                 "digest",
                 ok=False,
-                said=f"{loaded.mismatches} transactions did not result in the digest that the log has for them{why}",
+                said=f"{loaded.mismatches} transactions did not result in the digest that the log has for them{repeats.detail}",
             )
         note = f"; {loaded.twice} transactions are in the log twice, which 3.6 may do; without the repeats, no digest differs"
         digests = loaded.once.digests if loaded.once else {}
@@ -164,25 +181,38 @@ def _compare_digests(backup: Backup, loaded: LoadResult) -> Check:
     )
 
 
-def _not_due_to_repeats(loaded: LoadResult) -> str | None:
-    """None if repeated transactions in the log explain all mismatches and do no harm.
+class _Repeats(NamedTuple):
+    """What the transactions that are in the log twice have to do with the mismatches of digests."""
 
-    Otherwise what contradicts that. When such a transaction is applied again, the tree already has
-    later ones, so its digest cannot match.
+    explain_mismatches: bool
+    detail: str = ""
+    """If they do not: what shows that, as the end of a sentence. Empty if the backup was not loaded without them."""
+
+
+def _judge_repeats(loaded: LoadResult) -> _Repeats:
+    """Whether repeated transactions in the log explain all mismatches, and do no harm.
+
+    When such a transaction is applied again, the tree already has later ones, so its digest cannot match.
     """
-    once = loaded.once
-    if once is None:
-        return ""
-    without = f"; the same without the {loaded.twice} that are in the log twice"
-    if once.said:
-        return f"{without}: {once.said}"
-    if once.mismatches:
-        return without
-    differing = _differing(loaded.digests, once.digests)
-    if differing or (once.zxid, once.nodes) != (loaded.zxid, loaded.nodes):
+    without_repeats = loaded.once
+    repeat_count = loaded.twice
+    if without_repeats is None:
+        return _Repeats(explain_mismatches=False)
+
+    same_failure = f"; the same without the {repeat_count} that are in the log twice"
+    start_error = without_repeats.said
+    if start_error:
+        return _Repeats(explain_mismatches=False, detail=f"{same_failure}: {start_error}")
+    if without_repeats.mismatches:
+        return _Repeats(explain_mismatches=False, detail=same_failure)
+
+    differing = _differing(loaded.digests, without_repeats.digests)
+    ends_alike = without_repeats.zxid == loaded.zxid and without_repeats.nodes == loaded.nodes
+    if differing or not ends_alike:
         at = f" at {differing[0]:#x}" if differing else ""
-        return f"; the {loaded.twice} that are in the log twice change the data{at}"
-    return None
+        detail = f"; the {repeat_count} that are in the log twice change the data{at}"
+        return _Repeats(explain_mismatches=False, detail=detail)
+    return _Repeats(explain_mismatches=True)
 
 
 def _differing(one: dict[str, int], other: dict[str, int]) -> list[int]:

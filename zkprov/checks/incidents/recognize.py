@@ -53,23 +53,25 @@ SOURCES = ("all gates", "disks: epochs, marks, zxids", "the previous survey")
 class Shape(StrEnum):
     """The name of an incident in `status`, JSON, notifications and metrics."""
 
-    SECOND_LEADER = "second-leader"
-    PROMOTED_ROGUE = "promoted-rogue"
-    PAIR = "pair"
-    LONELY = "lonely"
-    STANDALONE = "standalone"
-    RESTORED_FOUNDERS = "restored-founders"
-    CAPTURED = "captured"
-    WIPED = "wiped"
-    MERGED = "merged"
-    EPOCH_LOOP = "epoch-loop"
-    CANNOT_COMMIT = "cannot-commit"
-    FULL_DISK = "full-disk"
+    SECOND_LEADER = "second-leader"  # two leaders, and no other shape fits
+    PROMOTED_ROGUE = "promoted-rogue"  # a voter of ours leads an ensemble of its own
+    PAIR = "pair"  # another ensemble with two voters
+    LONELY = "lonely"  # another ensemble with one voter
+    STANDALONE = "standalone"  # a server runs standalone, and accepts writes
+    RESTORED_FOUNDERS = "restored-founders"  # a second leader has our history, and an older configuration
+    CAPTURED = "captured"  # voters of ours follow a leader with another configuration or history
+    WIPED = "wiped"  # the leader lacks data that the ensemble had
+    MERGED = "merged"  # one ensemble, but its servers have different data
+    EPOCH_LOOP = "epoch-loop"  # members cannot join, because they accepted a later epoch than the leader's
+    CANNOT_COMMIT = "cannot-commit"  # a leader has a quorum, but commits nothing
+    FULL_DISK = "full-disk"  # a member cannot write to its disk
 
 
 HEAL = Suggestion("zkprov heal --plan", "show the sides and the repair; changes nothing")
 NAME_DIFFERENCES = Suggestion("zkprov check --trees", "name the znodes that differ")
-BESIDE_US = "do not (re)start any server: it could lose its data; keep clients off the side that you will not keep"
+ADVICE_DURING_SPLIT = (
+    "do not (re)start any server: it could lose its data; keep clients off the side that you will not keep"
+)
 
 
 class Incident(msgspec.Struct, frozen=True):
@@ -131,7 +133,17 @@ _Dangers = Mapping[Gate, GateResult]
 def find_incidents(
     topology: Topology, leaders: Sequence[Leader], gates: Sequence[GateResult], observations: Observations
 ) -> IncidentFindings:
-    """The incidents that a survey shows, after all gates have answered."""
+    """The incidents that a survey shows, after all gates have answered.
+
+    The first of these that finds something hides the later ones:
+
+    1. second ensembles
+    2. a problem under the one leader
+    3. full disks; they are also looked for if 2 has found a leader that commits nothing
+    4. different data on the servers
+
+    Unrelated ensembles at hosts of the inventory are always added.
+    """
     dangers = {result.gate: result for result in gates if result.is_danger}
     sides = sides_of(topology, observations.earlier)
     ours = our_leaders(leaders)
@@ -148,7 +160,10 @@ def find_incidents(
     # a full disk may be why a leader commits nothing, or why there is no leader
     if not incidents or incidents[0].shape is Shape.CANNOT_COMMIT:
         full_disks = _full_disks(topology, leaders, sides)
-        incidents = full_disks if _has_danger(full_disks) else [*incidents, *full_disks]
+        if _has_danger(full_disks):
+            incidents = full_disks  # a disk that stops all writes explains CANNOT_COMMIT, and so replaces it
+        else:
+            incidents += full_disks
         suspected += _suspected_full_disks(topology, leaders)
 
     if not incidents and (merged := _different_data(topology, ours, dangers, observations)):
@@ -363,30 +378,44 @@ def incidents_gate(findings: IncidentFindings, purpose: Purpose) -> GateResult:
 
 def _second_ensembles(topology: Topology, sides: Sequence[Side], dangers: _Dangers) -> Iterator[Incident]:
     """One incident for each side with a leader besides ours."""
-    led = [side for side in sides if side.leader and side.leader not in topology.beside]
+    unrelated_servers = topology.beside  # `_unrelated_ensembles` reports these
+    sides_with_leader = [side for side in sides if side.leader and side.leader not in unrelated_servers]
     gates = [Gate.ONE_LEADER, Gate.NO_ROGUE, Gate.NO_STANDALONE]
-    if len(led) > 1:
+    if len(sides_with_leader) > 1:
         gates.append(Gate.SAME_HISTORY)
     danger = _first_danger_of(gates, dangers)
     if danger is None:
         return
 
-    home = _home_side(topology, led)
-    others = [side for side in led if side is not home]
-    for other in others:
-        shape = _shape(topology, home, other)
-        evidence = list(_compare_sides(topology, home, other))
+    our_side = _home_side(topology, sides_with_leader)
+    other_sides = [side for side in sides_with_leader if side is not our_side]
+    if not other_sides:
+        yield _incident_without_second_side(danger, dangers, sides)
+        return
+
+    for other in other_sides:
+        shape = _shape(topology, our_side, other)
+        evidence = list(_compare_sides(topology, our_side, other))
         if _is_same_config(other.members, topology.live):
             evidence.insert(0, Evidence("", danger.summary))
-        both = _both(home, other)
-        incident = _incident(shape, _sentence(shape, topology, home, other), both, evidence)
-        # the brokers of our side are only in the first incident
-        yield _with_brokers(incident, topology.survey, both if other is others[0] else (other,))
+        both = _both(our_side, other)
+        incident = _incident(shape, _sentence(shape, topology, our_side, other), both, evidence)
 
-    if not others:
-        danger = _first_danger_of((Gate.NO_STANDALONE, Gate.NO_ROGUE, Gate.ONE_LEADER), dangers) or danger
-        shape = Shape.STANDALONE if danger.gate == Gate.NO_STANDALONE else Shape.SECOND_LEADER
-        yield _incident(shape, danger.summary, sides, danger.evidence)
+        # the brokers of our side are only in the first incident
+        is_first = other is other_sides[0]
+        sides_with_brokers = both if is_first else (other,)
+        yield _with_brokers(incident, topology.survey, sides_with_brokers)
+
+
+def _incident_without_second_side(danger: GateResult, dangers: _Dangers, sides: Sequence[Side]) -> Incident:
+    """A gate has found `danger`, but the survey shows no other side with a leader.
+
+    Then only a gate can describe the incident, so the most specific one is preferred.
+    """
+    most_specific_first = (Gate.NO_STANDALONE, Gate.NO_ROGUE, Gate.ONE_LEADER)
+    danger = _first_danger_of(most_specific_first, dangers) or danger
+    shape = Shape.STANDALONE if danger.gate == Gate.NO_STANDALONE else Shape.SECOND_LEADER
+    return _incident(shape, danger.summary, sides, danger.evidence)
 
 
 def _first_danger_of(gates: Iterable[Gate], dangers: _Dangers) -> GateResult | None:
@@ -436,21 +465,23 @@ def _shape(topology: Topology, home: Side | None, other: Side) -> Shape:
         return Shape.STANDALONE
     if home is not None and (shape := _shape_by_origin(topology, home, other)):
         return shape
-    own = other.members
-    if own is not None and len(own.voters) < 3 and not _is_same_config(own, topology.live):
-        return Shape.PAIR if len(own.voters) == 2 else Shape.LONELY
+    their_config = other.members
+    if their_config is not None and len(their_config.voters) < 3 and not _is_same_config(their_config, topology.live):
+        return Shape.PAIR if len(their_config.voters) == 2 else Shape.LONELY
     return Shape.SECOND_LEADER
 
 
 def _shape_by_origin(topology: Topology, home: Side, other: Side) -> Shape | None:
     """The shape of a second ensemble that has the data or a voter of ours, whose configuration is dynamic."""
     live = topology.live
-    own = other.members
-    if live is None or not live.version or own is None:
+    their_config = other.members
+    if live is None or not live.version or their_config is None:
         return None
-    if 0 < own.version < live.version and other.identity is not None and other.identity == home.identity:
+    has_older_config = 0 < their_config.version < live.version
+    has_our_history = other.identity is not None and other.identity == home.identity
+    if has_older_config and has_our_history:
         return Shape.RESTORED_FOUNDERS
-    if own.same_list(live):
+    if their_config.same_list(live):
         return None
 
     leader = topology.survey.by_name(other.leader)
@@ -475,7 +506,7 @@ def _our_voters_in(topology: Topology, side: Side) -> list[str]:
 
 
 def _sentence(shape: Shape, topology: Topology, home: Side | None, other: Side) -> str:
-    """The evidence has the servers and configurations of both sides."""
+    """The headline of the incident. It omits the servers and configurations of the sides, which are in the evidence."""
     name = other.leader
     match shape:
         case Shape.STANDALONE:
@@ -494,7 +525,7 @@ def _sentence(shape: Shape, topology: Topology, home: Side | None, other: Side) 
             taken = _our_voters_in(topology, other)
             what = f"{name} leads another ensemble, and has taken over {', '.join(taken)}"
         case _ if home is not None and home.established and other.established:
-            return "two leaders, each followed by a quorum"
+            return "two leaders, each followed by a quorum"  # complete, without the prefix below
         case _:
             what = f"{name} leads another ensemble" if home is None else f"{home.leader} and {name}"
     return what if home is None else f"two leaders: {what}"

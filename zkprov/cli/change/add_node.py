@@ -12,7 +12,7 @@ from zkprov.cli.common.output import exit_with
 from zkprov.cli.common.step_options import season_option
 from zkprov.cli.running.change_command import ChangeDefinition
 from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
-from zkprov.cli.running.unfinished_run import check_no_open_run
+from zkprov.cli.running.unfinished_run import check_no_unfinished_run
 from zkprov.model.exit_codes import ExitCode
 
 _options = with_options(
@@ -64,7 +64,7 @@ def _nothing_to_add(change: ChangeInput) -> PlanningOutcome:
     Raises `BusyError` if a run is unfinished: its joiner may be a member that has no vote yet.
     """
     if change.output == "text":
-        check_no_open_run(change.ensemble, plan=None, needs_lock_now=False)
+        check_no_unfinished_run(change.ensemble, plan=None, needs_lock_now=False)
         click.echo(f"{change.ensemble.inventory.ensemble}: every host is a member; nothing to do")
         exit_with(ExitCode.DONE)
     return None

@@ -15,7 +15,7 @@ from zkprov.cli.common.selected_ensemble import ensemble_of
 from zkprov.cli.common.target_options import TargetOptions, source_options, target_options
 from zkprov.cli.running.change_command import confirm_and_run
 from zkprov.cli.running.plan_output import add_to_ci_reports, exit_refused
-from zkprov.cli.running.unfinished_run import check_journal, check_no_open_run
+from zkprov.cli.running.unfinished_run import check_journal, check_no_unfinished_run
 
 
 class ApplyArguments(NamedTuple):
@@ -49,7 +49,7 @@ def apply(args: ApplyArguments) -> None:
     with ensemble_of(args.target) as ensemble:
         check_journal(ensemble)
         ensemble.surveys.recent()
-        check_no_open_run(ensemble, plan, needs_lock_now=args.run.needs_lock_now)
+        check_no_unfinished_run(ensemble, plan, needs_lock_now=args.run.needs_lock_now)
         if refusal := refuse_outgrown(ensemble, plan):
             exit_refused(refusal, args.run.output)
         exit_with(confirm_and_run(ensemble, plan, args.run))

@@ -21,14 +21,14 @@ if TYPE_CHECKING:
 VARIABLE = "ZKPROV_CONFIG"
 IN_THIS_FOLDER = "zkprov.toml"
 OF_THE_MACHINE = Path("/etc/zkprov/config.toml")
-WITHOUT_DEFAULTS = ("lab", "help", "version", "completion", "config")
+COMMANDS_WITHOUT_DEFAULTS = ("lab", "help", "version", "completion", "config")
 NOT_SHARED = {
     "prove": ("timeout",),
     "resume": ("step-timeout", "reboot-timeout"),
     "abort": ("step-timeout",),
 }
 """Options that mean something else in these commands: the time for a search, or a change of the run's own limits."""
-_READ = "zkprov.defaults"
+_CACHE_KEY = "zkprov.defaults"
 
 
 def places() -> tuple[Path, ...]:
@@ -41,10 +41,10 @@ def places() -> tuple[Path, ...]:
 
 def configured(ctx: click.Context) -> Defaults | None:
     """The values of the configuration file, with full paths; None if there is no file. Raises `BadInput`."""
-    if _READ not in ctx.meta:
+    if _CACHE_KEY not in ctx.meta:
         path = _find() if surroundings().reads_config_file else None
-        ctx.meta[_READ] = None if path is None else _read(path)
-    defaults: Defaults | None = ctx.meta[_READ]
+        ctx.meta[_CACHE_KEY] = None if path is None else _read(path)
+    defaults: Defaults | None = ctx.meta[_CACHE_KEY]
     return defaults
 
 
@@ -105,19 +105,19 @@ def _read(path: Path) -> Defaults:
         remedy = f"correct that, or use no configuration file: export {VARIABLE}={os.devnull}"
         raise BadInput(f"cannot be read: {error.strerror}", place=str(path), remedy=remedy) from None
     # `plan add-node` takes the table of `add-node`
-    commands = [name for name in COMMANDS if name not in (*WITHOUT_DEFAULTS, "plan")]
+    commands = [name for name in COMMANDS if name not in (*COMMANDS_WITHOUT_DEFAULTS, "plan")]
     defaults = parse_defaults(decoded(content, str(path)), str(path), commands)
     return replace(defaults, shared=_with_full_paths(defaults.shared, path.absolute().parent))
 
 
 def _with_full_paths(shared: Mapping[str, str], folder: Path) -> dict[str, str]:
-    from zkprov.model.inventory.defaults import FOLDERS
+    from zkprov.model.inventory.defaults import FOLDER_KEYS
     from zkprov.model.inventory.sources import joined_sources, sources_of
 
     def full(written: str) -> str:
         return str(folder / os.path.expanduser(written))  # noqa: PTH111 — never raises
 
-    values = {key: full(value) if key in FOLDERS else value for key, value in shared.items()}
+    values = {key: full(value) if key in FOLDER_KEYS else value for key, value in shared.items()}
     if "inventory" in values:
         values["inventory"] = joined_sources(map(full, sources_of(values["inventory"])))
     return values
@@ -125,23 +125,38 @@ def _with_full_paths(shared: Mapping[str, str], folder: Path) -> dict[str, str]:
 
 def use_defaults(root: click.Context, name: str) -> None:
     """Give the values of the configuration file to the command `name`. Raises `BadInput`."""
-    defaults = None if name in WITHOUT_DEFAULTS else configured(root)
+    defaults = None if name in COMMANDS_WITHOUT_DEFAULTS else configured(root)
     if defaults and (command := zkprov.get_command(root, name)):
         root.default_map = {name: default_map(defaults, command, (name,))}
 
 
-def default_map(defaults: Defaults, command: click.Command, path: tuple[str, ...]) -> dict[str, Any]:
-    """Click's `default_map` for a command and those below it. Raises `BadInput` for a value that does not fit."""
-    name = path[-1] if path[0] == "plan" else path[0]
+def default_map(defaults: Defaults, command: click.Command, words: tuple[str, ...]) -> dict[str, Any]:
+    """Click's `default_map` for a command and those below it. Raises `BadInput` for a value that does not fit.
+
+    `words`: the command as it is typed, such as `("plan", "add-node")`
+    """
+    table = _table_name(words)
     if isinstance(command, click.Group):
-        _check_table(defaults, name, [below for _, below in with_subcommands(command, path)])
-        maps = {word: default_map(defaults, below, (*path, word)) for word, below in command.commands.items()}
+        _check_table(defaults, table, [below for _, below in with_subcommands(command, words)])
+        maps = {word: default_map(defaults, below, (*words, word)) for word, below in command.commands.items()}
         # click looks for the name that was typed, which may be `plan add`
         return maps | {short_name: maps[word] for word, short_name in SHORT_NAMES.items() if word in maps}
-    if len(path) == 1:
-        _check_table(defaults, name, [command])
-    shared = {key: value for key, value in defaults.shared.items() if key not in NOT_SHARED.get(name, ())}
-    values = shared | dict(defaults.by_command.get(name, {}))
+
+    is_in_group = len(words) > 1
+    if not is_in_group:
+        _check_table(defaults, table, [command])
+    return _option_defaults(defaults, command, table)
+
+
+def _table_name(words: tuple[str, ...]) -> str:
+    """The file's table for a command: `[backup]` for `backup list`, but `[add-node]` for `plan add-node`."""
+    return words[-1] if words[0] == "plan" else words[0]
+
+
+def _option_defaults(defaults: Defaults, command: click.Command, table: str) -> dict[str, Any]:
+    """Parameter → its default, for one command. A value in its own table overrides a shared one."""
+    shared = {key: value for key, value in defaults.shared.items() if key not in NOT_SHARED.get(table, ())}
+    values = shared | dict(defaults.by_command.get(table, {}))
     options = _options_with_defaults(command)
     return {
         str(options[key].name): _checked(key, value, options[key], defaults.path)

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from zkprov.ensemble.ledger.store import RunDocument
 
 
-def accept_unknown(releases: Sequence[str], *, may_ask: bool = True) -> None:
+def require_acceptance_of_unknown(releases: Sequence[str], *, may_ask: bool = True) -> None:
     """Ask whether to continue with releases that zkprov does not know. `--yes` does not answer that, `--accept` does."""
     if not releases:
         return

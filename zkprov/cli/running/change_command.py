@@ -14,7 +14,7 @@ import click
 
 from zkprov.cli import COMMANDS
 from zkprov.cli.common.arguments import pass_arguments
-from zkprov.cli.common.confirm import accept_unknown, ask_to_apply
+from zkprov.cli.common.confirm import ask_to_apply, require_acceptance_of_unknown
 from zkprov.cli.common.options import Decorator, with_options
 from zkprov.cli.common.output import exit_with
 from zkprov.cli.common.run_options import (
@@ -29,7 +29,12 @@ from zkprov.cli.common.step_options import StepOptions, step_options
 from zkprov.cli.common.target_options import TargetOptions, target_options
 from zkprov.cli.running.child_command_lines import RememberingCommand
 from zkprov.cli.running.fleet_change import FleetChange, FleetChangeOptions, fleet_change_options
-from zkprov.cli.running.plan_output import print_how_to_apply, print_how_to_heal, print_missing_right, print_plan
+from zkprov.cli.running.plan_output import (
+    print_how_to_apply,
+    print_how_to_heal,
+    print_plan,
+    warn_if_no_reconfig_permission,
+)
 from zkprov.cli.running.planning import ChangeInput, Planner, PlanningOutcome, WaitingPlanner, make_checked_plan
 from zkprov.cli.running.run_command import run_with_journal
 from zkprov.model.exit_codes import ExitCode
@@ -174,8 +179,8 @@ def confirm_and_run(ensemble: Ensemble, plan: Plan, options: RunOptions) -> int:
         _check_not_paused(ensemble)
         print_plan(plan, "text")
         if not options.yes:
-            print_missing_right(ensemble, plan)
-    accept_unknown(plan.unknown)
+            warn_if_no_reconfig_permission(ensemble, plan)
+    require_acceptance_of_unknown(plan.unknown)
     ask_to_apply(options.yes)
 
     exit_code = run_with_journal(ensemble, lambda runner: runner.apply(plan), options, plan)
@@ -185,7 +190,7 @@ def confirm_and_run(ensemble: Ensemble, plan: Plan, options: RunOptions) -> int:
 def _print_without_running(ensemble: Ensemble, plan: Plan, output: str, *, is_saved: bool) -> None:
     print_plan(plan, output)
     if output == "text":
-        print_missing_right(ensemble, plan)
+        warn_if_no_reconfig_permission(ensemble, plan)
         if not is_saved:
             print_how_to_heal(plan)
 

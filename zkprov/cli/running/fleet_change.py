@@ -14,7 +14,7 @@ import click
 
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.command_path import command_path
-from zkprov.cli.common.confirm import accept_unknown, ask_to_apply
+from zkprov.cli.common.confirm import ask_to_apply, require_acceptance_of_unknown
 from zkprov.cli.common.fleet_options import FleetSelection, fleet_options, selected_fleet
 from zkprov.cli.common.options import number_option, with_options
 from zkprov.cli.common.output import exit_with, print_json, warn
@@ -153,7 +153,7 @@ class FleetChange:
         plans = [one.plan for name, one in self._planned.items() if one.plan is not None and name not in skipped]
         if plans:
             unknown_releases = {release for plan in plans for release in plan.unknown}
-            accept_unknown(sorted(unknown_releases), may_ask=False)
+            require_acceptance_of_unknown(sorted(unknown_releases), may_ask=False)
             ask_to_apply(self._run.yes)
 
     def _change_all(self, fleet: Fleet, write_event: Callable[[Event], None] | None) -> list[EnsembleResult]:

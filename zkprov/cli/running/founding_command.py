@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, NoReturn, TypeVar
 
 from zkprov.cli.common.ci_reports import current_ci_recorder
-from zkprov.cli.common.confirm import accept_unknown, ask_to_apply
+from zkprov.cli.common.confirm import ask_to_apply, require_acceptance_of_unknown
 from zkprov.cli.common.options import Decorator, dry_run_option, operator_option, with_options, yes_option
 from zkprov.cli.common.output import exit_with
 from zkprov.cli.common.run_options import RunOptions, ci_options, events_option
@@ -75,7 +75,7 @@ def confirm_and_found(
     labelled(console(), [("note", note) for note in notes])
     if args.run.dry_run:
         exit_with(ExitCode.DONE)
-    accept_unknown(unknown_releases(releases, options))
+    require_acceptance_of_unknown(unknown_releases(releases, options))
     ask_to_apply(args.run.yes)
 
     ci_recorder = current_ci_recorder()

@@ -29,7 +29,7 @@ def print_plan(plan: Plan, output: str) -> None:
         show(plan, show_plan)
 
 
-def print_missing_right(ensemble: Ensemble, plan: Plan) -> None:
+def warn_if_no_reconfig_permission(ensemble: Ensemble, plan: Plan) -> None:
     """Print below a plan that it cannot be run with the present credentials. A saved plan may be run with others."""
     from zkprov.ensemble.write.reconfig_rights import missing_right
     from zkprov.reports.text import console, labelled

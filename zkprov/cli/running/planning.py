@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from zkprov.cli.common.step_options import StepOptions
 from zkprov.cli.running.plan_output import add_to_ci_reports, exit_nothing_to_do, exit_refused
-from zkprov.cli.running.unfinished_run import check_journal, check_no_open_run, with_open_run
+from zkprov.cli.running.unfinished_run import check_journal, check_no_unfinished_run, mention_unfinished_run
 from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say
 
@@ -66,11 +66,11 @@ def make_checked_plan(planner: Planner, change: ChangeInput, playbooks: Path | N
             outcome = check_plan(ensemble, outcome)
 
     if isinstance(outcome, Refusal):
-        exit_refused(with_open_run(ensemble, outcome), change.output)
+        exit_refused(mention_unfinished_run(ensemble, outcome), change.output)
     if outcome is None or not outcome.steps:
-        check_no_open_run(ensemble, plan=None, needs_lock_now=False)
+        check_no_unfinished_run(ensemble, plan=None, needs_lock_now=False)
         exit_nothing_to_do(ensemble, change.output)
-    check_no_open_run(ensemble, outcome, needs_lock_now=needs_lock_now)
+    check_no_unfinished_run(ensemble, outcome, needs_lock_now=needs_lock_now)
 
     plan = annotate_plan(ensemble, outcome, playbooks)
     add_to_ci_reports(plan)

@@ -27,7 +27,7 @@ def open_run_of(ensemble: Ensemble) -> OpenRun | None:
     return None
 
 
-def with_open_run(ensemble: Ensemble, refusal: Refusal) -> Refusal:
+def mention_unfinished_run(ensemble: Ensemble, refusal: Refusal) -> Refusal:
     """The refusal, which names an unfinished run first if there is one. A second leader is more urgent than that."""
     from zkprov.checks.health import check_health
     from zkprov.cli.running.runs_here import runs_here
@@ -84,7 +84,7 @@ def _busy_recovering(ensemble_name: str, begun: UnfinishedRecovery | None) -> Bu
     return BusyError(f"its {noun} is unfinished", place=ensemble_name, remedy=remedies)
 
 
-def check_no_open_run(ensemble: Ensemble, plan: Plan | None, *, needs_lock_now: bool) -> None:
+def check_no_unfinished_run(ensemble: Ensemble, plan: Plan | None, *, needs_lock_now: bool) -> None:
     """Raises `BusyError` if an unfinished run forbids the change. Prints a note about a run that does not.
 
     `plan`: None if there is nothing to do

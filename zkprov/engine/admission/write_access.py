@@ -90,7 +90,7 @@ def locked(
 
     ledger.lock(f"{runner.who} run {run}", limit_s, runner.stop, while_waiting)
     try:
-        if corrected := ledger.close_to_others(runner.ensemble.credentials.identities):
+        if corrected := ledger.restrict_acls(runner.ensemble.credentials.identities):
             events.emit(Fixing(what=_corrected_acls_text(corrected)))
         yield
     finally:

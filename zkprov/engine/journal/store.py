@@ -352,13 +352,14 @@ class Journal:
         """
         events = self.events(run.id) if run.attempt else ()
         ends = []
-        state = ""
+        previous_end = ""
         for event in events:
             match event.body:
                 case RunEnded() as ended:
-                    state = ended.state
-                case RunBegun() if state in (State.ABORTED, State.UNDONE):
-                    ends.append(State(state))
+                    previous_end = ended.state
+                case RunBegun() if previous_end in (State.ABORTED, State.UNDONE):
+                    # such a run cannot be resumed, so the plan was applied again
+                    ends.append(State(previous_end))
         return tuple(dict.fromkeys(ends))
 
     def unfinished(self, ensemble: str) -> tuple[Run, ...]:

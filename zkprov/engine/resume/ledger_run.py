@@ -102,8 +102,8 @@ class Acceptance:
             remedy=f"if you know this run: {resume}; if not: {abort}",
         )
 
-    def flaw(self, document: RunDocument) -> str:
-        """Why no zkprov can have written this run; empty if one can."""
+    def why_invalid(self, document: RunDocument) -> str:
+        """Why this run is forged or damaged: what it has that zkprov never writes. Empty if it is valid."""
         if document.run != document.plan.id:
             return "its id differs from the id of its plan"
         handler = self._handlers.get(document.plan.kind)
@@ -111,7 +111,7 @@ class Acceptance:
         return out_of_bounds(document.plan, document.head, document.attempt, self._ensemble.inventory, bounds)
 
     def _check_bounds(self, document: RunDocument) -> None:
-        if flaw := self.flaw(document):
+        if flaw := self.why_invalid(document):
             abort = NarrowSuggestion("zkprov abort", "ends it without touching a host")
             raise BadInput(f"zkprov did not write this run: {flaw}", place=RUN, remedy=abort)
 

@@ -15,7 +15,7 @@ from zkprov.engine.resume.second_voter import adds_second_voter, start_second_vo
 from zkprov.engine.resume.stopped_server import can_start, start_stopped
 from zkprov.engine.run.active_run import PlanRun, RunContext
 from zkprov.engine.run.time_limit import NewLimits
-from zkprov.engine.steps.uncommitted_reconfig import force_commit_of_pending_reconfig, start_joiner
+from zkprov.engine.steps.uncommitted_reconfig import start_joiner, unblock_if_reconfig_is_stuck
 from zkprov.ensemble.surveys.moved_members import survey_at_present_ports
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import NotHealthyError
@@ -86,7 +86,7 @@ def repair_leftovers(runner: _Runner, run_id: str = "", *, aborts: bool = False,
         survey = _restore_quorum(run, step, survey, aborts=aborts)
     if run.plan.reconfigures:
         survey = start_joiner(run, step, survey)
-        survey = force_commit_of_pending_reconfig(run, step, survey)
+        survey = unblock_if_reconfig_is_stuck(run, step, survey)
     return survey
 
 

@@ -215,7 +215,7 @@ class PlanRun(BaseRun):
         self.record_head(step.number)
 
     def record_head(self, head: int) -> None:
-        """Records that the run is at step `head`. Raises `InterruptedRun` if another process has taken the run over."""
+        """Records in the journal that the run is at step `head`. `ActiveRun` writes to the ledger instead."""
         self.journal.advance(self.plan.id, head, self.plan)
 
     def confirm_ownership(self, step: Step) -> None:
@@ -240,7 +240,19 @@ class PlanRun(BaseRun):
 
 
 class ActiveRun(PlanRun):
-    """A run on an ensemble with one leader. It has gates, a session and the ledger, and its caller holds the lock."""
+    """A run on an ensemble with one leader. It has gates, a session and the ledger, and its caller holds the lock.
+
+    These methods record the step that the run is at. They make nearly the same write, for different purposes:
+
+        method               journal   ledger   purpose
+        `record_intent`      yes       yes      the step begins, or continues after a wait
+        `rewind_to`          yes       yes      `resume` must begin with an earlier step
+        `record_head`        no        yes      the write to the ledger that all the others use
+        `confirm_ownership`  no        yes      stop here if another process has taken the run over
+        `flush_session`      no        yes      make the outcome of all earlier requests final
+
+    Each of them also has the effects of the last two, because any write to the ledger has.
+    """
 
     def __init__(
         self, plan: Plan, context: RunContext, *, client: KazooClient, ledger: Ledger, attempt: int = 0
@@ -277,12 +289,12 @@ class ActiveRun(PlanRun):
             raise InterruptedRun(paused_text(reason), remedy=(Suggestion("zkprov unpause"), RESUME))
 
     def record_intent(self, step: Step) -> None:
-        """Records that `step` begins, in the journal and in the ledger."""
+        """Records that `step` begins, in the journal and in the ledger. Raises `InterruptedRun` after a takeover."""
         self.journal.advance(self.plan.id, step.number, self.plan)
         self.record_head(step.number)
 
     def record_head(self, head: int) -> None:
-        """Records that the run is at step `head`. Raises `InterruptedRun` if the run was taken over.
+        """Records in the ledger, and not in the journal, that the run is at step `head`. Raises `InterruptedRun` after a takeover.
 
         This is a quorum write. After it, the outcome of every earlier request of this session is final.
         """
@@ -291,13 +303,6 @@ class ActiveRun(PlanRun):
     def flush_session(self, step: Step) -> None:
         """Returns when the outcome of every earlier request of this session is final. Records the run at `step` for that."""
         self.record_head(step.number)
-
-    def renew_intent(self, step: Step) -> None:
-        """Like `record_intent`, after a wait within `step`, during which another process may have taken the run over.
-
-        Raises `InterruptedRun` in that case. It also has the effect of `flush_session`.
-        """
-        self.record_intent(step)
 
     def rewind_to(self, step: Step) -> None:
         """Records an earlier step in the journal and in the ledger, so that `resume` begins with it."""

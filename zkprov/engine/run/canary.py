@@ -27,7 +27,7 @@ def writing(canary: RunCanary) -> Iterator[RunCanary]:
         canary.finish(BRIEF_S)
 
 
-def with_writes(canary: RunCanary, result: Result) -> Result:
+def with_canary_stats(canary: RunCanary, result: Result) -> Result:
     """The result with the account of the canary's writes. If a write was lost or duplicated, it is no success."""
     account = canary.finish(BRIEF_S if result.exit_code else PATIENCE_S)
     if account is None:

@@ -78,8 +78,8 @@ class GateWaiter:
         # What the run sets
         self.unneeded: Set[Gate] = frozenset()
         """The gates that may fail."""
-        self.leaving: Set[int] = frozenset()
-        """Servers that are being removed, which need not answer (R8)."""
+        self.always_excused: Set[int] = frozenset()
+        """Servers that need not answer in any survey, such as those being removed (R8). A single wait can excuse more."""
         self.releases: Mapping[int, Set[str]] | None = None
         """The releases that each member may run during an upgrade; None if all must run the same."""
 
@@ -98,10 +98,13 @@ class GateWaiter:
         """Time from the first failure to the survey in which all gates passed."""
 
         self._kept: _KeptSurvey | None = None
+        """A survey that the next gate may use instead of a new one; see `keep`."""
         self._last_survey: Survey | None = None
+        """The last survey of all servers that was judged. A confirming survey never replaces it."""
         self._survey_before_last: Survey | None = None
         """The survey that `_last_survey` was compared with."""
         self._survey_began_at = 0.0
+        """When `_last_survey` began, or the confirming survey after it."""
         self._two_leaders_since: float | None = None
         self._passed_summaries: dict[str, str] = {}
         """Gate → its last summary, for each gate that has ever passed in this run."""
@@ -138,7 +141,7 @@ class GateWaiter:
             Purpose.CHANGE,
             earlier=earlier,
             doubted_s=self._two_leaders_for_s(),
-            excused=excused | self.leaving,
+            excused=excused | self.always_excused,
             releases=self.releases,
         )
         log_gates(health)
@@ -172,14 +175,18 @@ class GateWaiter:
             return 0.0
         return self._clock.monotonic() - self._two_leaders_since
 
-    def survey_again(self) -> Health:
-        """Surveys only the servers that answered last time, because a silent one takes the whole time limit."""
+    def take_confirming_survey(self) -> Health:
+        """Takes and judges a second survey, to confirm a last survey that has become too old to act on.
+
+        It asks only the servers that answered last time, because a silent one takes the whole time limit.
+        So it renews `age_s`, but later surveys are still compared with the last complete one.
+        """
         last = self._last_survey
         names = None if last is None else [facts.name for facts in last.servers if facts.up]
         self._survey_began_at = self._clock.monotonic()
         survey = self.take_survey(names)
         self.max_age_of_second_survey_s = allowed_age_s(survey)
-        return check_health(survey, Purpose.CHANGE, earlier=last, excused=self.leaving, releases=self.releases)
+        return check_health(survey, Purpose.CHANGE, earlier=last, excused=self.always_excused, releases=self.releases)
 
     def first_stop(self, gates: Sequence[GateResult]) -> GateResult | None:
         """The first gate that stops the run."""
@@ -188,7 +195,7 @@ class GateWaiter:
 
     @property
     def age_s(self) -> float:
-        """Seconds since the last survey began."""
+        """Seconds since the newest survey began, whether that was a complete or a confirming one."""
         return self._clock.monotonic() - self._survey_began_at
 
     @property

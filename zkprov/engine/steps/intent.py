@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from zkprov.checks.changes.same_state import what_changed
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import Verdict, failed_gate
+from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import GateBlocking
 from zkprov.engine.run.gates import GateFailed
 from zkprov.model.errors import InterruptedRun
@@ -61,9 +61,8 @@ def record_intent_and_confirm_survey(run: ActiveRun, step: Step, deadline: float
 
 def _why_not_confirmed(run: ActiveRun, earlier: Health, recorded_at: float) -> str:
     """Takes another survey. Returns why it does not confirm the `earlier` one; empty if it does."""
-    health = run.gates.survey_again()
-    # "one quorum" needs the disks of servers that do not answer, and these are not in this survey
-    decidable = [gate for gate in health.gates if gate.gate != Gate.ONE_QUORUM or gate.verdict is Verdict.FAIL]
+    health = run.gates.take_confirming_survey()
+    decidable = [gate for gate in health.gates if not _is_undecided_quorum_gate(gate)]
     if failure := run.gates.first_stop(decidable):
         return f"{failure.name}: {failure.summary}"
     if change := what_changed(earlier, health):
@@ -74,6 +73,11 @@ def _why_not_confirmed(run: ActiveRun, earlier: Health, recorded_at: float) -> s
     if age_s > run.gates.max_age_of_second_survey_s:
         return f"another survey took {_tenths(age_s)}; the limit is {_tenths(run.gates.max_age_of_second_survey_s)}"
     return ""
+
+
+def _is_undecided_quorum_gate(gate: GateResult) -> bool:
+    """A confirming survey skips silent servers, whose disks "one quorum" needs. So UNKNOWN is expected; FAIL still counts."""
+    return gate.gate == Gate.ONE_QUORUM and gate.verdict is not Verdict.FAIL
 
 
 def _tenths(seconds: float) -> str:

@@ -12,7 +12,7 @@ from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.signals import signal_error
-from zkprov.engine.steps.uncommitted_reconfig import force_commit_of_pending_reconfig
+from zkprov.engine.steps.uncommitted_reconfig import unblock_if_reconfig_is_stuck
 from zkprov.ensemble.write import reconfig
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -50,14 +50,17 @@ def send_reconfig(run: ActiveRun, step: Step, want: Server, live: Members) -> No
 
 
 def await_reconfig(run: ActiveRun, step: Step, outcome: reconfig.ReconfigReply) -> None:
-    """Waits until the outcome of a reconfig is final. Raises `GateFailed` if ZooKeeper refused it."""
+    """Handles the reply to a reconfig. If the reply was lost, waits until the reconfig is decided.
+
+    Raises `GateFailed` if ZooKeeper refused it.
+    """
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if run.stop.is_set():
         raise signal_error()
     if outcome.answer is reconfig.Answer.UNKNOWN:
-        force_commit_of_pending_reconfig(run, step, run.gates.take_survey())
+        unblock_if_reconfig_is_stuck(run, step, run.gates.take_survey())
         # This write is a barrier. ZooKeeper keeps the order of one session, so afterwards the lost request is done, or never will be
-        run.renew_intent(step)
+        run.record_intent(step)
     if outcome.answer is reconfig.Answer.REFUSED:
         raise GateFailed(failed_gate(Gate.RECONFIG, outcome.why, remedy=STATUS))
 

@@ -105,6 +105,7 @@ def _await_gate(run: ActiveRun, name: str, watch: StartWatch, ask_gate: Callable
             if result.verdict is Verdict.PASS:
                 return result
         elif facts.srvr.outcome is FactOutcome.NOT_SERVING and not is_admin_server_awake:
+            # the first answer of an AdminServer is slow, so get that over with while the server syncs
             run.ensemble.probes.wake_admin_server(name)
             is_admin_server_awake = True
 

@@ -39,7 +39,7 @@ class _LeaderState(NamedTuple):
     missing: Set[int]
 
 
-def force_commit_of_pending_reconfig(run: PlanRun, step: Step, survey: Survey) -> Survey:
+def unblock_if_reconfig_is_stuck(run: PlanRun, step: Step, survey: Survey) -> Survey:
     """Waits until the leader opens sessions, and restarts the joiner if necessary. Returns the last survey. May be repeated.
 
     Raises `NotHealthyError` if that takes longer than a step may, or at once if `step` did not request the change that waits; `BusyError`

@@ -88,8 +88,11 @@ def _await_stable(run: ActiveRun, step: Step) -> Health:
         run.pause(limit.pause_s(POLL_S))
 
 
-def config_line_of(plan: Plan, live: Members, server_id: int) -> Server | None:
-    """The server's line in the configuration; None if it is no member. Raises `StaleError` if another server has its id."""
+def planned_server_in_config(plan: Plan, live: Members, server_id: int) -> Server | None:
+    """The server's line in the configuration; None if it is no member.
+
+    Unlike `live.get`, this compares the line with the plan's. Raises `StaleError` if another server has the id.
+    """
     present = live.get(server_id)
     planned = plan.server(server_id)
     if present is not None and not present.same_place(planned):

@@ -41,6 +41,6 @@ def run_preflight(  # noqa: PLR0913, PLR0917 - a move and a join get these value
 def _compare_passwords(ensemble: Ensemble, name: str, live: Members) -> GateResult:
     """Compare SASL passwords. They are sealed when they are read, so no password is compared as plain text."""
     seal = Seal(secrets.token_bytes(32))
-    members = [host for host, _ in members_on_hosts(ensemble, name, live)]
+    members = [host for host, _ in members_on_hosts(ensemble, live, except_host=name)]
     joiner_jaas = jaas_of(ensemble.inventory, ensemble.inventory_host(name))
     return sasl_passwords(name, seal.text(NAME, joiner_jaas), read_installed(ensemble, members, seal))

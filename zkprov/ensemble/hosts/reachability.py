@@ -25,7 +25,9 @@ def check_reachability(ensemble: Ensemble, name: str, live: Members, server: Ser
     if not over_ssh(joiner):
         return ()
 
-    over_ssh_members = [(host, member) for host, member in members_on_hosts(ensemble, name, live) if over_ssh(host)]
+    over_ssh_members = [
+        (host, member) for host, member in members_on_hosts(ensemble, live, except_host=name) if over_ssh(host)
+    ]
     others = [member for member in live.servers if member.id != server.id]
     ports_to_try = [(joiner, _peer_ports(others))]
     ports_to_try += [(host, _peer_ports([server])) for host, _ in over_ssh_members]
@@ -37,13 +39,15 @@ def check_reachability(ensemble: Ensemble, name: str, live: Members, server: Ser
     return (*answers, *(Reach(str(server_id), problem=why) for server_id in sorted(unasked_ids)))
 
 
-def members_on_hosts(ensemble: Ensemble, name: str, live: Members) -> list[tuple[InventoryHost, Server]]:
-    """The members whose hosts are known, without the joiner `name`.
+def members_on_hosts(
+    ensemble: Ensemble, live: Members, *, except_host: str | None = None
+) -> list[tuple[InventoryHost, Server]]:
+    """The members whose hosts are known, without the host named `except_host`.
 
     A `server.N` line may have the name of a host, and the inventory its address, or the reverse. Then both are resolved
     here.
     """
-    hosts = [host for host in ensemble.inventory.hosts if host.name != name]
+    hosts = [host for host in ensemble.inventory.hosts if host.name != except_host]
     pairs = [(host, server) for host in hosts for server in live.servers if host.is_server(server)]
     other_hosts = [host for host in hosts if all(host is not paired for paired, _ in pairs)]
     other_servers = [server for server in live.servers if all(server is not paired for _, paired in pairs)]

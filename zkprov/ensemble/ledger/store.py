@@ -152,9 +152,10 @@ class Ledger:
         """`fixed`: the configuration of an ensemble before 3.5, which can neither be read from memory nor changed."""
         self._client = client
         self._requests = LedgerRequests(client, has_identity, stop, system.clock)
-        self._fixed = fixed
+        self._static_config = fixed
         self._system = system
-        self._holder = system.ids.token(8)
+        self._writer_token = system.ids.token(8)
+        """Written as `RunDocument.holder`, to recognize this ledger's own write after a lost connection."""
         self._run_version = NO_ZNODE
         self._lock: Lock | None = None
 
@@ -177,7 +178,7 @@ class Ledger:
         """The ACL of new znodes below `/zkprov`."""
         return self._requests.acl
 
-    def close_to_others(self, ours: Set[Identity]) -> tuple[str, ...]:
+    def restrict_acls(self, ours: Set[Identity]) -> tuple[str, ...]:
         """Correct the open ACLs that an older release or another client has left. Returns the znodes that were open.
 
         `ours`: the identities of this zkprov. Without any, nothing can be closed.
@@ -236,8 +237,8 @@ class Ledger:
     def live(self) -> Members:
         """The configuration as this session's server has it, which is no older than the last write made here."""
         znode = self._requests.get(CONFIG)
-        if znode is None and self._fixed is not None:
-            return self._fixed
+        if znode is None and self._static_config is not None:
+            return self._static_config
 
         text = znode.data.decode(errors="replace") if znode else ""
         try:
@@ -338,7 +339,9 @@ class Ledger:
 
         "In the meantime" is since the last `read_run` or write of this ledger.
         """
-        data = msgspec.json.encode(msgspec.structs.replace(document, holder=self._holder, format=document.plan.format))
+        data = msgspec.json.encode(
+            msgspec.structs.replace(document, holder=self._writer_token, format=document.plan.format)
+        )
         if len(data) > MAX_RUN_BYTES:
             problem = f"the plan needs {len(data)} bytes; a znode holds {MAX_RUN_BYTES}"
             raise ZkprovError(problem, remedy="plan fewer hosts at once")
@@ -378,7 +381,7 @@ class Ledger:
         """Whether the run's znode has `data`. Raises `BusyError` if another run has written it."""
         znode = self._requests.get(RUN)
         version = NO_ZNODE if znode is None else int(znode.stat.version)
-        if znode is not None and _holder_of(znode.data) == self._holder:
+        if znode is not None and _holder_of(znode.data) == self._writer_token:
             self._run_version = version
             return znode.data == data
         if version != self._run_version:

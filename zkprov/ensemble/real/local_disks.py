@@ -17,8 +17,8 @@ import msgspec
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.errors import ZkprovError
 from zkprov.model.host.disk_facts import (
-    READS_WITHIN_S,
-    TOGETHER_S,
+    CONFIG_READ_WINDOW_S,
+    MAX_GAP_BETWEEN_CONFIG_WRITES_S,
     Disk,
     DiskSpace,
     FailedWrite,
@@ -123,7 +123,7 @@ def _is_zoo_cfg_newer(host: InventoryHost, process: ServerProcess | None) -> boo
     if process is None:
         return None
     try:
-        return Path(host.zoo_cfg).stat().st_mtime > since(process) + READS_WITHIN_S
+        return Path(host.zoo_cfg).stat().st_mtime > since(process) + CONFIG_READ_WINDOW_S
     except OSError:
         return None
 
@@ -166,5 +166,5 @@ def _is_written_by_server(host: InventoryHost, disk: Disk) -> bool:
         return False
     with contextlib.suppress(OSError):
         times = [Path(path).stat().st_mtime for path in (host.zoo_cfg, disk.acting.source)]
-        return abs(times[0] - times[1]) < TOGETHER_S
+        return abs(times[0] - times[1]) < MAX_GAP_BETWEEN_CONFIG_WRITES_S
     return False

@@ -48,5 +48,5 @@ def open_ledger(ensemble: Ensemble) -> Iterator[Ledger]:
 def ledger_writer(ensemble: Ensemble) -> Iterator[Ledger]:
     """The ledger, for commands that write one entry. Its ACLs are corrected first."""
     with open_ledger(ensemble) as ledger:
-        ledger.close_to_others(ensemble.credentials.identities)
+        ledger.restrict_acls(ensemble.credentials.identities)
         yield ledger

@@ -38,15 +38,18 @@ class ConfigOnDisk(msgspec.Struct, frozen=True):
         return self.written or self.members
 
 
-READS_WITHIN_S = 0.5
-"""Time after its start within which a server reads zoo.cfg. It may know what was written until then.
+CONFIG_READ_WINDOW_S = 0.5
+"""A server reads zoo.cfg within this time after its start. So it may have read a change that was made that late.
 
 File times are not exact either.
 """
 
 
-TOGETHER_S = 1.0
-"""ZooKeeper writes a new dynamic configuration and zoo.cfg, one right after the other."""
+MAX_GAP_BETWEEN_CONFIG_WRITES_S = 1.0
+"""Two files that are written within this time count as written together.
+
+ZooKeeper writes a new dynamic configuration and zoo.cfg, one right after the other.
+"""
 
 
 class History(msgspec.Struct, frozen=True):
@@ -127,73 +130,76 @@ class ProcessFacts(msgspec.Struct, frozen=True):
 
 
 class Disk(msgspec.Struct, frozen=True):
-    """One server's files.
-
-    `acting`: the configuration that zoo.cfg names or contains
-    `next`: the one in a `.next` file beside it
-    `has_data`: whether `version-2` in dataDir or dataLogDir has any file
-    `initialize`: whether the file exists that lets an empty server vote
-    `settings`: zoo.cfg with only its harmless values; `withheld` has the others
-    `active`: whether a server runs on these files; None if unknown
-    `disk_id`: the mark that tells this disk from another (`disk_mark`); empty if there is none, or
-        if the data that it stood for was wiped
-    `data_marked`: whether the data has the mark too; until then, zkprov does not notice a wipe of
-        the data alone
-    `peers`: the servers that are connected to this one, by the sockets of its host
-    `rooms`: disk space of dataDir and dataLogDir
-    `flags`: settings on the command line of the running server; None if no server runs or its
-        command line cannot be seen
-    `wiped`: whether data that zkprov recorded here is gone, whatever has come since
-    `stores`: the key and trust stores that zoo.cfg names
-    `unit`: the systemd service of the running server, if there is one
-    `unit_differs`: whether the inventory names another unit
-    `is_myid_unusable`: whether myid cannot be read or has no server id, which `problems` also says
-    `missing_zoo_cfg`: set if there is no zoo.cfg, to the text in `problems` that says so
-    `server_elsewhere`: set if there is no zoo.cfg and a server runs on another file, which is
-        `server_file`
-    `data_elsewhere`: set if zoo.cfg has the data in other folders than the inventory. Both are
-        texts that `problems` also has
-    `config_writable`: whether the running server may create files beside zoo.cfg, where ZooKeeper
-        keeps dynamic configurations; None if unknown
-    `start_problems`: why a server does not start with these files
-    `written_since`: whether zoo.cfg was written after the running server was started; None if
-        unknown
-    `written_by_server`: whether ZooKeeper itself wrote it last, together with a new configuration
-    `process`: that of the running server; None if none runs or it cannot be seen
-    `fence`: the run that has the host's fence; empty if none has, or if zkprov may not read it
-    """
+    """One server's files."""
 
     my_id: int | None
+    """The server id in the file myid."""
     settings: dict[str, str]
+    """zoo.cfg with only its harmless values; `withheld` has the others."""
     acting: ConfigOnDisk | None = None
+    """The configuration that zoo.cfg names or contains."""
     next: ConfigOnDisk | None = None
+    """The configuration in a `.next` file beside that of `acting`."""
     has_data: bool = False
+    """Whether `version-2` in dataDir or dataLogDir has any file."""
     initialize: bool = False
+    """Whether the file exists that lets an empty server vote."""
     active: bool | None = None
+    """Whether a server runs on these files; None if unknown."""
     disk_id: str = ""
+    """The mark that tells this disk from another (`disk_mark`).
+
+    Empty if there is none, or if the data that it stood for was wiped.
+    """
     data_marked: bool = False
+    """Whether the data has the mark too; until then, zkprov does not notice a wipe of the data alone."""
     problems: tuple[str, ...] = ()
+    """What is wrong with these files, in words."""
     stores: Stores = Stores()
+    """The key and trust stores that zoo.cfg names."""
     unit: str = ""
+    """The systemd service of the running server, if there is one."""
     server_elsewhere: str = ""
+    """A text from `problems`, if there is no zoo.cfg and a server runs on another file; otherwise empty."""
     data_elsewhere: str = ""
+    """A text from `problems`, if zoo.cfg has the data in other folders than the inventory; otherwise empty."""
     written_since: bool | None = None
+    """Whether zoo.cfg was written after the running server was started; None if unknown."""
     history: History = History()
+    """How far the data reaches."""
     wiped: bool = False
+    """Whether data that zkprov recorded here is gone, whatever has come since."""
     peers: tuple[Peer, ...] = ()
+    """The servers that are connected to this one, by the sockets of its host."""
     rooms: tuple[DiskSpace, ...] = ()
+    """Disk space of dataDir and dataLogDir."""
     unwritten: FailedWrite | None = None
+    """The server's last write that failed for lack of disk space."""
     flags: Flags | None = None
+    """Settings on the command line of the running server; None if no server runs or its command line cannot be seen."""
     start_problems: tuple[StartProblem, ...] = ()
+    """Why a server does not start with these files."""
     server_file: str = ""
+    """The file that the server of `server_elsewhere` runs on."""
     config_writable: bool | None = None
+    """Whether the running server may create files beside zoo.cfg, where ZooKeeper keeps dynamic configurations.
+
+    None if unknown.
+    """
     written_by_server: bool = False
+    """Whether ZooKeeper itself wrote zoo.cfg last, together with a new configuration."""
     process: ProcessFacts | None = None
+    """The process of the running server; None if none runs or it cannot be seen."""
     unit_differs: bool = False
+    """Whether the inventory names another unit."""
     withheld: Withheld = msgspec.field(default_factory=Withheld)
+    """The values of zoo.cfg that `settings` leaves out."""
     fence: str = ""
+    """The run that has the host's fence; empty if none has, or if zkprov may not read it."""
     missing_zoo_cfg: str = ""
+    """Set if there is no zoo.cfg, to the text in `problems` that says so."""
     is_myid_unusable: bool = False
+    """Whether myid cannot be read or has no server id, which `problems` also says."""
 
     @property
     def unexpected_problems(self) -> tuple[str, ...]:

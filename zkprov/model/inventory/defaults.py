@@ -15,7 +15,7 @@ from zkprov.model.text.saved_text import with_plain_blanks
 
 SELECTING = ("inventory", "ensemble")
 """Keys that select the ensemble. They are the same for all commands."""
-FOLDERS = ("templates", "playbooks")
+FOLDER_KEYS = ("templates", "playbooks")
 """Options that a plan and its run must share, so they are the same for all commands too."""
 OF_EACH_CALL = ("timeout", "lock-timeout")
 """Options that no plan stores. Fleets and runbooks run a change through `apply`, which would miss its table."""
@@ -30,7 +30,7 @@ PER_COMMAND = (
     "reboot-timeout",
 )
 """Options that a table such as `[restart]` may set for one command."""
-OPTIONS = (*FOLDERS, *OF_EACH_CALL, *PER_COMMAND)
+OPTIONS = (*FOLDER_KEYS, *OF_EACH_CALL, *PER_COMMAND)
 KEYS = (*SELECTING, *OPTIONS)
 TYPED_ONLY = ("yes", "override", "accept", "reason", "no-backup")
 """Options that give up a protection. The operator must decide that for each change."""

@@ -21,9 +21,9 @@ from zkprov.model.errors import UnreachableError
 from zkprov.model.host import disk_mark
 from zkprov.model.host.certificates import LOCATIONS, Stores, tls_settings
 from zkprov.model.host.disk_facts import (
+    CONFIG_READ_WINDOW_S,
     CONTROL,
-    READS_WITHIN_S,
-    TOGETHER_S,
+    MAX_GAP_BETWEEN_CONFIG_WRITES_S,
     Disk,
     DiskSpace,
     FailedWrite,
@@ -255,7 +255,7 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
     dynamic_mtime = answer.mtime_of(disk.value.acting.source if disk.value.acting else "")
     written_since = _is_written_since_start(server, zoo_cfg_mtime)
     is_displaced = server is not None and server.displaced
-    written_together = dynamic_mtime > 0 and abs(dynamic_mtime - zoo_cfg_mtime) < TOGETHER_S
+    written_together = dynamic_mtime > 0 and abs(dynamic_mtime - zoo_cfg_mtime) < MAX_GAP_BETWEEN_CONFIG_WRITES_S
 
     value = msgspec.structs.replace(
         disk.value,
@@ -286,7 +286,7 @@ def _is_written_since_start(server: RunningServer | None, zoo_cfg_mtime: float) 
         return True  # the server has not read this file, however old it is
     if not server.since or not zoo_cfg_mtime:
         return None
-    return zoo_cfg_mtime > server.since + READS_WITHIN_S
+    return zoo_cfg_mtime > server.since + CONFIG_READ_WINDOW_S
 
 
 def _fence_holder(file: _Path) -> str:

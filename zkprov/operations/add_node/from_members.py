@@ -28,7 +28,9 @@ from zkprov.plan.server_lines import with_several_addresses
 def inherit_settings_from_members(
     ensemble: Ensemble, name: str, topology: Topology, render: Callable[[], Mapping[str, str]]
 ) -> tuple[str, ...]:
-    """Completes the host in `ensemble.inventory`, from which its files are made. Returns notes for the plan.
+    """Changes the host in `ensemble.inventory`: adds the members' settings, from which its files are made.
+
+    Returns notes for the plan, which say what was added.
 
     `render`: makes the files of the new server from the present inventory
     """

@@ -76,7 +76,11 @@ SHORT_PERIOD_S = 120.0
 
 
 class AddRequest(Request, frozen=True):
-    """A request to add these hosts, in this order."""
+    """A request to add these hosts, in this order.
+
+    The request of `replace-node` is a subclass. It overrides `has_wait_option`, `inherited_seat` and
+    `allows_shorter_period`, which are constant for `add-node`.
+    """
 
     hosts: tuple[InventoryHost, ...]
     has_wait_option: ClassVar[bool] = True
@@ -91,7 +95,7 @@ class AddRequest(Request, frozen=True):
         return command
 
     def inherited_seat(self, health: Health) -> Seat | None:
-        """The seat of the server that is replaced, if there is one and the ensemble has groups."""
+        """The seat (quorum group and weight) of the server that is replaced; None without such a server, or without groups."""
         return None
 
     def allows_shorter_period(self, *, must_still_wait: bool, follows_removal: bool) -> bool:
@@ -166,7 +170,13 @@ def _plan_joiners(
 
 
 def _most_helpful_refusal(host_refusal: Refusal, health: Health, inventory: Inventory, request: AddRequest) -> Refusal:
-    """A new host is refused, and the ensemble may have a problem too. Returns the refusal that the operator needs first."""
+    """A new host is refused, and the ensemble may have a problem too. Returns the refusal that the operator needs first.
+
+    1. the host's, if the host may cause a second quorum, or if the request is wrong and the ensemble is safe
+    2. the one for the state of the ensemble
+    3. the one for an unknown configuration
+    4. the host's
+    """
     if _outranks_ensemble_state(host_refusal, health):
         return host_refusal
     if state_refusal := _refuse_ensemble_state(health, inventory, request):
@@ -184,7 +194,8 @@ def _outranks_ensemble_state(host_refusal: Refusal, health: Health) -> bool:
     """Whether the refusal of a new host tells the operator more than a refusal for the state of the ensemble."""
     danger = failed_safety_gate(health)
     first_problem = danger or first_stop(health.gates)
-    if health.topology.live and first_problem and first_problem.gate == Gate.ONE_QUORUM:
+    may_have_second_quorum = first_problem is not None and first_problem.gate == Gate.ONE_QUORUM
+    if health.topology.live and may_have_second_quorum:
         # the disk or the server of the new host may be what could form a second quorum
         return True
     # a wrong request is refused as such, and not because the member that it names is down
@@ -335,7 +346,8 @@ class AddPlanner:
     def _plan_start_and_admission(self, joiner: Joiner) -> None:
         """Appends the steps that start the joiner, and add it as an observer."""
         # From 1 voter to 2, the new quorum needs the joiner. ZooKeeper does not count an observer towards that quorum,
-        # so the second voter skips the step that would make it an observer.
+        # but it does count a connected server that is not in the configuration yet.
+        # So the second voter skips the step that would make it an observer.
         is_second_voter = joiner.server.votes and len(self.members.voters) == 1
         undo = f"stop {joiner.host}, move its data aside"
         if not is_second_voter:
@@ -389,11 +401,15 @@ class AddPlanner:
         """Appends a wait until the oldest newcomer is no newcomer any more. That time passes for the others too."""
         oldest = min(self._newcomers, key=lambda server_id: self._newcomers[server_id])
         wait_s = self._newcomers[oldest]
-        wait = self._next_step(StepKind.SEASON, joiner, self.members)
-        self._append(wait, server=oldest, wait_s=wait_s, asks=())
+        self.steps.append(self._season_step(joiner, newcomer_id=oldest, wait_s=wait_s))
         self._newcomers = {
             server_id: left_s - wait_s for server_id, left_s in self._newcomers.items() if left_s > wait_s
         }
+
+    def _season_step(self, joiner: Joiner, *, newcomer_id: int, wait_s: float) -> Step:
+        """A wait that names two machines: `server` is the newcomer that it waits for, `host` the joiner that must wait."""
+        step = self._next_step(StepKind.SEASON, joiner, self.members)
+        return msgspec.structs.replace(step, server=newcomer_id, wait_s=wait_s, asks=())
 
     def _refuse_newcomers(self, joiner: Joiner, majority: NewMajority) -> Refusal:
         after = majority.members

@@ -67,8 +67,7 @@ def non_member_hosts(ensemble: Ensemble) -> tuple[str, ...]:
     if live is None:
         remedy = NarrowSuggestion("zkprov status", "for a new ensemble: zkprov bootstrap")
         raise NotHealthyError("no server reports the configuration", place=ensemble.inventory.ensemble, remedy=remedy)
-    no_joiner = ""  # `members_on_hosts` leaves out the host with this name
-    members = {host.name for host, _ in members_on_hosts(ensemble, no_joiner, live)}
+    members = {host.name for host, _ in members_on_hosts(ensemble, live)}
     return tuple(host.name for host in ensemble.inventory.hosts if host.name not in members)
 
 

@@ -29,7 +29,7 @@ from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fe
 from zkprov.engine.steps.member_records import confirm_on_disks, promoted_recently, record_newcomer
 from zkprov.engine.steps.reconfiguration import agreement_text, check_one_quorum, live_of, send_reconfig
 from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_follower, start_server
-from zkprov.engine.steps.undo import config_line_of
+from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.hosts.server_files import render_joiner
 from zkprov.hosts.host import Host
@@ -68,15 +68,16 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     """Installs, configures and starts the joiner. Returns when it follows the leader, without a vote."""
     server = run.plan.joiner(step.server).server
     health = run.gates.wait_until_passed()
-    if config_line_of(run.plan, live_of(health), step.server):
+    member = planned_server_in_config(run.plan, live_of(health), step.server)
+    if member is not None:
         return "is a member already"
     _check_still_empty(run, step, health)
 
-    inherit_settings_from_members(run.ensemble, step.host, health.topology, partial(_render_files, run, step, health))
-    host = run.ensemble.host(step.host)  # read after the line above, which changes the host in the inventory
+    host = _host_with_member_settings(run, step, health)
     had_fence = take_fence(run, host, step)
     run.raise_if_interrupted()
     if not run.gates.survey_is_fresh:
+        # the work on the host has taken so long that the ensemble may have changed
         health = run.gates.wait_until_passed()
     if run.is_retry and had_fence and host.data.has_folders():
         _clear_earlier_attempt(run, host, step)
@@ -90,6 +91,14 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     # from here on, the host's fence stops this attempt if another has taken the run over
     started_at = start_server(run, step, lambda: host.new_server.configure_and_start(dict(files), run.holder))
     return await_follower(run, host, step, started_at)
+
+
+def _host_with_member_settings(run: ActiveRun, step: Step, health: Health) -> Host:
+    """Writes the members' settings into the joiner's entry in the loaded inventory. Returns the host of that new entry."""
+    render = partial(_render_files, run, step, health)
+    # its result is only the notes for a plan
+    inherit_settings_from_members(run.ensemble, step.host, health.topology, render)
+    return run.ensemble.host(step.host)
 
 
 def install(run: ActiveRun, host: Host, step: Step, files: Mapping[str, str]) -> None:
@@ -149,7 +158,8 @@ def admit(run: ActiveRun, step: Step) -> str:
     """Adds the joiner to the configuration as an observer."""
     _change_role(run, step, Role.OBSERVER)
 
-    # a joiner does not serve while its role changes, and the samples before its promotion wait for it anyway
+    # The joiner briefly stops serving when its role changes.
+    # If a promotion follows, that step waits for the joiner, so this step need not.
     excused = frozenset({step.server}) if _is_promotion_next(run.plan, step) else frozenset()
     health = _await_agreement(run, step, excused)
     confirm_on_disks(run, health, live_of(health))
@@ -170,7 +180,7 @@ def promote(run: ActiveRun, step: Step) -> str:
 def _change_role(run: ActiveRun, step: Step, role: Role) -> None:
     """Sends the `reconfig` as soon as it is allowed, unless an earlier attempt has made the change."""
     wanted = run.plan.joiner(step.server).server.with_role(role)
-    live = _await_config_to_change(run, step, wanted)
+    live = _await_clearance_for_reconfig(run, step, wanted)
     if live is None:
         return  # the joiner has the role already
     send_reconfig(run, step, wanted, live)
@@ -183,7 +193,7 @@ def _await_agreement(run: ActiveRun, step: Step, excused: frozenset[int] = froze
     if _is_promotion_next(run.plan, step) and run.plan.options.samples > 1:
         # A promotion needs several healthy checks in a row. If the joiner served in this survey, it counts as the first.
         run.gates.keep_last()
-    run.renew_intent(step)  # another process may have taken the run over during the wait
+    run.record_intent(step)  # another process may have taken the run over during the wait
     return health
 
 
@@ -192,21 +202,21 @@ def _is_promotion_next(plan: Plan, step: Step) -> bool:
     return next_step is not None and next_step.kind is StepKind.PROMOTE
 
 
-def _await_config_to_change(run: ActiveRun, step: Step, wanted: Server) -> Members | None:
+def _await_clearance_for_reconfig(run: ActiveRun, step: Step, wanted: Server) -> Members | None:
     """Waits until a fresh survey shows that gates and rules allow the joiner's role in `wanted`, and records the intent.
 
     Returns the live configuration, to which the `reconfig` must apply. Returns None if the joiner has the role already.
     """
     is_promotion = wanted.votes
-    samples = run.plan.options.samples if is_promotion else 1
+    healthy_checks = run.plan.options.samples if is_promotion else 1
     deadline = time_limit(run).deadline
     while True:
         # Only a promotion needs the time. It is read before the survey, so a newcomer can seem too young, but never too old.
         now_ms = run.ledger.now_ms() if is_promotion else 0
-        health = run.gates.wait_until_passed(samples=samples, also=partial(_failed_joiner_gate, step))
+        health = run.gates.wait_until_passed(samples=healthy_checks, also=partial(_failed_joiner_gate, step))
         live = live_of(health)
 
-        present = config_line_of(run.plan, live, step.server)
+        present = planned_server_in_config(run.plan, live, step.server)
         if _has_role_already(present, wanted):
             return None
         if not live.same_list(step.before):
@@ -315,7 +325,8 @@ class AddHandler(Handler):
         return (Suggestion(command),)
 
     def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
-        has_become_voter = undone is None and step.kind is StepKind.PROMOTE
+        effect_remains = undone is None
+        has_become_voter = effect_remains and step.kind is StepKind.PROMOTE
         if has_become_voter:
             # Its newcomer period begins with its record in the ledger. Only a server that serves gets such a record.
             _await_new_voter(run, step.host)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from enum import Enum, auto
+
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Answered, Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
-from zkprov.engine.steps.undo import config_line_of
+from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
@@ -18,9 +20,16 @@ MAX_REMOVAL_REQUESTS = 3
 """How often the removal of a joiner is requested."""
 
 
+class _Membership(Enum):
+    """Where the undo has left the joiner in the configuration."""
+
+    NO_MEMBER = auto()  # it was removed, or never added
+    REMAINS_VOTER = auto()
+
+
 def undo_joiner(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """Returns what was undone, in words; None if the joiner is a voter."""
-    if not _remove_unless_voter(run, step):
+    """Returns what was undone, in words; None if the joiner is a voter, and so remains."""
+    if _remove_unless_voter(run, step) is _Membership.REMAINS_VOTER:
         return None
 
     host = run.ensemble.host(step.host)
@@ -35,7 +44,11 @@ def undo_joiner(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
 
     if not has_our_fence:
         return _describe_foreign_host(run, step)
-    return _clear_host(run, host, step) or _describe_membership(run, step)
+
+    moved_data_text = _clear_host(run, host, step)
+    if moved_data_text:
+        return moved_data_text
+    return _describe_membership(run, step)
 
 
 def _describe_foreign_host(run: ActiveRun, step: Step) -> str:
@@ -55,23 +68,23 @@ def _may_have_joined(run: ActiveRun, step: Step) -> bool:
     return step.kind is not StepKind.START or run.is_retry
 
 
-def _remove_unless_voter(run: ActiveRun, step: Step) -> bool:
-    """Removes the joiner from the configuration, and rewinds the run. Returns False if it is a voter, which stays."""
-    start_step = run.plan.first_step(step)
+def _remove_unless_voter(run: ActiveRun, step: Step) -> _Membership:
+    """Removes the joiner from the configuration, and rewinds the run. A voter stays."""
+    start_step = run.plan.start_step_for(step)
     # one more round than requests, to read the result of the last one
     for requests_sent in range(MAX_REMOVAL_REQUESTS + 1):
         # After the flush, every earlier request of the session is decided, and the session reads the final configuration.
         # A survey is not enough, because servers that lag behind can miss a new voter.
         run.flush_session(step)
         live = run.ledger.live()
-        present = config_line_of(run.plan, live, step.server)
+        present = planned_server_in_config(run.plan, live, step.server)
         if present is not None and present.votes:
-            return False
+            return _Membership.REMAINS_VOTER
 
         # if the undo is interrupted from here on, `resume` begins with the start of the joiner
         run.rewind_to(start_step)
         if present is None:
-            return True
+            return _Membership.NO_MEMBER
         if requests_sent < MAX_REMOVAL_REQUESTS:
             _request_removal(run, step.server, live)
     raise NotHealthyError(f"{step.host} is still a member", remedy=RESUME)
@@ -91,7 +104,7 @@ def _clear_host(run: ActiveRun, host: Host, step: Step) -> str:
     host.fence.take(run.holder)
     undone = ""
     if host.data.has_folders():
-        start_step = run.plan.first_step(step)
+        start_step = run.plan.start_step_for(step)
         run.confirm_ownership(start_step)
         host.service.stop(STOP_S)
         run.confirm_ownership(start_step)

@@ -12,7 +12,7 @@ from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Verdict, failed_gate
 from zkprov.engine.admission.write_access import paused_error
-from zkprov.engine.handler import Handler, StepHandler, UndoCause, only_without_leader
+from zkprov.engine.handler import Handler, StepHandler, UndoCause, reject_quorumless_step
 from zkprov.engine.journal.event_kinds import StepFailed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
@@ -247,7 +247,7 @@ def _write_until_digest(run: ActiveRun) -> None:
 
 
 STEPS = {
-    **dict.fromkeys(SPLIT_STEPS, StepHandler(only_without_leader)),
+    **dict.fromkeys(SPLIT_STEPS, StepHandler(reject_quorumless_step)),
     StepKind.RETURN: StepHandler(bring_back, hooks="local"),
     StepKind.CONFIRM: StepHandler(confirm),
 }

@@ -25,7 +25,7 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of, send_reconfig
-from zkprov.engine.steps.undo import config_line_of
+from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.paths import place_aside
@@ -44,7 +44,7 @@ from zkprov.operations.remove_node.plan import describe_sessions
 from zkprov.operations.remove_node.undo import undo_leaver
 from zkprov.operations.stale_members import PLAN_AGAIN, members_changed
 from zkprov.plan.plan import Leaver, Plan
-from zkprov.plan.step import LEAVING, Step, StepKind
+from zkprov.plan.step import LEAVING_STEP_KINDS, Step, StepKind
 from zkprov.system.waiting import Deadline
 
 TRIES = 3
@@ -116,7 +116,7 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
 
 def _line_to_change(run: ActiveRun, step: Step, live: Members) -> Server | None:
     """The server's line in `live`; None if the step is done. Raises `StaleError` if another client has changed the members."""
-    present = config_line_of(run.plan, live, step.server)
+    present = planned_server_in_config(run.plan, live, step.server)
     if live.same_list(step.after) or live.same_list(step.before.without(step.server)):
         return None
     if present is None:
@@ -376,7 +376,7 @@ class RemoveHandler(Handler):
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         name = server_name(run.plan, step.server)
-        if step.kind in LEAVING:
+        if step.kind in LEAVING_STEP_KINDS:
             with contextlib.suppress(ZkprovError):
                 if step.server in run.ledger.live().ids:
                     return f"{name} is an observer now, not a voter"

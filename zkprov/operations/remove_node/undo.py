@@ -5,7 +5,7 @@ from __future__ import annotations
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
-from zkprov.engine.steps.undo import config_line_of, give_vote_back
+from zkprov.engine.steps.undo import give_vote_back, planned_server_in_config
 from zkprov.plan.step import Step
 
 
@@ -14,7 +14,7 @@ def undo_leaver(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     run.flush_session(step)
     live = run.ledger.live()
     planned = run.plan.server(step.server)
-    present = config_line_of(run.plan, live, step.server)
+    present = planned_server_in_config(run.plan, live, step.server)
     if present is None:
         return None
     if present.role is planned.role:

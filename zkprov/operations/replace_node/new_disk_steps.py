@@ -73,7 +73,7 @@ def bring_back(run: ActiveRun, step: Step) -> str:
 
 def _record_return(run: ActiveRun, step: Step, server: Server) -> Health:
     """Waits until the member passes the gates too, and records it in the ledger."""
-    run.gates.leaving = excused_ids(run.plan, step.number + 1)
+    run.gates.always_excused = excused_ids(run.plan, step.number + 1)
     health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
     run.gates.keep_last()
     run.record_intent(step)

@@ -117,7 +117,7 @@ def _check_may_hand_over(run: ActiveRun, step: Step) -> None:
     _check_no_signal(run)
     if run.gates.survey_is_fresh:
         return
-    health = run.gates.survey_again()
+    health = run.gates.take_confirming_survey()
     if why_not := why_no_transfer(health, step.server, voters_in_sync(health)):
         summary = f"{step.host} cannot hand over leadership: {why_not}"
         raise GateFailed(failed_gate(Gate.HAND_OVER, summary, remedy=STATUS))

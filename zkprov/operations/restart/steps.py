@@ -30,7 +30,7 @@ from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fe
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import await_serving, log_advice, start_server
-from zkprov.engine.steps.undo import config_line_of
+from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
@@ -78,7 +78,7 @@ def _prepare_gates(run: ActiveRun, step: Step) -> None:
     excused = excused_ids(run.plan, step.number)
     if is_resumed(run, step):
         excused |= {step.server}
-    run.gates.leaving = excused
+    run.gates.always_excused = excused
     run.gates.releases = allowed_releases(run, step)
 
 
@@ -197,7 +197,9 @@ class _Restart:
                 return health, hands_over
             # a hook may take long, so the survey before it is too old for a stop
             run.events.emit(HookDone(hook="before-stop", host=step.host))
-            run.gates.leaving = run.gates.leaving | {step.server}  # it may have taken the server out of service
+            run.gates.always_excused = run.gates.always_excused | {
+                step.server
+            }  # it may have taken the server out of service
             deadline = time_limit(run).deadline
 
     def _prepare_host(self, health: Health) -> None:
@@ -272,7 +274,7 @@ class _Restart:
         """Wait for healthy checks in a row, write once, and drop what an undo would have needed."""
         run = self._run
         step = self._step
-        run.gates.leaving = excused_ids(run.plan, step.number + 1)
+        run.gates.always_excused = excused_ids(run.plan, step.number + 1)
         run.gates.releases = allowed_releases(run, msgspec.structs.replace(step, number=step.number + 1))
         _restore_vote(run, step)
         health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
@@ -364,7 +366,7 @@ def _restore_vote(run: ActiveRun, step: Step) -> None:
     """Make the server a voter again if an interrupted handover has left it as an observer (R4)."""
     meant = run.plan.server(step.server)
     live = run.ledger.live()
-    present = config_line_of(run.plan, live, step.server)
+    present = planned_server_in_config(run.plan, live, step.server)
     deadline = time_limit(run).deadline
     while present is not None and meant.votes and not present.votes:
         health = run.gates.wait_until_passed(expect=step.after.with_server(meant.with_role(Role.OBSERVER)))
@@ -376,7 +378,7 @@ def _restore_vote(run: ActiveRun, step: Step) -> None:
             run.events.emit(Acting(what=what, from_config=live.version_hex))
             outcome = run.reconfigurer.join(meant, live, seat=seat)
             await_reconfig(run, step, outcome)
-        present = config_line_of(run.plan, run.ledger.live(), step.server)
+        present = planned_server_in_config(run.plan, run.ledger.live(), step.server)
 
 
 STEPS = {StepKind.RESTART: StepHandler(restart, undo_restart)}

@@ -16,7 +16,7 @@ from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.former_release import next_start_differs, restore_former_start
 from zkprov.engine.steps.other_release import report_other_release
 from zkprov.engine.steps.server_start import serves_in_time
-from zkprov.engine.steps.undo import config_line_of, give_vote_back
+from zkprov.engine.steps.undo import give_vote_back, planned_server_in_config
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
@@ -210,7 +210,7 @@ def return_vote(run: ActiveRun, step: Step) -> None:
     """Make the server a voter again if it was handing over leadership, and serves."""
     live = run.ledger.live()
     meant = run.plan.server(step.server)
-    present = config_line_of(run.plan, live, step.server)
+    present = planned_server_in_config(run.plan, live, step.server)
     is_demoted = present is not None and present.role is not meant.role
     if is_demoted and run.ensemble.probes.ask(step.host).serving:
         give_vote_back(run, step, live, meant)
@@ -221,7 +221,7 @@ def _with_its_vote(run: ActiveRun, step: Step, done: str) -> str | None:
     run.flush_session(step)
     live = run.ledger.live()
     meant = run.plan.server(step.server)
-    present = config_line_of(run.plan, live, step.server)
+    present = planned_server_in_config(run.plan, live, step.server)
     if present is None or present.role is meant.role:
         return done
     back = give_vote_back(run, step, live, meant)

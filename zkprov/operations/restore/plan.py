@@ -31,20 +31,20 @@ from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
 from zkprov.operations.recover.plan import first_server_under_proof, proof_text, refuse_second_leader
 from zkprov.operations.restore.arguments import RestoreRequest
-from zkprov.operations.restore.seats import (
-    Seat,
-    former_seats,
+from zkprov.operations.restore.data_holders import (
+    DataHolder,
+    former_holders,
+    holder_of,
     is_confirmed,
     is_unrelated,
     lost_servers,
-    present_members,
+    newest_known_config,
     refuse_other_ensemble_on_host,
     refuse_unknown_members,
     refuse_unstoppable,
     refuse_wrong_files,
-    seat_of,
     serves,
-    todays_members,
+    surveyed_config,
 )
 from zkprov.plan.plan import Refusal
 from zkprov.plan.server_lines import lost_address_notes
@@ -64,7 +64,7 @@ def plan_restore(health: Health, inventory: Inventory, request: RestoreRequest) 
     if refusal := _refuse_backup(health, request, foreign_signs):
         return refusal
 
-    base = todays_members(health, request, is_foreign=is_foreign)
+    base = newest_known_config(health, request, is_foreign=is_foreign)
     if base is None:
         return Refusal(
             Rule.ASK_EVERY_SERVER, "neither a disk nor the backup names the members.", next=(STATUS, OTHER_BACKUPS)
@@ -111,8 +111,8 @@ def _refuse_backup(health: Health, request: RestoreRequest, foreign_signs: tuple
 class _RestorePlanner:
     """Plans the restore for today's configuration `base`. `is_foreign`: whether the backup is of another ensemble.
 
-    `members`, `former`: the seats of today's members, and of those of older configurations
-    `cleared`: the seats whose data is moved aside
+    `members`, `former`: today's members, and those of older configurations
+    `cleared`: the servers whose data is moved aside
     """
 
     def __init__(
@@ -124,19 +124,19 @@ class _RestorePlanner:
         self.base = base
         self.is_foreign = is_foreign
 
-        self.members = [seat_of(server, inventory, health.topology.survey) for server in base.servers]
-        member_names = {seat.name for seat in self.members}
-        former = former_seats(health, inventory, base, request, is_foreign=is_foreign)
-        self.former = [seat for seat in former if seat.name not in member_names]
-        self.seats = self.members + self.former
-        self.cleared = [seat for seat in self.seats if seat.is_reachable]
+        self.members = [holder_of(server, inventory, health.topology.survey) for server in base.servers]
+        member_names = {holder.name for holder in self.members}
+        former = former_holders(health, inventory, base, request, is_foreign=is_foreign)
+        self.former = [holder for holder in former if holder.name not in member_names]
+        self.holders = self.members + self.former
+        self.cleared = [holder for holder in self.holders if holder.is_reachable]
 
     def plan(self) -> Recovery | Refusal:
-        gone = self._why_cannot_clear() or lost_servers(self.seats, self.request)
+        gone = self._why_cannot_clear() or lost_servers(self.holders, self.request)
         if isinstance(gone, Refusal):
             return gone
 
-        returning = sorted((seat for seat in self.members if seat.is_reachable), key=_order_of_start)
+        returning = sorted((holder for holder in self.members if holder.is_reachable), key=_order_of_start)
         if not returning or not returning[0].server.votes:
             return Refusal(
                 Rule.ASK_EVERY_SERVER,
@@ -160,8 +160,8 @@ class _RestorePlanner:
             host=first.name,
             survivors=(),
             gone=tuple(gone),
-            hosts=tuple(seat.name for seat in self.cleared),
-            others=tuple(seat.name for seat in returning[1:]),
+            hosts=tuple(holder.name for holder in self.cleared),
+            others=tuple(holder.name for holder in returning[1:]),
             proof=proof_text(proof.servers, proof.lists),
             notes=(*self._backup_notes(), *self._host_notes()),
             restore=_restore(self.request, self.health, self.base, self.cleared),
@@ -171,31 +171,31 @@ class _RestorePlanner:
         topology = self.health.topology
         request = self.request
         are_members_certain = request.replaces is not None or is_confirmed(self.base, topology)
-        doubtful = self.former if are_members_certain else self.seats
+        doubtful = self.former if are_members_certain else self.holders
         refusal = (
             refuse_other_ensemble_on_host(doubtful, self.base, topology, request)
-            or refuse_wrong_files(self.seats, request)
-            or refuse_unstoppable(self.seats, request)
+            or refuse_wrong_files(self.holders, request)
+            or refuse_unstoppable(self.holders, request)
         )
         if refusal or are_members_certain:
             return refusal
-        return refuse_unknown_members(self.seats, self.inventory, topology.survey, request)
+        return refuse_unknown_members(self.holders, self.inventory, topology.survey, request)
 
     def _state_after(self, founder: Server) -> tuple[ServerUnderProof, ...]:
         """The first server alone, and every other known server that is neither cleared nor dead."""
-        seat_names = {seat.name for seat in self.seats}
-        seat_ids = {seat.server.id for seat in self.seats}
+        holder_names = {holder.name for holder in self.holders}
+        holder_ids = {holder.server.id for holder in self.holders}
 
         def remains(server: ServerUnderProof) -> bool:
-            is_unseen_seat = not server.seen and server.id in seat_ids
-            return not (server.gone or server.name in seat_names or is_unseen_seat)
+            is_unseen_holder = not server.seen and server.id in holder_ids
+            return not (server.gone or server.name in holder_names or is_unseen_holder)
 
         known = servers_of(self.health.topology)
         others = [server for server in known if remains(server)]
         versions = [config.members.version for server in others for config in server.lists]
         servers = [first_server_under_proof(founder, [self.base.version, *versions]), *others]
 
-        without_data = seat_ids | {server.id for server in known if server.gone}
+        without_data = holder_ids | {server.id for server in known if server.gone}
         without_data -= {server.id for server in servers}
         gone = [ServerUnderProof(f"server {gone_id} (no data)", gone_id, gone=True) for gone_id in sorted(without_data)]
         return (*servers, *gone)
@@ -212,7 +212,7 @@ class _RestorePlanner:
         elif not _comparable_histories(request):
             yield "only its name shows that the backup is of this ensemble"
 
-        present = present_members(self.health)
+        present = surveyed_config(self.health)
         if request.replaces:
             yield f"this replaces the unfinished restore of {request.replaces.recovery.restored_from.backup.name}"
         elif present is None:
@@ -221,27 +221,27 @@ class _RestorePlanner:
             yield "the disks have an older configuration, so the members are those of the backup"
 
     def _host_notes(self) -> Iterator[str]:
-        for seat in self.cleared:
-            if seat.server not in self.base.servers:
-                yield f"{seat.name} was a member, but is none today; it is not added"
-            elif seat.name not in self.request.free:
-                yield f"the free disk space of {seat.name} is unknown"
-            if seat.host:
-                yield from lost_address_notes(seat.host, self.base)
+        for holder in self.cleared:
+            if holder.server not in self.base.servers:
+                yield f"{holder.name} was a member, but is none today; it is not added"
+            elif holder.name not in self.request.free:
+                yield f"the free disk space of {holder.name} is unknown"
+            if holder.host:
+                yield from lost_address_notes(holder.host, self.base)
 
 
-def _restore(request: RestoreRequest, health: Health, base: Members, cleared: list[Seat]) -> Restore:
+def _restore(request: RestoreRequest, health: Health, base: Members, cleared: list[DataHolder]) -> Restore:
     """What must be remembered, because the servers cannot tell it once their data is moved."""
     content = request.content
     topology = health.topology
     ledger = ledger_in(health.topology)
-    configurations = (present_members(health), *map(config_on_disk, topology.survey.servers))
+    configurations = (surveyed_config(health), *map(config_on_disk, topology.survey.servers))
     restore = Restore(
         backup=content.backup,
         folder=content.folder,
         served=serves(health),
         epoch=max(content.epoch, highest_epoch(topology.survey), base.version >> 32),
-        cleared=tuple((seat.name, seat.server) for seat in cleared),
+        cleared=tuple((holder.name, holder.server) for holder in cleared),
         retired=ledger.retired if ledger else None,
         on_disks=tuple(dict.fromkeys(members for members in configurations if members is not None)),
         unrelated=tuple(facts.name for facts in topology.survey.servers if is_unrelated(facts, topology)),
@@ -279,8 +279,8 @@ def refuse_without_name(request_command: str, recovery: Recovery) -> Refusal:
     )
 
 
-def _order_of_start(seat: Seat) -> tuple[bool, int]:
-    return not seat.server.votes, seat.server.id
+def _order_of_start(holder: DataHolder) -> tuple[bool, int]:
+    return not holder.server.votes, holder.server.id
 
 
 def _comparable_histories(request: RestoreRequest) -> dict[str, Identity]:
@@ -305,7 +305,7 @@ def _signs_of_other_ensemble(request: RestoreRequest, inventory: Inventory) -> t
     return ()
 
 
-def _refuse_unreadable(first: Seat, request: RestoreRequest) -> Refusal | None:
+def _refuse_unreadable(first: DataHolder, request: RestoreRequest) -> Refusal | None:
     """Refuse a release that may be unable to load the backup, or to add the other members."""
     content = request.content
     listed = first.host.release if first.host else ""
@@ -339,17 +339,17 @@ def needs_sending(restore: BackupContent | Restore, first: str) -> bool:
     return bool(restore.folder) or restore.backup.host != first
 
 
-def _refuse_without_space(returning: list[Seat], request: RestoreRequest) -> Refusal | None:
+def _refuse_without_space(returning: list[DataHolder], request: RestoreRequest) -> Refusal | None:
     """The present data stays. The first server needs space for the backup's data, and for a snapshot of its own."""
     evidence = []
-    for seat in returning:
+    for holder in returning:
         copies = 1
-        if seat is returning[0]:
-            copies = 3 if needs_sending(request.content, seat.name) else 2
+        if holder is returning[0]:
+            copies = 3 if needs_sending(request.content, holder.name) else 2
         need = copies * request.content.backup.size + RESERVE
-        free = request.free.get(seat.name)
+        free = request.free.get(holder.name)
         if free is not None and free < need:
-            evidence.append(f"{seat.name}: needs {need / 1e6:.0f} MB for its data; {free / 1e6:.0f} MB are free")
+            evidence.append(f"{holder.name}: needs {need / 1e6:.0f} MB for its data; {free / 1e6:.0f} MB are free")
     if not evidence:
         return None
     return Refusal(

@@ -12,7 +12,7 @@ from zkprov.model.repair.recovery import LostVoter, Recovery
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.recover.confirmations import Attested, WithoutData, has_empty_disk, match_confirmations
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
-from zkprov.operations.restore.seats import may_be_running, present_members, serves, was_read
+from zkprov.operations.restore.data_holders import may_be_running, serves, surveyed_config, was_read
 
 
 def health_without_unrelated(recovery: Recovery, survey: Survey) -> Health:
@@ -57,7 +57,7 @@ def _why_other_members(begun: UnfinishedRecovery, health: Health) -> str:
     restore = begun.recovery.restored_from
     if serves(health) and (begun.moving or not restore.served):
         return "the ensemble serves again"
-    present = present_members(health)
+    present = surveyed_config(health)
     # once the newer disks are moved, an older one is the newest
     expected = (base,) if serves(health) else (base, *restore.on_disks)
     if present is not None and not any(map(present.same_list, expected)):

@@ -24,10 +24,10 @@ from zkprov.operations.recover.release import with_release
 from zkprov.operations.recover.request import fenced_error, release_on
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.arguments import RestoreRequest
+from zkprov.operations.restore.data_holders import serves, was_read
 from zkprov.operations.restore.first_host import complete_first_host
 from zkprov.operations.restore.plan import plan_restore
 from zkprov.operations.restore.progress import health_without_unrelated, reachable_hosts, why_outdated
-from zkprov.operations.restore.seats import serves, was_read
 from zkprov.plan.plan import Refusal
 
 

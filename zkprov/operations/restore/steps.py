@@ -35,11 +35,11 @@ from zkprov.operations.recover.release import keeping_release
 from zkprov.operations.recover.steps import RecoverRun, add_others, unfinished_recovery
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.arguments import OTHER_HISTORY
+from zkprov.operations.restore.data_holders import REACH_CLIENT_PORT, may_serve_unseen, serves
 from zkprov.operations.restore.first_host import with_taken
 from zkprov.operations.restore.plan import highest_epoch, needs_sending
 from zkprov.operations.restore.progress import health_without_unrelated, reachable_hosts, why_outdated
 from zkprov.operations.restore.request import read_fences
-from zkprov.operations.restore.seats import REACH_CLIENT_PORT, may_serve_unseen, serves
 from zkprov.plan.plan import Options
 from zkprov.plan.run_state import OPEN_STATES, State
 

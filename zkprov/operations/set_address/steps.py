@@ -53,7 +53,7 @@ def move(run: ActiveRun, step: Step) -> str:
     health = _reconfigure(run, step, moved)
     if not moved.up:
         _start_at_new_address(run, step, health)
-        run.gates.leaving = excused_ids(run.plan, step.number + 1)
+        run.gates.always_excused = excused_ids(run.plan, step.number + 1)
     _await_listening(run, step, moved.to)
 
     health = run.gates.wait_until_passed(expect=step.after)
@@ -67,7 +67,7 @@ def _reconfigure(run: ActiveRun, step: Step, moved: Moved) -> Health:
     """Sends the `reconfig` until a survey shows the new line. Returns the health by that survey."""
     deadline = time_limit(run).deadline
     samples = run.plan.options.samples
-    run.gates.leaving = excused_ids(run.plan, step.number)
+    run.gates.always_excused = excused_ids(run.plan, step.number)
     locate_moved_members(run.ensemble, run.plan, run.ledger.live())
     while True:
         health = run.gates.wait_until_passed(samples=samples)

@@ -7,7 +7,7 @@ from zkprov.engine.handler import StepHandler, UndoCause
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED, server_name
 from zkprov.engine.steps.intent import take_fence
-from zkprov.engine.steps.undo import config_line_of
+from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.suggestion import Suggestions
@@ -27,7 +27,7 @@ def promote_member(run: ActiveRun, step: Step) -> str:
 def undo_promotion(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
     """None if the member has its vote already, because it then keeps it."""
     run.flush_session(step)
-    present = config_line_of(run.plan, run.ledger.live(), step.server)
+    present = planned_server_in_config(run.plan, run.ledger.live(), step.server)
     return None if present is not None and present.votes else NOTHING_CHANGED
 
 

@@ -70,16 +70,17 @@ def main() -> None:
     with contextlib.suppress(ValueError, OSError):
         resource.setrlimit(resource.RLIMIT_DATA, (MOST_MEMORY, MOST_MEMORY))
     order = msgspec.json.decode(read_stream(sys.stdin.buffer, CHILD_OUTPUT, "stdin"), type=Order)
-    _trust_this_machine()
+    _use_system_cas()
     sys.stdout.buffer.write(msgspec.json.encode(_send(order)))
 
 
-def _trust_this_machine() -> None:
+def _use_system_cas() -> None:
     """Let all sessions of requests in this process use the machine's CAs. apprise has no option for an adapter."""
     import requests.sessions
 
     from zkprov.system.notify.authorities import MachineAdapter
 
+    # a monkeypatch: each new session looks up this name for its adapters
     vars(requests.sessions)["HTTPAdapter"] = MachineAdapter
 
 
@@ -137,13 +138,14 @@ def _page(plugin: Any, summary: Summary, *, has_action: bool) -> Failure | None:
     if plugin.source == plugin.template_tokens["source"]["default"]:
         plugin.source = "zkprov"
     if has_action:
+        # the operator has chosen the action in the address, so send only that
         return _notify(plugin, "", title, summary.level)
-    own_key = plugin.dedup
+    key_from_address = plugin.dedup
     events = [("trigger", summary.opens)] if summary.opens else []
     events += [("resolve", problem) for problem in summary.closes]
     for action, problem in events:
         plugin.action = action
-        plugin.dedup = _alert_key(own_key or "zkprov", summary.subject, problem)
+        plugin.dedup = _alert_key(key_from_address or "zkprov", summary.subject, problem)
         if failure := _notify(plugin, "", title, summary.level):
             return failure
     return None

@@ -102,7 +102,7 @@ def test_a_member_is_found_by_name_or_address(address: str, line: str, port: int
     hosts = (InventoryHost("zk1", address), InventoryHost("zk4", "10.0.0.9"))
     live = Members((Server(1, (ServerAddress(line, port, 3888),)),))
     ensemble = fake_ensemble(inventory_of(*hosts), facts_made.ensemble(live, 1).survey, dns=ADDRESSES)
-    found = members_on_hosts(ensemble, "zk4", live)
+    found = members_on_hosts(ensemble, live, except_host="zk4")
     assert [(host.name, server.id) for host, server in found] == ([("zk1", 1)] if known else [])
     assert non_member_hosts(ensemble) == (("zk4",) if known else ("zk1", "zk4"))
 

@@ -140,7 +140,7 @@ def changed_step(made: Plan, **changed: Any) -> Plan:
     ],
 )
 def test_a_run_that_does_more_than_its_kind_needs_is_refused(made: Plan, why: str, runner: Runner) -> None:
-    flaw = runner.acceptance.flaw
+    flaw = runner.acceptance.why_invalid
     assert why in flaw(found(made, 1)) and not flaw(found(roll(), 1))
     with pytest.raises(BadInput, match="zkprov did not write this run"):
         accepted(runner, found(made, 1), made.id, protected=True)
@@ -148,7 +148,7 @@ def test_a_run_that_does_more_than_its_kind_needs_is_refused(made: Plan, why: st
 
 @pytest.mark.parametrize(("head", "attempt"), [(0, 0), (4, 0), (1, -1), (1, 10**9)])
 def test_a_run_with_an_impossible_position_is_refused(head: int, attempt: int, runner: Runner) -> None:
-    assert runner.acceptance.flaw(found(roll(), head, attempt))
+    assert runner.acceptance.why_invalid(found(roll(), head, attempt))
 
 
 def test_a_run_about_other_servers_is_refused() -> None:

@@ -41,7 +41,7 @@ def begin(client: Client) -> Ledger:
     """As a run does: the path of the lock, the ACLs, the run."""
     made = ledger(client)
     made._create_lock()
-    made.close_to_others(ours(client))
+    made.restrict_acls(ours(client))
     made.read_run()
     made.claim(document())
     return made
@@ -72,10 +72,10 @@ def test_an_open_ledger_is_closed_and_its_old_run_is_not_trusted(ensemble: Ensem
     opened(ensemble, stranger)
     mine = ledger(operator)
     assert not mine.is_run_trusted(ours(operator))
-    assert set(mine.close_to_others(ours(operator))) >= {"/zkprov", LOCK, RUN, "/zkprov/members", "/zkprov/members/1"}
+    assert set(mine.restrict_acls(ours(operator))) >= {"/zkprov", LOCK, RUN, "/zkprov/members", "/zkprov/members/1"}
     assert not ensemble.writable(stranger)
     assert not mine.is_run_trusted(ours(operator)), "it was written while any client could"
-    assert mine.close_to_others(ours(operator)) == ()
+    assert mine.restrict_acls(ours(operator)) == ()
     mine.read_run()
     mine.claim(document())
     assert mine.is_run_trusted(ours(operator))
@@ -86,14 +86,14 @@ def test_the_first_command_of_an_ensemble_may_close_a_ledger_that_does_not_exist
 ) -> None:
     """`zkprov pause`, for example."""
     mine = ledger(operator)
-    assert mine.close_to_others(ours(operator)) == ()
+    assert mine.restrict_acls(ours(operator)) == ()
     mine.pause("maintenance")
     assert not ensemble.writable(ensemble.client())
 
 
 def test_without_credentials_nothing_is_protected(ensemble: Ensemble) -> None:
     nobody = ensemble.client()
-    assert begin(nobody).close_to_others(frozenset()) == ()
+    assert begin(nobody).restrict_acls(frozenset()) == ()
     assert not ledger(nobody).is_run_trusted(frozenset())
 
 
@@ -129,7 +129,7 @@ def test_identities_that_may_reconfigure_keep_their_rights_to_the_ledger(ensembl
     config = ensemble.nodes["/zookeeper/config"]
     config.acl += [ACL(READ | WRITE, Id(*_pair(who))) for who in (OPS, KAFKA)]
     opened(ensemble, ensemble.client())
-    assert ledger(ensemble.client(KAFKA)).close_to_others(frozenset({KAFKA})) == ()
+    assert ledger(ensemble.client(KAFKA)).restrict_acls(frozenset({KAFKA})) == ()
     begin(operator)
     for who in (OPS, KAFKA):
         client = ensemble.client(who)

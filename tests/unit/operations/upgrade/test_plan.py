@@ -17,7 +17,7 @@ from zkprov.checks.cluster.releases import running_releases, why_not_installable
 from zkprov.checks.gates.membership import release_allowed
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.cli.common.confirm import accept_unknown
+from zkprov.cli.common.confirm import require_acceptance_of_unknown
 from zkprov.model.config.jvm_flags import Flags, flags_of
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.release.release import Release
@@ -166,9 +166,9 @@ def test_only_a_release_of_an_unknown_line_needs_a_confirmation() -> None:
     assert planned(on(healthy(3), "3.9.5"), "3.9.99", accepted=("unknown-release",)).unknown == ()
     assert unknown_releases(["3.8.7", "3.9.7", "3.11.0"], Options()) == ("3.11.0",)
     assert unknown_releases(["3.11.0"], Options(accepted=("unknown-release",))) == ()
-    accept_unknown(())
+    require_acceptance_of_unknown(())
     with pytest.raises(click.UsageError, match="add --accept unknown-release"):
-        accept_unknown(("3.11.0",), may_ask=False)
+        require_acceptance_of_unknown(("3.11.0",), may_ask=False)
 
 
 def test_a_dangerous_or_unknown_release_that_runs_is_a_warning() -> None:

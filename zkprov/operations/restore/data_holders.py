@@ -32,7 +32,7 @@ from zkprov.plan.plan import Refusal
 REACH_CLIENT_PORT = manual_step("let zkprov reach its client port; if the server hangs, stop it")
 
 
-class Seat(NamedTuple):
+class DataHolder(NamedTuple):
     """A server that could have data of this ensemble. `name`: its host in the inventory, otherwise its address."""
 
     server: Server
@@ -67,17 +67,25 @@ def serves(health: Health) -> bool:
     return any(facts.serving for facts in health.topology.members)
 
 
-def present_members(health: Health) -> Members | None:
-    """The live configuration, or the newest on a disk. None if there is neither."""
+def surveyed_config(health: Health) -> Members | None:
+    """The configuration that the survey has found: that of the serving members, otherwise the newest on a disk.
+
+    `topology.live` is either. None if there is neither.
+    """
     live = health.topology.live
     return live if live is not None and live.servers else None
 
 
-def todays_members(health: Health, request: RestoreRequest, *, is_foreign: bool) -> Members | None:
-    """The newest configuration that is known. The disks may be older than the backup."""
+def newest_known_config(health: Health, request: RestoreRequest, *, is_foreign: bool) -> Members | None:
+    """The surveyed configuration, or the backup's if that is newer: the disks may be older than the backup.
+
+    If this restore replaces an unfinished one (`request.replaces`), it is the configuration which that one began with.
+
+    `is_foreign`: whether the backup is of another ensemble, whose config versions cannot be compared with ours
+    """
     if request.replaces:
         return request.replaces.recovery.base
-    present = present_members(health)
+    present = surveyed_config(health)
     saved = request.content.members
     if present is None or saved is None:
         return present or saved
@@ -97,33 +105,25 @@ def is_confirmed(base: Members, topology: Topology) -> bool:
     return base.quorums.contains_quorum(ids)
 
 
-def seat_of(server: Server, inventory: Inventory, survey: Survey) -> Seat:
+def holder_of(server: Server, inventory: Inventory, survey: Survey) -> DataHolder:
     host = next((host for host in inventory.hosts if host.is_server(server)), None)
     if host is not None:
-        return Seat(server, host.name, host, survey.by_name(host.name))
+        return DataHolder(server, host.name, host, survey.by_name(host.name))
     client = client_of(server)
     facts = next((facts for facts in survey.servers if client and facts.client == client), None)
-    return Seat(server, plain_name(str(client or server.address.host)), None, facts)
+    return DataHolder(server, plain_name(str(client or server.address.host)), None, facts)
 
 
-def former_seats(
+def former_holders(
     health: Health, inventory: Inventory, base: Members, request: RestoreRequest, *, is_foreign: bool
-) -> list[Seat]:
+) -> list[DataHolder]:
     """The members of older configurations that are no members today.
 
-    Those that today's ledger has as removed are known already, and are left out.
+    Those that are known to have been removed are left out. `is_foreign`: whether the backup is of another ensemble
     """
     topology = health.topology
-    ledger = ledger_in(health.topology)
-    retired = ledger.retired if ledger else ()
-    older = (request.content.members, present_members(health))
-    servers = [server for members in older if members for server in members.servers]
-    if request.replaces:
-        earlier = request.replaces.recovery
-        retired = earlier.restored_from.retired or ()
-        servers += [server for _, server in earlier.restored_from.cleared]
-        servers += [gone.server for gone in earlier.gone]
-    removed = set() if is_foreign else {one.id for one in retired}
+    servers = _servers_of_older_configs(health, request)
+    removed = set() if is_foreign else _ids_known_as_removed(topology, request)
 
     def is_member(server: Server) -> bool:
         today = base.get(server.id)
@@ -131,9 +131,32 @@ def former_seats(
         return today is not None and (not is_foreign or today.same_place(server))
 
     former = [server for server in servers if not is_member(server) and server.id not in removed]
-    seats = [seat_of(server, inventory, topology.survey) for server in former]
-    one_for_each_name = {seat.name: seat for seat in seats}.values()
-    return [seat for seat in one_for_each_name if seat.host is not None or not is_unrelated(seat.facts, topology)]
+    holders = [holder_of(server, inventory, topology.survey) for server in former]
+    one_for_each_name = {holder.name: holder for holder in holders}.values()
+    return [
+        holder for holder in one_for_each_name if holder.host is not None or not is_unrelated(holder.facts, topology)
+    ]
+
+
+def _servers_of_older_configs(health: Health, request: RestoreRequest) -> list[Server]:
+    """The servers in the backup and in the survey, and those that an unfinished restore has cleared or counted as lost."""
+    configs = (request.content.members, surveyed_config(health))
+    servers = [server for members in configs if members for server in members.servers]
+    if request.replaces:
+        unfinished_restore = request.replaces.recovery
+        servers += [server for _, server in unfinished_restore.restored_from.cleared]
+        servers += [lost.server for lost in unfinished_restore.gone]
+    return servers
+
+
+def _ids_known_as_removed(topology: Topology, request: RestoreRequest) -> set[int]:
+    """The ids that the ledger has as removed. After an unfinished restore, the entries that this has recorded count instead."""
+    if request.replaces:
+        retired = request.replaces.recovery.restored_from.retired or ()
+    else:
+        ledger = ledger_in(topology)
+        retired = ledger.retired if ledger else ()
+    return {entry.id for entry in retired}
 
 
 def is_unrelated(facts: ServerFacts | None, topology: Topology) -> bool:
@@ -144,16 +167,16 @@ def is_unrelated(facts: ServerFacts | None, topology: Topology) -> bool:
 
 
 def refuse_other_ensemble_on_host(
-    seats: Iterable[Seat], base: Members, topology: Topology, request: RestoreRequest
+    holders: Iterable[DataHolder], base: Members, topology: Topology, request: RestoreRequest
 ) -> Refusal | None:
     """Refuse to stop a server that belongs to another ensemble now."""
     evidence = []
-    for seat in seats:
-        own = config_on_disk(seat.facts) if seat.facts and not has_empty_disk(seat.facts) else None
-        if is_unrelated(seat.facts, topology):
-            evidence.append(f"{seat.name} serves, with other members and other data")
-        elif own is not None and own.servers and not _shares_members(seat.server, own, base):
-            evidence.append(f"the disk of {seat.name} has the members {own}, not {base}")
+    for holder in holders:
+        on_disk = config_on_disk(holder.facts) if holder.facts and not has_empty_disk(holder.facts) else None
+        if is_unrelated(holder.facts, topology):
+            evidence.append(f"{holder.name} serves, with other members and other data")
+        elif on_disk is not None and on_disk.servers and not _shares_members(holder.server, on_disk, base):
+            evidence.append(f"the disk of {holder.name} has the members {on_disk}, not {base}")
     if not evidence:
         return None
     return Refusal(
@@ -168,22 +191,24 @@ def refuse_other_ensemble_on_host(
     )
 
 
-def _shares_members(server: Server, own: Members, base: Members) -> bool:
+def _shares_members(server: Server, on_disk: Members, base: Members) -> bool:
     """Whether the configuration on the server's disk names another of today's members, or only that member itself."""
-    ours = set(our_ids_in(own, base))
-    return bool(ours - {server.id}) or ours == own.ids
+    shared_ids = set(our_ids_in(on_disk, base))
+    names_another_member = bool(shared_ids - {server.id})
+    names_only_members = shared_ids == on_disk.ids
+    return names_another_member or names_only_members
 
 
-def refuse_unstoppable(seats: Sequence[Seat], request: RestoreRequest) -> Refusal | None:
+def refuse_unstoppable(holders: Sequence[DataHolder], request: RestoreRequest) -> Refusal | None:
     """Refuse a server that runs, if zkprov cannot stop it, or cannot tell whether that is an outage."""
     unreachable = []
     silent = []
-    for seat in seats:
-        facts = seat.facts
+    for holder in holders:
+        facts = holder.facts
         if facts is None or not may_be_running(facts):
             continue
-        if not seat.is_reachable:
-            unreachable.append(f"{seat.name}: its disk was not read ({facts.disk})")
+        if not holder.is_reachable:
+            unreachable.append(f"{holder.name}: its disk was not read ({facts.disk})")
         if may_serve_unseen(facts):
             silent.append(f"{facts.name}: {facts.srvr}")
 
@@ -205,10 +230,10 @@ def refuse_unstoppable(seats: Sequence[Seat], request: RestoreRequest) -> Refusa
     return None
 
 
-def refuse_wrong_files(seats: Iterable[Seat], request: RestoreRequest) -> Refusal | None:
+def refuse_wrong_files(holders: Iterable[DataHolder], request: RestoreRequest) -> Refusal | None:
     """Refuse if moving the folders that the inventory names would leave a server or its data in place."""
     evidence = []
-    for facts in (seat.facts for seat in seats if seat.facts):
+    for facts in (holder.facts for holder in holders if holder.facts):
         disk = facts.disk.value
         elsewhere = "" if disk is None else disk.server_elsewhere or disk.data_elsewhere
         if elsewhere:
@@ -227,10 +252,10 @@ def refuse_wrong_files(seats: Iterable[Seat], request: RestoreRequest) -> Refusa
 
 
 def refuse_unknown_members(
-    seats: Iterable[Seat], inventory: Inventory, survey: Survey, request: RestoreRequest
+    holders: Iterable[DataHolder], inventory: Inventory, survey: Survey, request: RestoreRequest
 ) -> Refusal | None:
     """Without a confirmed configuration, any host of the inventory may have become a member."""
-    known = {seat.name for seat in seats}
+    known = {holder.name for holder in holders}
     others = [host.name for host in inventory.hosts if host.name not in known]
     unread = [name for name in others if not was_read(survey.by_name(name))]
     if not unread:
@@ -244,34 +269,40 @@ def refuse_unknown_members(
     )
 
 
-def lost_servers(seats: Iterable[Seat], request: RestoreRequest) -> list[LostVoter] | Refusal:
+def lost_servers(holders: Iterable[DataHolder], request: RestoreRequest) -> list[LostVoter] | Refusal:
     """The servers whose data zkprov cannot move aside, as the operator confirms them; refused if one is not confirmed.
 
     Raises BadInput if the operator confirms another server.
     """
     emptied = request.replaces.emptied if request.replaces else {}
 
-    def lacks_data(seat: Seat) -> bool:
-        if not seat.is_reachable or seat.facts is None:
+    def lacks_data(holder: DataHolder) -> bool:
+        if not holder.is_reachable or holder.facts is None:
             return True
-        return has_empty_disk(seat.facts) and not seat.facts.serving and seat.name not in emptied
+        return has_empty_disk(holder.facts) and not holder.facts.serving and holder.name not in emptied
 
-    without = [WithoutData(seat.server, seat.name, seat.facts) for seat in seats if lacks_data(seat)]
-    confirmed, missing = match_confirmations(without, request.attested, "is not a server whose data is missing")
+    without = [WithoutData(holder.server, holder.name, holder.facts) for holder in holders if lacks_data(holder)]
+    confirmed, unconfirmed = match_confirmations(without, request.attested, "is not a server whose data is missing")
 
     # the confirmations of the restore that this one replaces still count
-    earlier = request.replaces.recovery.gone if request.replaces else ()
-    still_valid = [lost for lost in earlier if any(one.confirmed(lost.why) == lost for one in missing)]
-    covered = {lost.host for lost in still_valid}
-    missing = [one for one in missing if one.name not in covered]
-    if not missing:
+    earlier_confirmations = request.replaces.recovery.gone if request.replaces else ()
+    still_valid = [lost for lost in earlier_confirmations if any(_covers(lost, server) for server in unconfirmed)]
+    covered_hosts = {lost.host for lost in still_valid}
+    unconfirmed = [server for server in unconfirmed if server.name not in covered_hosts]
+    if not unconfirmed:
         return confirmed + still_valid
     return Refusal(
         Rule.ONE_QUORUM,
         "a server could come back with its data.",
-        evidence=tuple(map(str, missing)),
+        evidence=tuple(map(str, unconfirmed)),
         next=(
             Suggestion(request.command, "when these hosts can be reached, and their disks are mounted"),
-            Suggestion(request.unconfirmed_command + confirming_options(confirmed, missing), REPLACE_WHY),
+            Suggestion(request.unconfirmed_command + confirming_options(confirmed, unconfirmed), REPLACE_WHY),
         ),
     )
+
+
+def _covers(earlier_confirmation: LostVoter, server: WithoutData) -> bool:
+    """Whether the operator would confirm the same now: the same server and host, lost in the same way."""
+    confirmation_now = server.confirmed(earlier_confirmation.why)
+    return confirmation_now == earlier_confirmation

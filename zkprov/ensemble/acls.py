@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 CONFIG = "/zookeeper/config"
 LEDGER = "/zkprov"
 ANSWER_S = 8.0
-NEVER_A_VERSION = 0x7FFFFFFF
+IMPOSSIBLE_ZNODE_VERSION = 0x7FFFFFFF
 """No znode has this version, so a write that expects it only tests the permission."""
 
 
@@ -63,7 +63,7 @@ def may_write(client: KazooClient, path: str) -> bool:
     from kazoo.exceptions import BadVersionError, NoAuthError
 
     try:
-        write(client, path, read(client, path).acl, NEVER_A_VERSION)
+        write(client, path, read(client, path).acl, IMPOSSIBLE_ZNODE_VERSION)
     except BadVersionError:
         return True
     except NoAuthError:

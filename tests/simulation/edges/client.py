@@ -20,7 +20,7 @@ from tests.simulation.edges.session import Call, Read, Session
 from tests.simulation.process import Process
 from tests.simulation.world.machine import Change, Reconfig
 from tests.simulation.world.tree import ANY_VERSION, Stamp, Tree, parent_of
-from zkprov.ensemble.write.reconfig import NEVER_A_VERSION
+from zkprov.ensemble.write.reconfig import IMPOSSIBLE_CONFIG_VERSION
 from zkprov.model.cluster.server import HostPort
 
 WRITE_S = 0.001
@@ -96,7 +96,7 @@ class SimulatedClient:
     def reconfig_async(
         self, joining: str | None, leaving: str | None, new_members: str | None, from_config: int
     ) -> Call:
-        name = "test of rights" if from_config == NEVER_A_VERSION else "reconfig"
+        name = "test of rights" if from_config == IMPOSSIBLE_CONFIG_VERSION else "reconfig"
         return self._change(name, Reconfig(joining, leaving, new_members, from_config))
 
     def transaction(self) -> Transaction:

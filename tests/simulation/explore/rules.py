@@ -35,7 +35,7 @@ class _Unconditional:
         self._client = client
 
     def reconfig_async(self, joining: object, leaving: object, complete: object, from_config: int) -> Any:
-        is_test = from_config == reconfig.NEVER_A_VERSION
+        is_test = from_config == reconfig.IMPOSSIBLE_CONFIG_VERSION
         return self._client.reconfig_async(joining, leaving, complete, from_config if is_test else ANY_CONFIG)
 
 

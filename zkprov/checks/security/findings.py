@@ -20,7 +20,7 @@ from zkprov.checks.gates.members_to_check import (
 )
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, gate_result, in_short, listed
 from zkprov.model.cluster.server import WILDCARDS, Server
-from zkprov.model.host.certificates import GUARDS, Stores, client_tls, quorum_tls
+from zkprov.model.host.certificates import ACCESS_SETTING_DEFAULTS, Stores, client_tls, quorum_tls
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.release.release import Release
 from zkprov.model.security.sasl import in_fips_mode
@@ -281,12 +281,12 @@ def most_common(values: Iterable[Value]) -> Value:
 
 
 def client_access_findings(servers: Sequence[ServerSecurity]) -> Iterator[Finding]:
-    return access_findings(servers, GUARDS, _effective_value, _remedy)
+    return access_findings(servers, ACCESS_SETTING_DEFAULTS, _effective_value, _remedy)
 
 
 def _effective_value(server: ServerSecurity, setting: str) -> str:
     value = server.settings.get(setting, "").strip()
-    return value if setting == SUPER_DN else (value.lower() or GUARDS[setting])
+    return value if setting == SUPER_DN else (value.lower() or ACCESS_SETTING_DEFAULTS[setting])
 
 
 def _remedy(server: ServerSecurity, setting: str) -> str:

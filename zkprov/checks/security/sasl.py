@@ -29,9 +29,9 @@ from zkprov.model.host.certificates import Stores
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import CONCERNS, Release
 from zkprov.model.security.sasl import (
+    ACCESS_SETTING_DEFAULTS,
     ENABLED,
     FIPS,
-    GUARDS,
     LEARNER,
     SERVER,
     SUPER_USER,
@@ -93,7 +93,7 @@ def _gate_result(
     if not any(finding.fails for finding in findings):
         findings += _quorum_mode_findings(servers)
         findings += _client_sasl_findings(servers)
-        findings += access_findings(servers, GUARDS, _guard_value, _guard_remedy)
+        findings += access_findings(servers, ACCESS_SETTING_DEFAULTS, _guard_value, _guard_remedy)
         if quorum:
             findings += about_ids
 
@@ -202,7 +202,7 @@ def _set_equally(server: ServerSecurity, variable: str, value: str = "") -> str:
 
 
 def _guard_value(server: ServerSecurity, setting: str) -> str:
-    return server.settings.get(setting, "").strip() or GUARDS[setting]
+    return server.settings.get(setting, "").strip() or ACCESS_SETTING_DEFAULTS[setting]
 
 
 def _guard_remedy(server: ServerSecurity, setting: str) -> str:

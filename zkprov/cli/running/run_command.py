@@ -67,7 +67,9 @@ def _create_runner(ensemble: Ensemble, journal: Journal, readers: list[EventRead
     from zkprov.ensemble.operator import operator_name
     from zkprov.operations.registry import HANDLERS
 
-    stop_signal = surroundings().stop_signal(again=f"zkprov resume{typed_target()}")
+    target_options = typed_target()  # such as " -i hosts.yml", with the blank
+    resume_command = f"zkprov resume{target_options}"
+    stop_signal = surroundings().stop_signal(again=resume_command)
     runner = Runner(
         ensemble,
         journal,

@@ -24,7 +24,7 @@ from zkprov.system.waiting import Deadline, wait_until
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
 
-NEVER_A_VERSION = 1
+IMPOSSIBLE_CONFIG_VERSION = 1
 """No configuration has this version: it is 0, or the zxid of a reconfig, which is at least 2^32."""
 PATIENCE_S = 30.0
 """Time limit for the answer to a reconfig."""
@@ -95,7 +95,7 @@ class _Request(NamedTuple):
 
     @property
     def is_rights_test(self) -> bool:
-        return self.from_config == NEVER_A_VERSION
+        return self.from_config == IMPOSSIBLE_CONFIG_VERSION
 
     def describe(self) -> str:
         if self.is_rights_test:
@@ -149,9 +149,9 @@ class Reconfigurer:
         version. ZooKeeper checks ACLs before versions.
         """
         if member.client is None:
-            request = _Request(NEVER_A_VERSION, full_config=member.line)
+            request = _Request(IMPOSSIBLE_CONFIG_VERSION, full_config=member.line)
         else:
-            request = _Request(NEVER_A_VERSION, joining=member.line)
+            request = _Request(IMPOSSIBLE_CONFIG_VERSION, joining=member.line)
 
         reply = self._send_and_log(request, RIGHTS_TEST_S)
         if reply.rejection not in (None, Rejection.STALE_VERSION):
@@ -172,7 +172,7 @@ def find_acl_blocker(client: KazooClient) -> ReconfigBlocker | None:
     from kazoo.exceptions import BadVersionError, NoAuthError
 
     try:
-        client.set_async(acls.CONFIG, b"", version=acls.NEVER_A_VERSION).get(timeout=RIGHTS_TEST_S)
+        client.set_async(acls.CONFIG, b"", version=acls.IMPOSSIBLE_ZNODE_VERSION).get(timeout=RIGHTS_TEST_S)
     except BadVersionError:
         return None
     except NoAuthError:

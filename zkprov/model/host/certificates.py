@@ -69,7 +69,7 @@ def ip_in(text: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
     return mapped or address
 
 
-GUARDS = {
+ACCESS_SETTING_DEFAULTS = {
     "enforce.auth.enabled": "false",
     "enforce.auth.schemes": "",
     SUPER_DN: "",
@@ -169,5 +169,5 @@ def tls_settings(host: InventoryHost) -> dict[str, str]:
     The host's own settings override those of its TLS mode, which override its JVM flags.
     """
     settings = flags_of(host.jvm_flags).settings | host.posture_settings | host.settings
-    named = ("sslQuorum", "secureClientPort", FIPS, *GUARDS)
+    named = ("sslQuorum", "secureClientPort", FIPS, *ACCESS_SETTING_DEFAULTS)
     return {key: value for key, value in settings.items() if value and (key.startswith("ssl.") or key in named)}

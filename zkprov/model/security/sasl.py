@@ -26,7 +26,7 @@ QUORUM = {
 }
 """With these settings, a server identifies itself to the others and refuses servers that do not."""
 CLIENTS = {"authProvider.sasl": PROVIDER}
-GUARDS = {
+ACCESS_SETTING_DEFAULTS = {
     SUPER_USER: "",
     "enforce.auth.enabled": "false",
     "enforce.auth.schemes": "",

@@ -162,7 +162,7 @@ def test_the_test_of_rights_can_change_nothing(has_client_part):
     member = server(1, client=has_client_part)
     assert Reconfigurer(leader, clock=leader).find_blocker(member) is None
     change = (member.line, None, None) if has_client_part else (None, None, member.line)
-    assert leader.requests == [(*change, reconfig.NEVER_A_VERSION)]
+    assert leader.requests == [(*change, reconfig.IMPOSSIBLE_CONFIG_VERSION)]
     assert leader.writes == [("/zookeeper/config", b"", 2**31 - 1)]
 
 

@@ -59,14 +59,16 @@ def show(args: SalvageShowArguments) -> None:
     from zkprov.reports.salvage import SalvageDocument, row, show_letters
 
     rows: list[LetterRow] = []
-    fates: Counter[str] = Counter()
+    outcome_counts: Counter[str] = Counter()
     with DeadLetterFile(args.file) as file:
         for letter, outcome in file.letters(args.only, args.kinds):
-            fates[outcome.fate.value] += 1
+            outcome_counts[outcome.fate.value] += 1
             if not args.limit or len(rows) < args.limit:
                 rows.append(row(letter, outcome, data=args.data))
-        not_shown = fates.total() - len(rows)
-        document = SalvageDocument("show", str(args.file), file.origin, letters=rows, more=not_shown, fates=dict(fates))
+        not_shown = outcome_counts.total() - len(rows)
+        document = SalvageDocument(
+            "show", str(args.file), file.origin, letters=rows, more=not_shown, fates=dict(outcome_counts)
+        )
     print_document(document, args.output, show_letters)
 
 
@@ -118,9 +120,11 @@ def apply(args: SalvageApplyArguments) -> None:
     ):
         replay.check_matching(args.only)
         if not run.dry_run:
-            count = replay.open(args.only)
+            pending_writes = replay.open(args.only)
             name = ensemble.inventory.ensemble
-            click.echo(f"{name}: {count} writes of {args.file} will be replayed, or skipped if in conflict", err=True)
+            click.echo(
+                f"{name}: {pending_writes} writes of {args.file} will be replayed, or skipped if in conflict", err=True
+            )
             ask_to_apply(run.yes)
 
         stop_signal = surroundings().stop_signal(
@@ -129,16 +133,16 @@ def apply(args: SalvageApplyArguments) -> None:
         with showing_progress("checking the ensemble") as meters:
             result = replay.carry_out(args.only, stop_signal.stop, dry_run=run.dry_run, meters=meters)
 
-        fates = {fate.value: number for fate, number in result.counts.items()}
+        outcome_counts = {fate.value: number for fate, number in result.counts.items()}
         if result.earlier:
-            fates["earlier"] = result.earlier
+            outcome_counts["earlier"] = result.earlier
         document = SalvageDocument(
             act="apply",
             file=str(args.file),
             origin=replay.origin,
             letters=[row(entry.letter, entry.outcome) for entry in result.letters],
             more=result.more,
-            fates=fates,
+            fates=outcome_counts,
             dry_run=run.dry_run,
             stopped=result.stopped,
         )

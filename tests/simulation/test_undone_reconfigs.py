@@ -5,17 +5,17 @@ from __future__ import annotations
 import pytest
 
 from tests.simulation.scene import Scene
-from zkprov.operations.add_node.undo import TRIES
+from zkprov.operations.add_node.undo import MAX_REMOVAL_REQUESTS
 from zkprov.plan.run_state import State
 
 
-@pytest.mark.parametrize("lost", [0, TRIES - 1, TRIES])
+@pytest.mark.parametrize("lost", [0, MAX_REMOVAL_REQUESTS - 1, MAX_REMOVAL_REQUESTS])
 def test_the_joiner_is_stopped_only_when_it_is_no_member(lost: int) -> None:
     """`lost`: how many requests for its removal never arrive."""
     scene = Scene("healthy 3", "spare zk4", "add zk4", "after step 2: kill", "wait 15s")
     outcome = scene.play("abort", *(f"at before reconfig #{n + 1}: lose request" for n in range(lost)))
-    assert scene.stage.points.count("before reconfig") == min(lost + 1, TRIES)
-    if lost < TRIES:
+    assert scene.stage.points.count("before reconfig") == min(lost + 1, MAX_REMOVAL_REQUESTS)
+    if lost < MAX_REMOVAL_REQUESTS:
         assert outcome.result.state is State.ABORTED and scene.acts == ["stop zk4", "set-aside zk4"]
     else:
         assert "zk4 is still a member" in outcome.text and scene.acts == []

@@ -5,6 +5,7 @@ mutmut deletes no statement, but a forgotten check or record is the most dangero
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Iterator
 from itertools import accumulate
 
@@ -29,10 +30,18 @@ def mutants_of(file: str) -> list[Mutant]:
             place = positions[node]
             start = line_starts[place.start.line] + place.start.column
             end = line_starts[place.end.line] + place.end.column
-            code = wrapper.module.code_for_node(mutated)
+            code = _code_at(wrapper.module, mutated, place.start.column)
             mutant = Mutant(file, start, end, code, is_wording(node, mutated, parents))
             found.setdefault(mutant.mutated_source, mutant)
     return list(found.values())
+
+
+def _code_at(module: cst.Module, node: cst.CSTNode, column: int) -> str:
+    """The code of a node that begins in `column`. libcst writes a statement with a block, such as `match`, without indentation."""
+    if not isinstance(node, cst.BaseCompoundStatement):
+        return module.code_for_node(node)
+    code = module.code_for_node(node.with_changes(leading_lines=()))
+    return textwrap.indent(code, " " * column).strip()
 
 
 def _nodes_in_functions(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -30,6 +31,13 @@ def comparable(line: str) -> str:
     return masked(_VARYING.sub("#", line.removesuffix(LEFT_OUT)))
 
 
+def from_each_line(printed: str) -> Iterator[str]:
+    """The rest of the output from each of its lines on. Where a line breaks depends on the widest label around it."""
+    lines = [comparable(line) for line in printed.splitlines()]
+    for number in range(len(lines)):
+        yield " ".join(lines[number:])
+
+
 @pytest.mark.timeout(600)
 def test_the_quick_start_runs_as_written(tmp_path: Path) -> None:
     config = tmp_path / "patient.toml"
@@ -44,7 +52,7 @@ def test_the_quick_start_runs_as_written(tmp_path: Path) -> None:
                 nonzero_exits.append((typed.command, code))
                 assert nonzero_exits == NONZERO_EXITS[: len(nonzero_exits)], told
             assert typed.seen, f"the page shows no output of {typed.command}"
-            rest = map(comparable, printed.splitlines())  # an iterator, so that the order counts
+            rest = from_each_line(printed)  # an iterator, so that the order counts
             for key_line in key_lines(typed):
                 assert any(found.startswith(comparable(key_line)) for found in rest), f"no {key_line!r} in\n{told}"
         assert nonzero_exits == NONZERO_EXITS

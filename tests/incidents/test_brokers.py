@@ -55,6 +55,8 @@ def test_brokers_in_the_second_ensemble_are_named_until_they_restart(
     assert expired.process is not None
     expired.process.send_signal(signal.SIGSTOP)
     wait_for(lambda: "1" not in ids(old) | ids(new), START_S, "the session of broker 1 expires")
+    # the second ensemble begins with the znode of broker 2, which must not be taken for its new registration
+    wait_for(lambda: not ids(new), START_S, "the former session of broker 2 expires in the second ensemble")
     expired.process.send_signal(signal.SIGCONT)
     restarted.stop(START_S)
     restarted.start([lab.host(4), lab.host(5)])

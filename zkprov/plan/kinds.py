@@ -23,6 +23,8 @@ class PlanKind(StrEnum):
     REPAIR = "repair"  # `adopt`: restore what another program has taken from zoo.cfg
     CONVERT = "convert"  # `adopt`: make an ensemble of one out of a standalone server
     HEAL = "heal"  # repair a split: keep one side, fence the others, and add them again
+    SYNC = "sync"  # make the ensemble match the inventory, by several of the changes above (`Plan.parts`)
+    CREATE = "create"  # `sync`: the same on empty hosts, beginning with the first server
 
     # These have no steps. They are the kinds of records and of fences.
     BOOTSTRAP = "bootstrap"  # the first server of an ensemble is started

@@ -17,12 +17,13 @@ from zkprov.model.waits import Wait
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.step import RECONFIGURING, Step, StepKind
 
-FORMAT = 6
+FORMAT = 7
 """The highest format of plan documents.
 
 A newer zkprov reads all older formats; an older one refuses newer formats. A plan has the format of the oldest zkprov that can
 run all of it:
 
+7: it consists of several changes
 6: it starts members without a quorum, or while others stay down
 5: it repairs zoo.cfg, corrects a drop-in, or converts a standalone server
 4: it changes how servers are started, or their TLS mode
@@ -30,6 +31,7 @@ run all of it:
 2: it reboots hosts
 1: any other plan
 """
+PARTS_FORMAT = 7
 WHILE_DOWN_FORMAT = 6
 REPAIRING_FORMAT = 5
 STARTING_FORMAT = 4
@@ -119,6 +121,18 @@ class HostChange(msgspec.Struct, frozen=True):
     hosts: tuple[str, ...]
 
 
+class Part(msgspec.Struct, frozen=True):
+    """One of the changes that a plan consists of: its kind, and the numbers of its first and last step.
+
+    `releases`: id → the release that the member runs before the first step
+    """
+
+    kind: str
+    first: int
+    last: int
+    releases: dict[int, str] = {}
+
+
 class Plan(msgspec.Struct, frozen=True):
     """A complete change.
 
@@ -136,6 +150,7 @@ class Plan(msgspec.Struct, frozen=True):
     `on_hosts`: the units and files that it changes on hosts over SSH
     `stay_down`: if the plan only starts members, the ids of the others that did not serve; it does not wait for them
     `watched`, `waits`, `unchecked`: the systems that its run watches, its waits between steps, and what it cannot check
+    `parts`: the changes that a sync consists of, in their order; empty for a single change
     """
 
     id: str
@@ -172,6 +187,7 @@ class Plan(msgspec.Struct, frozen=True):
     waits: tuple[Wait, ...] = ()
     unchecked: tuple[str, ...] = ()
     stay_down: tuple[int, ...] = ()
+    parts: tuple[Part, ...] = ()
 
     @property
     def final(self) -> Members:
@@ -267,19 +283,28 @@ class Plan(msgspec.Struct, frozen=True):
             return step.season_title(self.name_of(step.server))
         return step.title
 
+    @property
+    def first_number(self) -> int:
+        """The number of the first step: 1, except in a part of another plan, whose steps keep their numbers."""
+        return self.steps[0].number if self.steps else 1
+
+    @property
+    def last_number(self) -> int:
+        return self.first_number + len(self.steps) - 1
+
     def step_numbered(self, number: int) -> Step:
-        """The step with this number. The first step has the number 1."""
-        return self.steps[number - 1]
+        """The step with this number, which must exist."""
+        return self.steps[number - self.first_number]
 
     def steps_before(self, number: int) -> tuple[Step, ...]:
-        return self.steps[: number - 1]
+        return self.steps[: max(0, number - self.first_number)]
 
     def steps_from(self, number: int) -> tuple[Step, ...]:
         """The step with this number, and all later ones."""
-        return self.steps[number - 1 :]
+        return self.steps[max(0, number - self.first_number) :]
 
     def steps_after(self, number: int) -> tuple[Step, ...]:
-        return self.steps[number:]
+        return self.steps_from(number + 1)
 
     def step_after(self, step: Step) -> Step | None:
         """The step that follows `step`; None after the last one."""

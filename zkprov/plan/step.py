@@ -39,6 +39,8 @@ class StepKind(StrEnum):
     REWRITE = "rewrite"  # write the lines into zoo.cfg that another program has removed
     REUNITE = "reunite"  # stop all members, and start them with the dynamic configuration
     VERIFY = "verify"  # check that the members have one dynamic configuration, in memory and on disk
+    FOUND = "found"  # install and start the first server of a new ensemble, and create the ledger
+    COMPLETE = "complete"  # record that a new ensemble has all its members; later voters are newcomers (R2)
 
 
 LEAVING_STEP_KINDS = frozenset({StepKind.HAND_OVER, StepKind.DEMOTE, StepKind.REMOVE, StepKind.RETIRE})
@@ -72,6 +74,7 @@ _ABOUT_ALL_SERVERS = frozenset(
         StepKind.REWRITE,
         StepKind.REUNITE,
         StepKind.VERIFY,
+        StepKind.COMPLETE,
     }
 )
 """The steps whose name has no server."""
@@ -231,6 +234,8 @@ _TITLES = {
     StepKind.REWRITE: "repair zoo.cfg of {hosts}",
     StepKind.REUNITE: "stop and start {hosts} together",
     StepKind.VERIFY: "check that the members agree",
+    StepKind.FOUND: "start {name} as the first server",
+    StepKind.COMPLETE: "record that the ensemble is complete",
 }
 """The titles that name only the server or the hosts. `_DETAILED_TITLES` has the others."""
 

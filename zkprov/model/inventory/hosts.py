@@ -127,6 +127,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
     `foreign_config_manager`: `stopped` once no other program (Puppet, Chef, Ansible) writes
         zoo.cfg; otherwise empty
     `kept_settings`: the lines of zoo.cfg whose values are not in the inventory, but stay as the servers have them
+    `is_absent`: whether its server should not be a member (`zkprov_state: absent`)
     """
 
     name: str
@@ -182,6 +183,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
     config_file: str = ""
     further_addresses: tuple[str, ...] | None = None
     kept_settings: tuple[str, ...] = ()
+    is_absent: bool = False
 
     @property
     def public(self) -> InventoryHost:
@@ -484,6 +486,11 @@ class Inventory(msgspec.Struct, frozen=True):
     def has_digest(self, digest: str) -> bool:
         """Whether a plan with this digest was made from an inventory that said the same. Older plans have `digest`."""
         return digest in (self.digest, self.stored_digest)
+
+    @property
+    def present_hosts(self) -> tuple[InventoryHost, ...]:
+        """The hosts that should have a member."""
+        return tuple(host for host in self.hosts if not host.is_absent)
 
     def host(self, name: str) -> InventoryHost | None:
         return next((h for h in self.hosts if h.name == name), None)

@@ -44,6 +44,7 @@ KINDS = {
     "_sasl_users": "dictionary of names and passwords",
     "_releases": "dictionary",
     "_stopped": "`stopped`",
+    "_is_absent": "`present` or `absent`",
 }
 """What the readers accept, by the name of the function."""
 FIELD_KINDS = {
@@ -95,6 +96,7 @@ DEFAULTS = {
     "zkprov_heap": "a third of the memory, at most 4 GB",
     "zkprov_backup_dir": "`zkprov_data_dir` + `.backups`",
     "zkprov_quorum_weight": "`1`",
+    "zkprov_state": "`present`",
 }
 """Defaults that the field itself does not have."""
 
@@ -117,7 +119,7 @@ SECTIONS = (
         {
             "zkprov_release": (
                 "`bootstrap` installs this release, and `plan configure` expects it. A joiner gets the release that "
-                "the members run. Changing this value upgrades no server."
+                "the members run. After you change this value, `sync` upgrades the members."
             ),
             "zkprov_archive": (
                 "zkprov installs the release from this official `apache-zookeeper-…-bin.tar.gz`. A path means a file "
@@ -147,7 +149,12 @@ SECTIONS = (
             ),
             "zkprov_role": (
                 "The server is added with this role. `--role` overrides it. To change the role of a member, use "
-                "[`set-role`](members.md#change-a-role)."
+                "[`set-role`](members.md#change-a-role) or `sync`."
+            ),
+            "zkprov_state": (
+                "With `absent`, `sync` removes the host's server, and no command adds one there. Keep the host in the "
+                "inventory until then, so that zkprov can stop the server and move its data aside. Afterwards you can "
+                "switch the machine off and delete its line."
             ),
             "zkprov_quorum_group": (
                 "The server votes in this group. If the ensemble has [groups](members.md#groups-and-weights), a new "

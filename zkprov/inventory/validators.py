@@ -13,7 +13,7 @@ from zkprov.inventory.text_values import truth_of, unquoted
 from zkprov.model.cluster.server import Role, ServerAddress
 from zkprov.model.cluster.server_ids import HIGHEST_ID
 from zkprov.model.disclosure import passes_password, public_text
-from zkprov.model.inventory.hosts import STOPPED, ReleaseSource, further_address
+from zkprov.model.inventory.hosts import ABSENT, PRESENT, STOPPED, ReleaseSource, further_address
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.text.saved_text import odd_character
 
@@ -307,6 +307,13 @@ def _stopped(value: object) -> str:
     return STOPPED
 
 
+def _is_absent(value: object) -> bool:
+    state = _plain(value).lower()
+    if state not in (PRESENT, ABSENT):
+        raise ValueError(f"not a state: {value!r:.60}")
+    return state == ABSENT
+
+
 def _sasl_users(value: object) -> tuple[str, ...]:
     """The names of the users. Their passwords were replaced by numbers."""
     if not isinstance(value, list):
@@ -372,6 +379,7 @@ READERS: dict[str, Callable[[object], Any]] = {
     "quorum_group": _seat,
     "quorum_weight": _seat,
     "further_addresses": _further_addresses,
+    "is_absent": _is_absent,
 }
 """Field of `InventoryHost` → the function that reads its value, or raises ValueError."""
 
@@ -389,6 +397,7 @@ REMEDIES = {
         ("client_port", "quorum_port", "election_port", "secure_client_port"), "write a port, such as 2181"
     ),
     "role": "write participant or observer",
+    "is_absent": f"write {PRESENT}, or {ABSENT} if `zkprov sync` should remove the server",
     "kept_settings": "write a list of names of zoo.cfg, such as [metricsProvider.token]",
     "archive": "write a URL, or an absolute path on this machine",
     "archive_sha512": "copy it from the .sha512 file that comes with the archive",

@@ -59,6 +59,7 @@ CLEAN: dict[str, Any] = {
     "quorum_group": 2,
     "quorum_weight": 0,
     "further_addresses": ["10.1.0.1", "b:2890:3890"],
+    "state": "absent",
 }
 WITH_OTHERS = {  # not valid alone in this plain host; their kinds are those of variables above
     "start_command",
@@ -73,7 +74,7 @@ WITH_OTHERS = {  # not valid alone in this plain host; their kinds are those of 
 
 
 def test_every_variable_is_tried() -> None:
-    assert {*CLEAN, *WITH_OTHERS} == set(FIELDS.values())
+    assert {f"zkprov_{name}" for name in (*CLEAN, *WITH_OTHERS)} == set(FIELDS)
 
 
 @pytest.mark.parametrize("around", ["{}", " {} ", "{}\n", '"{}"', "'{}'"])

@@ -65,7 +65,9 @@ def _nothing_to_add(change: ChangeInput) -> PlanningOutcome:
     """
     if change.output == "text":
         check_no_unfinished_run(change.ensemble, plan=None, needs_lock_now=False)
-        click.echo(f"{change.ensemble.inventory.ensemble}: every host is a member; nothing to do")
+        inventory = change.ensemble.inventory
+        hosts = "host" if inventory.present_hosts == inventory.hosts else "present host"
+        click.echo(f"{inventory.ensemble}: every {hosts} is a member; nothing to do")
         exit_with(ExitCode.DONE)
     return None
 

@@ -65,7 +65,7 @@ def confirm_and_found(
     from zkprov.plan.release_notes import release_notes
     from zkprov.reports.text import console, labelled
 
-    hosts = ensemble.inventory.hosts
+    hosts = ensemble.inventory.present_hosts
     options = args.steps.for_plan(ensemble.inventory)
     check_pythons(ensemble, [host.name for host in hosts])
 

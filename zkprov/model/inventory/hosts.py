@@ -40,6 +40,11 @@ MULTI_ADDRESS_FLAG = f"-Dzookeeper.{MULTI_ADDRESS}=true"
 STOPPED = "stopped"
 """Value of `zkprov_foreign_config_manager` once no other program writes zoo.cfg."""
 
+STATE = "zkprov_state"
+PRESENT = "present"
+ABSENT = "absent"
+"""The variable that says whether a host should have a member, and its values."""
+
 
 class Access(msgspec.Struct, frozen=True):
     """How to reach a host over SSH, from Ansible's variables.

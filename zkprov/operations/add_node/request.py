@@ -20,7 +20,7 @@ from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import NarrowSuggestion, Suggestion, manual_step
 from zkprov.operations.add_node.from_members import inherit_settings_from_members
@@ -62,13 +62,13 @@ def request_add(
 
 
 def non_member_hosts(ensemble: Ensemble) -> tuple[str, ...]:
-    """The inventory hosts that are not members. Raises `NotHealthyError` if no server reports the configuration."""
+    """The present hosts that are not members. Raises `NotHealthyError` if no server reports the configuration."""
     live = topology_of(ensemble.survey()).live
     if live is None:
         remedy = NarrowSuggestion("zkprov status", "for a new ensemble: zkprov bootstrap")
         raise NotHealthyError("no server reports the configuration", place=ensemble.inventory.ensemble, remedy=remedy)
     members = {host.name for host, _ in members_on_hosts(ensemble, live)}
-    return tuple(host.name for host in ensemble.inventory.hosts if host.name not in members)
+    return tuple(host.name for host in ensemble.inventory.present_hosts if host.name not in members)
 
 
 def role_of(ensemble: Ensemble, names: Sequence[str]) -> Role:
@@ -141,9 +141,13 @@ def _refuse_not_ready(host: str, failed: GateResult, command: str) -> Refusal:
 
 
 def find_host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
-    """The inventory host with this name. Raises `BadInput` if there is none, and never proposes a member instead."""
+    """The inventory host with this name. Raises `BadInput` if it is absent or unknown, and never proposes a member."""
     inventory = ensemble.inventory
     host = inventory.host(name)
+    if host is not None and host.is_absent:
+        problem = f"{name} has {STATE}: {ABSENT}, so the next sync would remove it again"
+        remedy = f"to make {name} a member, remove {STATE} from its variables"
+        raise BadInput(problem, place=inventory.path, remedy=remedy)
     if host is not None:
         return host
 

@@ -18,7 +18,7 @@ from zkprov.model.cluster.server import Role, Server
 from zkprov.model.cluster.server_ids import USUAL_IDS
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import FactOutcome
@@ -62,17 +62,20 @@ class BootstrapPlan(msgspec.Struct, frozen=True):
 
 
 def founder_of(inventory: Inventory) -> InventoryHost:
-    """The first host that is a voter.
+    """The first present host that is a voter.
 
     Raises BadInput if there is none, if it has no release to install, or if there are quorum groups.
     """
-    for host in inventory.hosts:
+    if not inventory.present_hosts:
+        remedy = f"remove {STATE}: {ABSENT} from the hosts that should be members"
+        raise BadInput("all hosts of the group are absent", place=inventory.path, remedy=remedy)
+    for host in inventory.present_hosts:
         if host.quorum_group is not None or host.quorum_weight not in (None, 1):
             remedy = "remove zkprov_quorum_group and zkprov_quorum_weight, or create the ensemble manually and adopt it"
             place = f"{inventory.path}: {host.name}"
             raise BadInput("bootstrap cannot create quorum groups", place=place, remedy=remedy)
 
-    founder = next((host for host in inventory.hosts if host.role is Role.PARTICIPANT), None)
+    founder = next((host for host in inventory.present_hosts if host.role is Role.PARTICIPANT), None)
     if founder is None:
         remedy = "give at least one host zkprov_role: participant"
         raise BadInput("no host of the group is a voter", place=inventory.path, remedy=remedy)
@@ -105,7 +108,7 @@ def _plan_for_empty_hosts(founder: InventoryHost, inventory: Inventory) -> Boots
     if server_id is None:
         taken = {host.id for host in inventory.hosts}
         server_id = next(usual for usual in USUAL_IDS if usual not in taken)
-    others = [host for host in inventory.hosts if host is not founder]
+    others = [host for host in inventory.present_hosts if host is not founder]
     others.sort(key=lambda host: host.role is Role.OBSERVER)
     return BootstrapPlan(
         ensemble=inventory.ensemble,
@@ -122,7 +125,8 @@ def _adapt_to_servers(
     live = health.topology.live
     if live is not None and any(facts.serving for facts in health.topology.members):
         ledger = ledger_in(health.topology)
-        missing = [host for host in inventory.hosts if not any(map(host.is_server, live.servers))]
+        with_member = [host for host in inventory.hosts if any(map(host.is_server, live.servers))]
+        missing = [host for host in inventory.present_hosts if host not in with_member]
         if ledger is not None and ledger.founding:
             missing_names = {host.name for host in missing}
             others = tuple(name for name in plan.others if name in missing_names)
@@ -131,7 +135,7 @@ def _adapt_to_servers(
             return msgspec.structs.replace(plan, stage=Stage.LEADS)
         if ledger is not None and not missing:
             return None
-        if len(missing) < len(inventory.hosts):
+        if with_member:
             return _refuse_existing(live, missing)
     return _adapt_to_disks(plan, health, inventory, has_our_fence=has_our_fence)
 
@@ -139,15 +143,28 @@ def _adapt_to_servers(
 def _adapt_to_disks(
     plan: BootstrapPlan, health: Health, inventory: Inventory, *, has_our_fence: bool
 ) -> BootstrapPlan | Refusal:
-    """All hosts must be empty, except that of the first server if it has our fence."""
+    """All hosts must be empty, except that of the first server if it has our fence.
+
+    An absent host need not answer. But if it has a server or data, an ensemble of this group exists already.
+    """
     if not has_our_fence and (members := starting_members(health, inventory)):
         return _refuse_starting(members)
     for host in inventory.hosts:
         if has_our_fence and host.name == plan.host:
             continue
+        if host.is_absent and not _has_server_or_data(host, health):
+            continue
         if refusal := _refuse_unless_bare(host, health):
             return refusal
     return _after_earlier_attempt(founder_of(inventory), plan, health) if has_our_fence else plan
+
+
+def _has_server_or_data(host: InventoryHost, health: Health) -> bool:
+    facts = health.topology.survey.by_name(host.name)
+    if facts is None:
+        return False
+    disk = facts.disk.value
+    return facts.up or (disk is not None and (disk.has_data or disk.active))
 
 
 def starting_members(health: Health, inventory: Inventory) -> Members | None:
@@ -177,8 +194,7 @@ def _after_earlier_attempt(host: InventoryHost, plan: BootstrapPlan, health: Hea
     if disk is None and facts.disk.outcome is not FactOutcome.ABSENT:
         return _refuse_unread(host, str(facts.disk))
 
-    has_run = facts.up or (disk is not None and (disk.has_data or disk.active))
-    if not has_run:
+    if not _has_server_or_data(host, health):
         return msgspec.structs.replace(plan, stage=Stage.BEGUN)
     members = disk.acting.members if disk is not None and disk.acting is not None else None
     if members is not None and members.same_list(Members.of(plan.founder)):

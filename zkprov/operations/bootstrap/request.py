@@ -70,7 +70,7 @@ def _has_super_user(inventory: Inventory, host: InventoryHost) -> bool:
 
 def _refuse_unfit_certificates(ensemble: Ensemble, now_s: float) -> Refusal | None:
     """Check the certificates of all hosts now, before the first server has data."""
-    stores = [(host, read_stores(ensemble, host.name)) for host in ensemble.inventory.hosts]
+    stores = [(host, read_stores(ensemble, host.name)) for host in ensemble.inventory.present_hosts]
     gate = founders_certificates(stores, now_s)
     if not gate.stops:
         return None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -13,7 +14,7 @@ from zkprov.model.cluster.server_ids import USUAL_IDS
 from zkprov.model.config.jaas import jaas
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 
 RELEASE = "3.9.5"
 """The release of a preview if the inventory names none."""
@@ -33,16 +34,21 @@ class Assumed(msgspec.Struct, frozen=True):
 
 
 def assume(inventory: Inventory, host: InventoryHost, *, has_password: bool) -> Assumed:
-    """The host as a member of an ensemble that has all hosts of the inventory. Raises `BadInput` if no id is free.
+    """The host as a member of an ensemble that has all present hosts. Raises `BadInput` if no id is free.
 
     `has_password`: whether zkprov would write the super user's digest.
     """
-    ids = _ids_of(inventory)
-    members = _members_of(inventory, ids)
+    hosts = [other for other in inventory.hosts if not other.is_absent or other.name == host.name]
+    ids = _ids_of(inventory, hosts)
+    members = _members_of(hosts, ids)
     release = assume_release(host)
 
     assumptions = [f"all hosts of the inventory are members: {', '.join(ids)}"]
-    if chosen := [f"{other.name} is {ids[other.name]}" for other in inventory.hosts if other.id is None]:
+    if absent := [other.name for other in inventory.hosts if other.name not in ids]:
+        assumptions[0] += f"; absent hosts are left out: {', '.join(absent)}"
+    if host.is_absent:
+        assumptions.append(f"{host.name} is a member, although it has {STATE}: {ABSENT}")
+    if chosen := [f"{other.name} is {ids[other.name]}" for other in hosts if other.id is None]:
         assumptions.append(f"hosts without zkprov_id get the lowest free ids: {', '.join(chosen)}")
     assumptions.append(release.assumption)
     assumptions.append(f"{host.name} has no files yet; a member would keep its own configuration")
@@ -91,12 +97,12 @@ def assume_release(host: InventoryHost) -> AssumedRelease:
     return AssumedRelease(RELEASE, f"the release is {RELEASE}, because the inventory has no zkprov_release")
 
 
-def _ids_of(inventory: Inventory) -> dict[str, int]:
+def _ids_of(inventory: Inventory, hosts: Sequence[InventoryHost]) -> dict[str, int]:
     """Host → its id. Hosts without one get the lowest free ids, voters first, as in a bootstrap."""
     taken = {host.id for host in inventory.hosts}
     free = (number for number in USUAL_IDS if number not in taken)
     ids = {}
-    for host in sorted(inventory.hosts, key=lambda host: host.role is Role.OBSERVER):
+    for host in sorted(hosts, key=lambda host: host.role is Role.OBSERVER):
         server_id = host.id if host.id is not None else next(free, None)
         if server_id is None:
             raise BadInput(f"no id from 1 to {USUAL_IDS[-1]} is free", place=inventory.path, remedy="set zkprov_id")
@@ -104,11 +110,11 @@ def _ids_of(inventory: Inventory) -> dict[str, int]:
     return ids
 
 
-def _members_of(inventory: Inventory, ids: dict[str, int]) -> Members:
-    servers = [Server(ids[host.name], host.server_addresses, host.role, host.client_part) for host in inventory.hosts]
+def _members_of(hosts: Sequence[InventoryHost], ids: dict[str, int]) -> Members:
+    servers = [Server(ids[host.name], host.server_addresses, host.role, host.client_part) for host in hosts]
     groups: dict[int, list[int]] = {}
     weights = {}
-    for host in inventory.hosts:
+    for host in hosts:
         if host.role is Role.OBSERVER or host.quorum_group is None:
             continue
         groups.setdefault(host.quorum_group, []).append(ids[host.name])

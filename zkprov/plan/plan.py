@@ -14,6 +14,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestions
 from zkprov.model.text.shell import plain_name
 from zkprov.model.waits import Wait
+from zkprov.plan.difference import Difference
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.step import RECONFIGURING, Step, StepKind
 
@@ -151,6 +152,7 @@ class Plan(msgspec.Struct, frozen=True):
     `stay_down`: if the plan only starts members, the ids of the others that did not serve; it does not wait for them
     `watched`, `waits`, `unchecked`: the systems that its run watches, its waits between steps, and what it cannot check
     `parts`: the changes that a sync consists of, in their order; empty for a single change
+    `differences`: what it changes, with old and new values
     """
 
     id: str
@@ -188,6 +190,7 @@ class Plan(msgspec.Struct, frozen=True):
     unchecked: tuple[str, ...] = ()
     stay_down: tuple[int, ...] = ()
     parts: tuple[Part, ...] = ()
+    differences: tuple[Difference, ...] = ()
 
     @property
     def final(self) -> Members:

@@ -30,6 +30,7 @@ from zkprov.cli.common.target_options import TargetOptions, target_options
 from zkprov.cli.running.child_command_lines import RememberingCommand
 from zkprov.cli.running.fleet_change import FleetChange, FleetChangeOptions, fleet_change_options
 from zkprov.cli.running.plan_output import (
+    NOTHING_TO_DO,
     print_how_to_apply,
     print_how_to_heal,
     print_plan,
@@ -74,6 +75,7 @@ class ChangeDefinition(Generic[A]):
     `settle`: the default of `--settle`
     `risks`: the words for `--accept` that only this change has
     `supports_fleet`: whether `zkprov NAME` has `--all` and `--limit`
+    `unchanged`: what follows the ensemble's name if there is nothing to do
     """
 
     name: str
@@ -85,6 +87,7 @@ class ChangeDefinition(Generic[A]):
     settle: str = "30s"
     risks: tuple[str, ...] = ()
     supports_fleet: bool = False
+    unchanged: str = NOTHING_TO_DO
 
     def build_plan_command(self) -> click.Command:
         """The command `zkprov plan NAME`."""
@@ -95,7 +98,7 @@ class ChangeDefinition(Generic[A]):
         @plan_options
         @pass_arguments(PlanArguments, self.own_arguments)
         def command(args: PlanArguments, own: A) -> None:
-            plan_only(args, partial(self.make_plan, own))
+            plan_only(args, partial(self.make_plan, own), self.unchanged)
 
         return command
 
@@ -113,7 +116,7 @@ class ChangeDefinition(Generic[A]):
             if fleet.selection.is_used:
                 FleetChange(args.target, fleet, args.run, self.build_plan_command()).carry_out()
             else:
-                plan_and_run(args, partial(self.make_plan, own))
+                plan_and_run(args, partial(self.make_plan, own), self.unchanged)
 
         return command
 
@@ -121,12 +124,14 @@ class ChangeDefinition(Generic[A]):
         return with_options(target_options(), self.own_options, step_options(self.settle, risks=self.risks))
 
 
-def plan_only(args: PlanArguments, planner: Planner) -> NoReturn:
+def plan_only(args: PlanArguments, planner: Planner, unchanged: str = NOTHING_TO_DO) -> NoReturn:
     """Make the plan, save it if `--out` names a file, show it, and end the command."""
     plan_file = args.plan.out
     output = args.plan.output
     with ensemble_of(args.target) as ensemble:
-        change = ChangeInput(ensemble, args.steps, made_by=args.made_by, output=output, is_preview=plan_file is None)
+        change = ChangeInput(
+            ensemble, args.steps, made_by=args.made_by, output=output, is_preview=plan_file is None, unchanged=unchanged
+        )
         plan = make_checked_plan(planner, change, args.target.playbooks, needs_lock_now=False)
         if plan_file is not None:
             from zkprov.engine.journal.plan_file import save_plan
@@ -139,27 +144,32 @@ def plan_only(args: PlanArguments, planner: Planner) -> NoReturn:
     exit_with(EXIT_HAS_CHANGES if args.plan.detailed_exitcode else ExitCode.DONE)
 
 
-def plan_and_run(args: ChangeArguments, planner: Planner) -> NoReturn:
+def plan_and_run(args: ChangeArguments, planner: Planner, unchanged: str = NOTHING_TO_DO) -> NoReturn:
     """Make the plan, show it, ask for confirmation, run it, and end the command."""
     from zkprov.plan.kinds import PlanKind
 
     args.run.check_one_stdout()
     waiting_planner = WaitingPlanner(planner, args.run.lock_timeout_s)
-    plan, exit_code = _plan_and_run_once(args, waiting_planner)
+    plan, exit_code = _plan_and_run_once(args, waiting_planner, unchanged)
 
     # `adopt` can plan its remaining work only after it has repaired the ensemble, so it plans a second time.
     # A program expects one document or one stream of events, and must repeat the command itself.
     if plan.kind == PlanKind.REPAIR and exit_code == ExitCode.DONE and args.run.prints_text:
-        _, exit_code = _plan_and_run_once(args, waiting_planner)
+        _, exit_code = _plan_and_run_once(args, waiting_planner, unchanged)
     exit_with(exit_code)
 
 
-def _plan_and_run_once(args: ChangeArguments, planner: WaitingPlanner) -> tuple[Plan, int]:
+def _plan_and_run_once(args: ChangeArguments, planner: WaitingPlanner, unchanged: str) -> tuple[Plan, int]:
     """Returns the plan and the exit code of its run. Ends the command after a dry run."""
     options = args.run
     with ensemble_of(args.target) as ensemble:
         change = ChangeInput(
-            ensemble, args.steps, made_by=options.made_by, output=options.output, is_preview=options.dry_run
+            ensemble,
+            args.steps,
+            made_by=options.made_by,
+            output=options.output,
+            is_preview=options.dry_run,
+            unchanged=unchanged,
         )
         plan = make_checked_plan(planner, change, args.target.playbooks, needs_lock_now=options.needs_lock_now)
         if options.dry_run:

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.plan.plan import Plan, Refusal
 
+NOTHING_TO_DO = "nothing to do"
+
 
 def print_plan(plan: Plan, output: str) -> None:
     from zkprov.reports.documents import ChangeDocument
@@ -62,13 +64,14 @@ def add_to_ci_reports(plan: Plan) -> None:
         ci_recorder.planned(plan)
 
 
-def exit_nothing_to_do(ensemble: Ensemble, output: str) -> NoReturn:
+def exit_nothing_to_do(ensemble: Ensemble, output: str, unchanged: str = NOTHING_TO_DO) -> NoReturn:
+    """`unchanged`: the words that say so, such as `in sync`."""
     if output == "json":
         from zkprov.reports.documents import ChangeDocument
 
         print_json(ChangeDocument())
     else:
-        click.echo(f"{ensemble.inventory.ensemble}: nothing to do")
+        click.echo(f"{ensemble.inventory.ensemble}: {unchanged}")
     exit_with(ExitCode.DONE)
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from zkprov.cli.common.step_options import StepOptions
-from zkprov.cli.running.plan_output import add_to_ci_reports, exit_nothing_to_do, exit_refused
+from zkprov.cli.running.plan_output import NOTHING_TO_DO, add_to_ci_reports, exit_nothing_to_do, exit_refused
 from zkprov.cli.running.unfinished_run import check_journal, check_no_unfinished_run, mention_unfinished_run
 from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say
@@ -30,6 +30,7 @@ class ChangeInput(NamedTuple):
 
     `made_by`: the operator's name of `--as`
     `is_preview`: whether the plan is only shown, and neither saved nor run
+    `unchanged`: what follows the ensemble's name if there is nothing to do
     """
 
     ensemble: Ensemble
@@ -37,6 +38,7 @@ class ChangeInput(NamedTuple):
     made_by: str | None
     output: str
     is_preview: bool
+    unchanged: str = NOTHING_TO_DO
 
     def options(self, **own_fields: object) -> Options:
         """The options of the plan. `own_fields`: fields of `Options` that only this command sets. Raises `BadInput`."""
@@ -69,7 +71,7 @@ def make_checked_plan(planner: Planner, change: ChangeInput, playbooks: Path | N
         exit_refused(mention_unfinished_run(ensemble, outcome), change.output)
     if outcome is None or not outcome.steps:
         check_no_unfinished_run(ensemble, plan=None, needs_lock_now=False)
-        exit_nothing_to_do(ensemble, change.output)
+        exit_nothing_to_do(ensemble, change.output, change.unchanged)
     check_no_unfinished_run(ensemble, outcome, needs_lock_now=needs_lock_now)
 
     plan = annotate_plan(ensemble, outcome, playbooks)

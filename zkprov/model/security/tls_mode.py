@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from enum import StrEnum
 
 import msgspec
@@ -41,6 +42,18 @@ class TlsMode(StrEnum):
     def has_secure_port(self) -> bool:
         """Whether servers have a port for clients with TLS."""
         return self.clients or self is TlsMode.OPTIONAL
+
+
+def mode_in(settings: Mapping[str, str], listed: TlsMode) -> TlsMode:
+    """The mode of a server with these settings in its zoo.cfg.
+
+    The file does not tell the modes with a secure port apart. For those, `listed` counts: the mode in the inventory.
+    """
+    if settings.get(QUORUM_TLS, "").strip().lower() != "true":
+        return TlsMode.PLAIN
+    if "secureClientPort" not in settings:
+        return TlsMode.QUORUM
+    return listed if listed.has_secure_port else TlsMode.OPTIONAL
 
 
 class ClientFiles(msgspec.Struct, frozen=True):

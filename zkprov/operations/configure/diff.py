@@ -42,6 +42,8 @@ _OF_SYSTEMD = frozenset(
 _RELOADS_ITSELF = re.compile(r"<configuration\b[^<>]*\bscan\s*=\s*[\"']true[\"']")
 """Matches a logback.xml that the server watches for changes."""
 _LONGEST_VALUE = 60
+CUT = "…"
+"""Ends a value of a unit that was too long."""
 
 
 class Kind(StrEnum):
@@ -342,7 +344,7 @@ def _with_short_values(setting: SettingDrift) -> SettingDrift:
     def shortened(value: str | None) -> str | None:
         if value is None or len(value) <= _LONGEST_VALUE:
             return value
-        return value[: _LONGEST_VALUE - 1] + "…"
+        return value[: _LONGEST_VALUE - 1] + CUT
 
     return msgspec.structs.replace(setting, there=shortened(setting.there), wanted=shortened(setting.wanted))
 

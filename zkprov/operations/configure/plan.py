@@ -22,6 +22,7 @@ from zkprov.model.inventory.adopted_settings import may_be_adopted
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
+from zkprov.model.security.tls_mode import mode_in
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, ServerFacts
 from zkprov.operations.configure.diff import (
@@ -30,6 +31,7 @@ from zkprov.operations.configure.diff import (
     RESTART_RUNS_IT,
     ZOO_CFG,
     FileDrift,
+    SettingDrift,
     WantedFiles,
     drift_of,
     settings_in,
@@ -79,6 +81,7 @@ class HostDrift(msgspec.Struct, frozen=True):
     `order`: the number of its restart, from 1; None if it needs none
     `unread`: why some files are unknown
     `digest_unknown`: whether a new zoo.cfg would lose the super user's digest, because the password is not given
+    `tls_mode`: the TLS mode of its zoo.cfg, and that of the new one; None if they are the same
     """
 
     host: str
@@ -91,6 +94,7 @@ class HostDrift(msgspec.Struct, frozen=True):
     unread: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     digest_unknown: bool = False
+    tls_mode: SettingDrift | None = None
 
     @property
     def restart(self) -> bool:
@@ -331,7 +335,20 @@ def _host_drift(seen: ComparedHost) -> HostDrift:
         unread=tuple(_why_unread(seen)),
         notes=tuple(notes),
         digest_unknown=seen.digest_unknown,
+        tls_mode=_tls_mode_drift(seen),
     )
+
+
+def _tls_mode_drift(seen: ComparedHost) -> SettingDrift | None:
+    there = seen.there.value
+    if there is None or seen.wanted is None or ZOO_CFG not in there.files:
+        return None
+    try:
+        present = mode_in(settings_in(there.files[ZOO_CFG]), seen.host.posture)
+    except BadInput:
+        return None
+    wanted = mode_in(settings_in(seen.wanted.files[ZOO_CFG]), seen.host.posture)
+    return None if present is wanted else SettingDrift("zkprov_posture", present.value, wanted.value)
 
 
 def _place(seen: ComparedHost) -> Place:

@@ -35,6 +35,7 @@ from zkprov.operations.proved_steps import make_step, with_wait
 from zkprov.operations.restart.reboot_rules import reboot_notes, refuse_reboot
 from zkprov.operations.restart.tls_rounds import Round
 from zkprov.operations.restart.traits import change_options
+from zkprov.plan.difference import Difference
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import failures, listed, names_in, quorum_size
 from zkprov.plan.plan import (
@@ -63,6 +64,7 @@ class RestartRequest(Request, frozen=True):
     `patched`: for reboots, whether the operator has a hook that patches hosts
     `every`: whether all members were asked for, and not by their names
     `remaining`: differences that the restart does not correct, a line for each host
+    `differences`: what the new files change
     """
 
     names: tuple[str, ...]
@@ -74,6 +76,7 @@ class RestartRequest(Request, frozen=True):
     every: bool = False
     rounds: tuple[Round, ...] = ()
     remaining: tuple[str, ...] = ()
+    differences: tuple[Difference, ...] = ()
 
     @property
     def command(self) -> str:
@@ -146,7 +149,7 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     if stay_down:
         notes.append(f"not started, and not waited for: {health.topology.names_of(stay_down)}")
     plan = msgspec.structs.replace(plan, restarted=roll.members, notes=tuple(notes), stay_down=stay_down)
-    return msgspec.structs.replace(plan, format=_format_of(plan, request))
+    return msgspec.structs.replace(plan, format=_format_of(plan, request), differences=request.differences)
 
 
 def _format_of(plan: Plan, request: RestartRequest) -> int:

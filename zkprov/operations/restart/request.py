@@ -18,6 +18,7 @@ from zkprov.ensemble.write.reconfig import Reconfigurer, Rejection, find_acl_blo
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
+from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import files_to_write, remaining_differences
 from zkprov.operations.remove_node.request import live_members, present_members
 from zkprov.operations.restart.plan import RestartRequest, excused_in_restart, leader_among, plan_restart
@@ -100,7 +101,12 @@ def _with_changed_files(ensemble: Ensemble, request: RestartRequest) -> RestartR
     # the plan refuses members that are not in the inventory
     names = tuple(name for name in request.names if name in files or name not in known)
     return msgspec.structs.replace(
-        request, names=names, files=files, rounds=rounds, remaining=remaining_differences(drift)
+        request,
+        names=names,
+        files=files,
+        rounds=rounds,
+        remaining=remaining_differences(drift),
+        differences=differences_in(drift, files),
     )
 
 

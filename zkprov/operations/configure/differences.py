@@ -1,0 +1,72 @@
+"""Turns the drift of hosts into the differences that a plan shows. A drift has no secret, so they have none."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+import msgspec
+
+from zkprov.model.config.secrets import ANOTHER
+from zkprov.operations.configure.diff import CUT, RELEASE, RESTART_RUNS_IT, ZOO_CFG, FileDrift, Kind, SettingDrift
+from zkprov.operations.configure.plan import Drift, HostDrift
+from zkprov.plan.difference import Difference, merged
+
+TLS_MODE = "TLS mode"
+MOST_LINES_OF_NEW_FILE = 10
+"""A longer file that is missing is one difference, because its lines would bury all others."""
+_HEADER_LINES = 2
+"""The lines with which a unified diff names its two files."""
+
+
+def differences_in(drift: Drift, files: Mapping[str, tuple[str, ...]]) -> tuple[Difference, ...]:
+    """The differences that restarts correct. `files`: host → the names of the files that its restart writes."""
+    restarted = [host for host in drift.hosts if host.host in files]
+    found = [
+        msgspec.structs.replace(difference, hosts=(host.host,))
+        for host in restarted
+        for difference in _of_host(host, files[host.host])
+    ]
+    # the mode explains the settings that follow from it
+    return merged(sorted(found, key=lambda difference: difference.what != TLS_MODE))
+
+
+def _of_host(host: HostDrift, written: tuple[str, ...]) -> Iterator[Difference]:
+    if host.tls_mode is not None and ZOO_CFG in written:
+        yield _of_setting(TLS_MODE, host.tls_mode)
+    for file in host.files:
+        if file.file in written:
+            yield from _of_file(file)
+        elif file.file == RELEASE and file.note == RESTART_RUNS_IT:
+            yield from (_of_setting(RELEASE, setting) for setting in file.settings)
+
+
+def _of_file(file: FileDrift) -> list[Difference]:
+    """By settings where the file has them in full, otherwise by lines."""
+    if file.settings and not any(map(_is_cut, file.settings)):
+        return [_of_setting(f"{file.file} {setting.key}", setting) for setting in file.settings]
+
+    lines = list(_changed_lines(file))
+    if file.kind is Kind.MISSING and not 0 < len(lines) <= MOST_LINES_OF_NEW_FILE:
+        return [Difference("+", file.file, new=f"a new file with {len(lines)} lines")]
+    return lines or [Difference("~", file.file, old=file.note or "its present text", new="written again")]
+
+
+def _is_cut(setting: SettingDrift) -> bool:
+    return any(value.endswith(CUT) for value in (setting.there, setting.wanted) if value)
+
+
+def _of_setting(what: str, setting: SettingDrift) -> Difference:
+    if setting.there is None:
+        return Difference("+", what, new=setting.wanted or "")
+    if setting.wanted is None:
+        return Difference("-", what, old=setting.there)
+    return Difference("~", what, old=setting.there, new=ANOTHER if setting.secret else setting.wanted)
+
+
+def _changed_lines(file: FileDrift) -> Iterator[Difference]:
+    for line in file.diff[_HEADER_LINES:]:
+        text = line[1:].strip()
+        if text and line.startswith("+"):
+            yield Difference("+", file.file, new=text)
+        elif text and line.startswith("-"):
+            yield Difference("-", file.file, old=text)

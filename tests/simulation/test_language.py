@@ -84,8 +84,11 @@ TWO_SERVERS = {"outage": "zk4, zk5", "clone": "zk1, zk4"}
 @pytest.mark.parametrize("verb", FAULTS)
 def test_the_simulation_causes_every_fault(verb):
     arguments = FAULTS[verb].replace("SERVERS", TWO_SERVERS.get(verb, "zk1")).replace("DURATION", "9s")
+    arguments = arguments.replace("VARIABLES", "role=observer")
     script = parse(["healthy 3", "spare zk4, zk5", "back up zk1", f"{verb} {arguments}"])
     stage = simulated_stage.SimulatedStage(script.setup)
+    if verb == "present":
+        stage.cause(Fault("absent", ("zk1",)))
     before = stage.world.changes, inventory_of(stage.world)
     for fault in script.actions:
         stage.cause(fault)

@@ -55,7 +55,7 @@ def inventory_of(listed: Listing, path: str, ensemble: str | None, *, check_pass
     config_files = _config_files(listed)
     digested_hosts = [_with_neighbours(_as_written(host, variables[host.name]), config_files) for host in own_hosts]
     hosts = [_with_neighbours(host, config_files) for host in own_hosts]
-    errors += _clashes(path, hosts)
+    errors += clashes(path, hosts)
     errors += _security_differences(path, hosts)
     errors += _password_differences(path, variables)
     raise_all(errors)
@@ -273,7 +273,7 @@ def _with_neighbours(host: InventoryHost, known: Mapping[str, Sequence[tuple[str
     return msgspec.structs.replace(host, other_servers=tuple(others))
 
 
-def _clashes(path: str, hosts: Sequence[InventoryHost]) -> Iterator[BadInput]:
+def clashes(path: str, hosts: Sequence[InventoryHost]) -> Iterator[BadInput]:
     """Find hosts that share an id, an address and port, or a folder on one machine."""
     claims = _Claims()
     for host in hosts:

@@ -28,7 +28,7 @@ SYNC_LIMIT_S = 10.0
 MOST_COMMANDS = 14
 STATUS = ("status",)
 ONLY_LOOK = frozenset({*SECTIONS[LOOKING], "history", "report", "plan"})
-HARMLESS = frozenset({"resume", "abort", "restart", "replace-node", "remove-node", "set-address", "bootstrap"})
+HARMLESS = frozenset({"resume", "abort", "restart", "replace-node", "remove-node", "set-address", "bootstrap", "sync"})
 _NOT_FOLLOWED = (str(ADVICE_DURING_SPLIT), str(NAME_DIFFERENCES), "zkprov salvage")
 """A warning, and commands that only read znodes or logs, whose content the simulation does not have."""
 _TO_FILL_IN = re.compile(r"…|\b(?!R\d)[A-Z]{3,}\b")

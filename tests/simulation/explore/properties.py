@@ -25,7 +25,7 @@ FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "manually add", "manu
 """Faults that can split an ensemble, or lose its writes, without any mistake of zkprov."""
 REPAIRS = frozenset({"heal", "recover", "bootstrap", "backup"})
 """Commands that stop a quorum, discard a history or found an ensemble on purpose."""
-REMOVALS = frozenset({"remove-node", "replace-node", "set-role"})
+REMOVALS = frozenset({"remove-node", "replace-node", "set-role", "sync"})
 RISKS = frozenset({"--accept", "--override", "--season"})
 RECORDS = ("journal", "write", "lock", "create", "delete", "transaction", "backup", "mark-disk", "unfence", "test")
 """The acts that change neither a server nor the configuration."""
@@ -180,7 +180,8 @@ class CheckedStage(SimulatedStage):
 
     def note_purpose(self, words: Sequence[str]) -> None:
         if words[0] not in ("resume", "abort"):
-            self._purpose = words
+            is_founding_sync = words[0] in ("sync", "apply") and self._is_founding and not truth.has_ledger(self.world)
+            self._purpose = ("bootstrap", *words[1:]) if is_founding_sync else words
         self._may_lose_writes |= words[0] in REPAIRS - {"bootstrap"}
 
     def before_act(self, words: Sequence[str]) -> None:

@@ -4,7 +4,7 @@ Set-up, before all other lines:
     healthy 3 | healthy 3 observers 1 | static 3 | standalone | spare zk4, zk5 | leader zk2 | release 3.8.6 | seed 7
     idle (no client writes) | empty 3 (hosts without ZooKeeper) | without rule R2
 Commands, each of which gives one summary line:
-    add zk4 | remove zk3 | replace … | restart | resume | abort | status | zkprov ANY WORDS
+    add zk4 | remove zk3 | replace … | restart | sync | resume | abort | status | zkprov ANY WORDS
     follow              the first zkprov command that the last command suggested
     follow all          all suggestions, as `explore/operator.py` describes
     elsewhere COMMAND   on a second machine, which has a journal of its own
@@ -14,6 +14,11 @@ Views, each of which gives one line (not on real servers):
     show fences         the hosts that have a fence
     show ledger         the voters in the ledger: `known` or `new`, and whether a configuration was seen on their disks
     show servers        the release with which each server serves
+Edits of the inventory, which has all members and spares at first:
+    absent zk1, zk2 | present zk1 | unlist zk1 (its line is deleted; `present` puts it back)
+    edit zk4 role=observer client_port=2182    any variables, without `zkprov_`; `all` names all hosts
+    edit all release=3.9.5                     a release that `world/build.py` does not list has no archive
+    edit all settings.maxClientCnxns=500       `settings.maxClientCnxns=` removes it
 Faults (see `FAULTS`), and `wait 16m`. `leader` names the server that leads at that moment, and `newcomers` all newcomers.
 Triggers, which belong to the command above them:
     before step 3: … | after step 3: … | after 20s: … | at POINT: … | at POINT #2: …
@@ -34,12 +39,14 @@ from zkprov.cli.common.duration_types import Duration
 
 LEADER = "leader"
 NEWCOMERS = "newcomers"
+ALL = "all"
 
 COMMANDS = {
     "add": "add-node",
     "remove": "remove-node",
     "replace": "replace-node",
     "restart": "restart",
+    "sync": "sync",
     "resume": "resume",
     "abort": "abort",
     "status": "status",
@@ -78,12 +85,15 @@ FAULTS = {
     "new address": "SERVERS",
     "renumber": "SERVERS",
     "unlist": "SERVERS",
+    "absent": "SERVERS",
+    "present": "SERVERS",
+    "edit": "SERVERS VARIABLES",
     "overwrite": "SERVERS",
     "own unit": "SERVERS",
     "new setting": "",
     "repair": "",
 }
-"""Verb → its arguments. `world/faults.py` says what each does."""
+"""Verb → its arguments. `world/faults.py` and `world/edits.py` say what each does."""
 
 
 class ScriptError(Exception):
@@ -112,6 +122,7 @@ class Fault:
     verb: str
     servers: tuple[str, ...] = ()
     seconds: float = 0.0
+    variables: tuple[tuple[str, str], ...] = ()
 
 
 @dataclass(frozen=True)
@@ -286,7 +297,18 @@ def _fault(verb: str, arguments: str) -> Fault:
     if FAULTS[verb].endswith("DURATION"):
         servers, _, duration = arguments.rpartition(" ")
         return Fault(verb, _servers(servers), _seconds(duration))
+    if FAULTS[verb].endswith("VARIABLES"):
+        return _edit(verb, arguments.split())
     return Fault(verb, _servers(arguments))
+
+
+def _edit(verb: str, words: Sequence[str]) -> Fault:
+    servers = " ".join(word for word in words if "=" not in word)
+    assignments = [word.partition("=") for word in words if "=" in word]
+    if not assignments:
+        raise ScriptError("name a variable, as in `edit zk4 role=observer`")
+    variables = tuple((name, value) for name, _, value in assignments)
+    return Fault(verb, (ALL,) if servers == ALL else _servers(servers), variables=variables)
 
 
 def _servers(text: str) -> tuple[str, ...]:

@@ -12,11 +12,11 @@ from unittest.mock import patch
 
 from tests.simulation.command import SimulatedCommand
 from tests.simulation.journal import JournalFile
-from tests.simulation.language.script import Fault, Operator, ScriptError, Setup, number_of
+from tests.simulation.language.script import ALL, Fault, Operator, ScriptError, Setup, number_of
 from tests.simulation.language.stage import Listener
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.process import Process
-from tests.simulation.world import build, faults
+from tests.simulation.world import build, edits, faults
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
@@ -44,6 +44,8 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "new address": faults.new_address,
     "renumber": faults.renumber,
     "unlist": faults.unlist,
+    "absent": edits.mark_absent,
+    "present": edits.mark_present,
     "overwrite": faults.overwrite,
     "own unit": faults.own_unit,
 }
@@ -60,6 +62,15 @@ ON_WORLD = {
     "new setting": faults.new_setting,
     "repair": faults.repair,
 }
+
+
+def _edit(machine: Machine, name: str, value: str) -> None:
+    try:
+        edits.edit(machine, name, value)
+    except KeyError:
+        raise ScriptError(f"there is no variable zkprov_{name}") from None
+    except ValueError as error:
+        raise ScriptError(f"zkprov_{name}: {error}") from None
 
 
 class SimulatedStage:
@@ -112,7 +123,8 @@ class SimulatedStage:
         return outcome
 
     def cause(self, fault: Fault) -> None:
-        machines = [self._machine(name) for name in fault.servers]
+        names = self.world.machines if fault.servers == (ALL,) else fault.servers
+        machines = [self._machine(name) for name in names]
         if fault.verb in ON_WORLD:
             ON_WORLD[fault.verb](self.world)
         elif fault.verb == "slow answers":
@@ -129,6 +141,9 @@ class SimulatedStage:
                 faults.slow_sync(self.world, machine, fault.seconds)
             case "clock ahead":
                 faults.clock_ahead(self.world, machine, fault.seconds)
+            case "edit":
+                for name, value in fault.variables:
+                    _edit(machine, name, value)
             case "back up":
                 self._backups[machine.name] = faults.back_up(machine)
             case "restore" if machine.name not in self._backups:

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
+from hashlib import sha256
+
+from msgspec import json
 
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.server_files import initialize_path
@@ -12,12 +15,15 @@ from tests.simulation.world.world import World
 from zkprov.ensemble.hosts.server_files import as_static
 from zkprov.hosts.paths import place_of
 from zkprov.hosts.templates import render_host
+from zkprov.inventory.host_variables import raise_all
+from zkprov.inventory.read import clashes
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import STOPPED, Access, Inventory, InventoryHost, ReleaseSource
 from zkprov.model.release.release import Release
 
 ENSEMBLE = "main"
+PATH = "hosts.yml"
 RELEASE = "3.9.5"
 RELEASES = ("3.7.2", "3.8.6", RELEASE)
 RUNNING_S = 3600.0
@@ -46,10 +52,13 @@ def inventory_host(number: int, release: str = RELEASE, role: Role = Role.PARTIC
 
 
 def inventory_of(world: World) -> Inventory:
-    """The inventory with all machines that are listed. Its digest changes with them."""
+    """The inventory with all machines that are listed. Its digest changes with them.
+
+    Raises `BadInput` if two hosts have the same id or port.
+    """
     hosts = tuple(machine.host for machine in world.machines.values() if machine.name not in world.unlisted)
-    digest = "-".join(f"{h.name}.{h.id}.{h.address}.{h.quorum_port}.{h.release}.{len(h.settings)}" for h in hosts)
-    return Inventory(ENSEMBLE, "hosts.yml", hosts, digest)
+    raise_all(list(clashes(PATH, hosts)))
+    return Inventory(ENSEMBLE, PATH, hosts, sha256(json.encode(hosts)).hexdigest())
 
 
 def add_spare(world: World, number: int, release: str = RELEASE) -> Machine:

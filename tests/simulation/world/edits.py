@@ -1,0 +1,45 @@
+"""How the operator edits the inventory. An edit changes no server."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from tests.simulation.world.machine import Machine
+from tests.simulation.world.world import World
+from zkprov.inventory.host_variables import FIELDS, PREFIX
+from zkprov.inventory.validators import READERS
+from zkprov.model.inventory.hosts import ABSENT, PRESENT, InventoryHost, ReleaseSource
+
+SETTING = "settings."
+
+
+def edit(machine: Machine, name: str, value: str) -> None:
+    """Sets `zkprov_NAME`, or with `settings.KEY` an entry of `zkprov_settings`. An empty value removes the entry.
+
+    Raises KeyError for an unknown variable, and ValueError for a wrong value.
+    """
+    host = machine.host
+    if name.startswith(SETTING):
+        settings = {**host.settings, name.removeprefix(SETTING): value}
+        machine.host = replace(host, settings={key: text for key, text in settings.items() if text})
+    elif name == "release":
+        machine.host = _with_release(host, value)
+    else:
+        field = FIELDS[PREFIX + name]
+        machine.host = replace(host, **{field: READERS[field](value)})
+
+
+def _with_release(host: InventoryHost, release: str) -> InventoryHost:
+    """A release that `zkprov_releases` lacks has no archive."""
+    source = host.releases.get(release, ReleaseSource())
+    return replace(host, release=release, archive=source.archive, archive_sha512=source.sha512)
+
+
+def mark_absent(_: World, machine: Machine) -> None:
+    edit(machine, "state", ABSENT)
+
+
+def mark_present(world: World, machine: Machine) -> None:
+    """Also puts a host back that `unlist` has taken out."""
+    edit(machine, "state", PRESENT)
+    world.unlisted.discard(machine.name)

@@ -162,6 +162,13 @@ class Dialer:
                     self._prolonging.cancel()
                     self._prolonging = None
 
+    def end_now(self) -> None:
+        """Move the deadline to this moment, so that all open questions time out."""
+        self.deadline = self._latest_deadline = self._loop.time()
+        for limit in self._timeouts:
+            if not limit.expired():
+                limit.reschedule(self.deadline)
+
     def _prolong(self) -> None:
         """Move the deadline if servers are slow. This runs just before it."""
         opened_at, opening_s = self._opened() if self._opened else (0.0, 0.0)

@@ -19,6 +19,7 @@ from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts
 from zkprov.model.survey.own_line import with_own_addresses
 from zkprov.observe import admin_server, four_letter_words, znodes
+from zkprov.observe.absent_hosts import patience_s
 from zkprov.observe.admin_owner import own_answers
 from zkprov.observe.aliases import merge_aliases, server_id_of
 from zkprov.observe.answers import Answers, value_of, why_no_client_gets_in
@@ -66,6 +67,7 @@ class Questions:
         self._discovery: Discovery | None = None
         self._srvr_tasks: dict[int, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
+        self._target_of_task: dict[asyncio.Task[None], int] = {}
         self._bug: BaseException | None = None
 
     async def ask(self, targets: Sequence[Target]) -> tuple[tuple[ServerFacts, ...], frozenset[tuple[str, int]]]:
@@ -79,25 +81,43 @@ class Questions:
         try:
             # `srvr` of all servers first, then the details: there may be fewer file descriptors than questions
             for number in range(len(self._targets)):
-                self._srvr_tasks[number] = self.start(self._ask_srvr(number))
+                self._srvr_tasks[number] = self._start_for(number, self._ask_srvr)
             # A port without a listener refuses at once, and the other questions are skipped. Do not wait
             # longer for `srvr`: that would double the time of slow servers.
             if self._srvr_tasks:
                 await asyncio.wait(self._srvr_tasks.values(), timeout=REFUSED_WITHIN_S)
             asked = range(len(self._targets))
-            self._session_tasks = [self.start(self._read_znodes(number)) for number in asked]
+            self._session_tasks = [self._start_for(number, self._read_znodes) for number in asked]
             for ask in (self._ask_admin_server, self._ask_words):
                 for number in asked:
-                    self.start(ask(number))
-            self._disk_tasks = [self.start(self._read_disk(number)) for number in asked]
-            while self._tasks and not self._bug:
-                await asyncio.wait(self._tasks, return_when=asyncio.FIRST_COMPLETED)
+                    self._start_for(number, ask)
+            self._disk_tasks = [self._start_for(number, self._read_disk) for number in asked]
+            await self._wait_for_answers()
         finally:
             for task in self._tasks:
                 task.cancel()
         if self._bug:
             raise self._bug
         return await self._known_servers(), frozenset(self._dialer.local_ends)
+
+    async def _wait_for_answers(self) -> None:
+        """Wait until all questions have ended. Those to absent hosts that are silent end early."""
+        while self._tasks and not self._bug:
+            within_s = self._patience_for_absent_s()
+            done, _ = await asyncio.wait(self._tasks, timeout=within_s, return_when=asyncio.FIRST_COMPLETED)
+            if not done and self._patience_for_absent_s() is not None:
+                self._dialer.end_now()
+
+    def _patience_for_absent_s(self) -> float | None:
+        """How much longer to wait if only silent absent hosts are left; None if the survey needs its whole time."""
+        if not self._tasks.issubset(self._target_of_task):
+            return None
+        return patience_s(self._answers, {self._target_of_task[task] for task in self._tasks})
+
+    def _start_for(self, number: int, ask: Callable[[int], Any]) -> asyncio.Task[None]:
+        task = self.start(ask(number))
+        self._target_of_task[task] = number
+        return task
 
     def start(self, work: Any) -> asyncio.Task[None]:
         task: asyncio.Task[None] = asyncio.get_running_loop().create_task(work)

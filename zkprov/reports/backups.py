@@ -64,7 +64,7 @@ def created(ensemble: str, backup: MadeBackup) -> BackupDocument:
 def listing(ensemble: str, search: FoundBackups) -> BackupDocument:
     rows = [row(backup) for backup in search.backups]
     unread = [Unread(host, why) for host, why in search.unread]
-    return BackupDocument(ensemble=ensemble, act="list", ok=not unread, backups=rows, unread=unread)
+    return BackupDocument(ensemble=ensemble, act="list", ok=search.has_read_present_hosts, backups=rows, unread=unread)
 
 
 def verified(ensemble: str, results: Sequence[VerifiedBackup], unread: Sequence[tuple[str, str]]) -> BackupDocument:

@@ -201,7 +201,7 @@ def _ensemble_row(health: Health) -> EnsembleRow:
         histories=_histories(health),
         clients_beside=sum(len(facts.cons.value) for facts in rogues if facts.cons.value),
         spare=health.spare,
-        asked=sum(facts.client is not None for facts in survey.servers),
+        asked=sum(facts.client is not None and not _is_gone(facts, health) for facts in survey.servers),
         answered=sum(facts.up for facts in survey.servers),
         took_s=survey.took,
         uuid=ledger.uuid if ledger else None,
@@ -284,11 +284,20 @@ def gate_row(gate: GateResult) -> GateRow:
     )
 
 
-def _idle(facts: ServerFacts, health: Health) -> bool:
-    """Whether this is an empty host of the inventory, which gets no row.
+def _is_gone(facts: ServerFacts, health: Health) -> bool:
+    """Whether the host is marked absent, and shows no member, no server and no data."""
+    has_data = facts.disk.value is not None and facts.disk.value.has_data
+    is_down = health.topology.standing[facts.name] is ServerStanding.DOWN
+    return facts.is_gone_as_wanted and is_down and not has_data and health.topology.live is not None
 
-    A host that refuses access may have anything, so it gets one.
+
+def _idle(facts: ServerFacts, health: Health) -> bool:
+    """Whether this is an empty host of the inventory, or an absent one without a server. These get no row.
+
+    Any other host that refuses access may have anything, so it gets one.
     """
+    if _is_gone(facts, health):
+        return True
     is_down = health.topology.standing[facts.name] is ServerStanding.DOWN and not facts.up
     has_no_files = facts.disk.outcome in (FactOutcome.ABSENT, FactOutcome.NOT_ASKED)
     has_no_data = facts.disk.value is not None and not facts.disk.value.has_data

@@ -9,7 +9,7 @@ from zkprov.checks.cluster.server_reports import client_of, leads
 from zkprov.checks.cluster.topology import ServerStanding
 from zkprov.checks.health import Health
 from zkprov.model.cluster.server import Server
-from zkprov.model.survey.facts import FactOutcome, ServerFacts
+from zkprov.model.survey.facts import MARKED_ABSENT, FactOutcome, ServerFacts
 from zkprov.model.text.durations import short_duration
 
 KNOWN = (FactOutcome.OK, FactOutcome.ABSENT)
@@ -142,15 +142,19 @@ def _role(facts: ServerFacts, health: Health, member_id: int) -> str:
 
 
 def _note(facts: ServerFacts, health: Health, member_id: int) -> str:
-    newcomer = next((n for n in health.newcomers if n.id == member_id), None)
     why = health.topology.why[facts.name]
     if health.topology.standing[facts.name] is ServerStanding.MEMBER:
-        if not facts.serving:
-            return facts.srvr.detail or str(facts.srvr.outcome)
-        if newcomer:
-            return f"newcomer for another {short_duration(newcomer.left_s)}"
-        master = observer_master(facts, health.topology.survey)
-        return "" if master is None else f"served by {health.topology.name_of(master)}"
+        notes = [MARKED_ABSENT if facts.is_marked_absent else "", _note_of_member(facts, health, member_id)]
+        return "; ".join(filter(None, notes))
     if facts.up or facts.disk.value:
         return why
     return facts.srvr.detail or why
+
+
+def _note_of_member(facts: ServerFacts, health: Health, member_id: int) -> str:
+    if not facts.serving:
+        return facts.srvr.detail or str(facts.srvr.outcome)
+    if newcomer := next((n for n in health.newcomers if n.id == member_id), None):
+        return f"newcomer for another {short_duration(newcomer.left_s)}"
+    master = observer_master(facts, health.topology.survey)
+    return "" if master is None else f"served by {health.topology.name_of(master)}"

@@ -13,6 +13,8 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.recognize import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict
+from zkprov.model.inventory.hosts import ABSENT, STATE
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.model.text.shell import shell_command
@@ -79,6 +81,7 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
     steps += _address_changes(topology)
     steps += about_fences(health, here)
     steps += _about_unfinished_removals(topology)
+    steps += _about_absent_members(topology)
     if _are_all_hosts_empty(topology.survey):
         return ["these hosts are empty, and no server answers; to create an ensemble on them: zkprov bootstrap"]
     return steps
@@ -102,9 +105,16 @@ def _disks_of_others(survey: Survey) -> list[str]:
 
 
 def _are_all_hosts_empty(survey: Survey) -> bool:
-    return bool(survey.servers) and all(
-        not facts.up and facts.disk.outcome is FactOutcome.ABSENT for facts in survey.servers
-    )
+    unread = [facts for facts in survey.servers if facts.is_gone_as_wanted and facts.disk.value is None]
+    hosts = [facts for facts in survey.servers if facts not in unread]
+    return bool(hosts) and all(not facts.up and facts.disk.outcome is FactOutcome.ABSENT for facts in hosts)
+
+
+def _about_absent_members(topology: Topology) -> list[str]:
+    names = [facts.name for facts in topology.members if facts.is_marked_absent]
+    if not names:
+        return []
+    return [Suggestion("zkprov plan sync", f"shows the removal of {', '.join(names)} ({STATE}: {ABSENT})").line()]
 
 
 def _about_unfinished_removals(topology: Topology) -> list[str]:

@@ -26,6 +26,7 @@ from zkprov.model.survey.facts import (
     Survey,
     ZabState,
 )
+from zkprov.observe.absent_hosts import PATIENCE_S
 from zkprov.observe.answers import server_of
 from zkprov.observe.four_letter_words import NOT_SERVING
 from zkprov.observe.questions import WORDS
@@ -69,8 +70,7 @@ class Surveyor:
             self._facts(target, disks.get(target.name), words, want_sessions, target.client in in_session)
             for target in asked
         )
-        is_late = any(FactOutcome.TIMEOUT in (s.srvr.outcome, s.config.outcome, s.disk.outcome) for s in servers)
-        self._process.spend(max(0.0, began + (timeout_s if is_late else ANSWER_S) - self._world.now))
+        self._process.spend(max(0.0, began + _duration_s(servers, timeout_s) - self._world.now))
         if slow_s := self._world.slow_answers_s:
             servers = tuple(replace(facts, srvr=replace(facts.srvr, at=slow_s)) for facts in servers)
             self._process.spend(max(0.0, began + slow_s - self._world.now))
@@ -148,6 +148,17 @@ class Surveyor:
         configs = {s.config for s in self._world.servers if s.serves and s.machine.answers and not s.frozen}
         ids = {line.id for config in configs for line in config.servers if target.client in line.client_endpoints}
         return next(iter(ids)) if len(ids) == 1 else None
+
+
+def _duration_s(servers: Sequence[ServerFacts], timeout_s: float) -> float:
+    """As in `observe/absent_hosts.py`, a silent absent host gets less time if all members have answered."""
+    late = [s for s in servers if FactOutcome.TIMEOUT in (s.srvr.outcome, s.config.outcome, s.disk.outcome)]
+    if not late:
+        return ANSWER_S
+    members = {member for s in servers if s.config.value for member in s.config.value.ids}
+    have_members_answered = bool(members) and members <= {s.id for s in servers if s.serving}
+    are_silent = all(s.is_marked_absent and s.disk.outcome is FactOutcome.TIMEOUT for s in late)
+    return ANSWER_S + PATIENCE_S if have_members_answered and are_silent else timeout_s
 
 
 def _change_nothing(tree: Tree, _: Stamp) -> tuple[Tree, None]:

@@ -109,6 +109,14 @@ class Topology(msgspec.Struct, frozen=True, dict=True):
             return None
         return self.live_server(self.member_id(facts))
 
+    def is_gone(self, host: InventoryHost) -> bool:
+        """Whether the host is absent, and has neither a member nor a running server."""
+        facts = self.survey.by_name(host.name)
+        if facts is None or self.live is None:
+            return False
+        is_down = self.standing[facts.name] is ServerStanding.DOWN
+        return facts.is_gone_as_wanted and is_down and self.member_on(host) is None
+
     def name_of(self, server_id: int) -> str:
         """How messages name a member: `server 4` if the survey has no name for it."""
         facts = self.member(server_id)

@@ -55,7 +55,9 @@ def bootstrap(args: FoundingArguments) -> None:
             args = args._replace(run=args.run._replace(yes=True))
 
         if plan is None:
-            click.echo(f"{ensemble.inventory.ensemble}: every host is a member; nothing to do")
+            inventory = ensemble.inventory
+            hosts = "host" if inventory.present_hosts == inventory.hosts else "present host"
+            click.echo(f"{inventory.ensemble}: every {hosts} is a member; nothing to do")
             exit_with(ExitCode.DONE)
         if isinstance(plan, Refusal):
             exit_refused(plan, "text")

@@ -11,6 +11,7 @@ from zkprov.ensemble.parts.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.parts.recent_starts import RecentStarts
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.admin_access import AdminAccess
+from zkprov.model.survey.facts import MARKED_ABSENT
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.target import Target
 from zkprov.system.clock import Clock
@@ -53,7 +54,7 @@ class SurveyTargets:
             host.name,
             host.client,
             host.admin,
-            known_as=("inventory",),
+            known_as=("inventory", MARKED_ABSENT) if host.is_absent else ("inventory",),
             disk=partial(read_disk, host),
             address=host.server_address if is_hidden else None,
             tunnel_host=host.access.host if host.access and is_tunneled else "",

@@ -26,6 +26,8 @@ NO_RIGHT = "not allowed to read it"
 """In the detail of a fact: the ACL of a znode forbids zkprov to read it."""
 CONNECTED = "connected to "
 """Begins an entry of `known_as` for a server that was found by its connection to the server named there."""
+MARKED_ABSENT = "marked absent"
+"""An entry of `known_as` for a host with `zkprov_state: absent`."""
 
 
 class FactOutcome(StrEnum):
@@ -278,6 +280,18 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     dependents: Fact[tuple[DependentState, ...]] = Fact("dependents")
     new_mismatches: Fact[int] = Fact("mismatches")
     start: Fact[StartFacts] = Fact("next start")
+
+    @property
+    def is_marked_absent(self) -> bool:
+        return MARKED_ABSENT in self.known_as
+
+    @property
+    def is_gone_as_wanted(self) -> bool:
+        """Whether the host is marked absent, and no server is seen there. Its machine may be switched off."""
+        disk = self.disk.value
+        has_process = disk is not None and disk.active
+        is_silent = self.srvr.outcome in (FactOutcome.REFUSED, FactOutcome.TIMEOUT, FactOutcome.NOT_ASKED)
+        return self.is_marked_absent and is_silent and not self.up and not has_process
 
     @cached_property
     def id(self) -> int | None:

@@ -30,10 +30,18 @@ SLOWEST_LOAD_BYTES_PER_S = 5_000_000
 
 
 class FoundBackups(msgspec.Struct, frozen=True):
-    """The backups on the hosts, newest first. `unread`: (host, why it was not read)."""
+    """The backups on the hosts, newest first. `unread`: (host, why it was not read).
+
+    `absent`: the hosts with `zkprov_state: absent`, whose machines may be switched off
+    """
 
     backups: tuple[Backup, ...]
     unread: tuple[tuple[str, str], ...] = ()
+    absent: frozenset[str] = frozenset()
+
+    @property
+    def has_read_present_hosts(self) -> bool:
+        return all(host in self.absent for host, _ in self.unread)
 
 
 class VerifiedBackup(msgspec.Struct, frozen=True):
@@ -92,7 +100,8 @@ def find(ensemble: Ensemble) -> FoundBackups:
             unread.append((name, answer.problem))
         else:
             parts += answer
-    return FoundBackups(newest_first(parts), tuple(unread))
+    absent = frozenset(host.name for host in ensemble.inventory.hosts if host.is_absent)
+    return FoundBackups(newest_first(parts), tuple(unread), absent)
 
 
 def choose_parts(found: FoundBackups, ensemble: Ensemble, name: str | None, hosts: Sequence[str]) -> tuple[Backup, ...]:

@@ -164,7 +164,7 @@ def _has_server_or_data(host: InventoryHost, health: Health) -> bool:
     if facts is None:
         return False
     disk = facts.disk.value
-    return facts.up or (disk is not None and (disk.has_data or disk.active))
+    return facts.up or (disk is not None and (disk.has_data or bool(disk.active)))
 
 
 def starting_members(health: Health, inventory: Inventory) -> Members | None:

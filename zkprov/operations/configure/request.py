@@ -37,11 +37,14 @@ from zkprov.plan.admission import free_id, ids_seen
 def find_drift(ensemble: Ensemble, limit: Sequence[str] = ()) -> Drift:
     """The differences on the hosts in `limit`, or on all. A host that cannot be read is part of the result.
 
+    An absent host without a server is left out, unless it is in `limit`.
     Raises `BadInput` for an unknown host or a broken template, `NotHealthyError` if the configuration is unknown.
     """
     hosts = tuple(host_of(ensemble.inventory, name) for name in dict.fromkeys(limit)) or ensemble.inventory.hosts
     health = Watcher(ensemble).watch_until_clear()
     live_members(health.topology)  # raises before any host is read
+    if not limit:
+        hosts = tuple(host for host in hosts if not health.topology.is_gone(host))
     seal = Seal(secrets.token_bytes(32))
     there = read_installed(ensemble, hosts, seal)
     seen = [_compare_host(ensemble, health, host, there[host.name], seal) for host in hosts]

@@ -175,11 +175,13 @@ def find_hosts(ensemble: Ensemble) -> tuple[DiscoveredEnsemble, dict[str, Invent
 
     Hosts without a server have no member. Raises `NotHealthyError` if no configuration can be read.
     """
-    hosts = ensemble.inventory.hosts
+    present = ensemble.inventory.present_hosts
     with THREADS.pool(1) as pool:
-        reading = pool.submit(read_hosts, ensemble, [(host, _wanted_by_inventory(host)) for host in hosts])
+        reading = pool.submit(read_hosts, ensemble, [(host, _wanted_by_inventory(host)) for host in present])
         topology = topology_of(ensemble.surveys.take_patiently())
         setups = reading.result()
+    hosts = [host for host in ensemble.inventory.hosts if not topology.is_gone(host)]
+    setups |= read_hosts(ensemble, [(host, _wanted_by_inventory(host)) for host in hosts if host.is_absent])
 
     servers = [server for setup in setups.values() for server in setup.servers]
     live = _reported_configuration(topology) or members_on_disks(servers)

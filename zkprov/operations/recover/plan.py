@@ -24,7 +24,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import LostVoter, Recovery, Survivor
 from zkprov.model.rules import Rule
@@ -251,6 +251,8 @@ class _RecoveryPlanner:
         notes = self._loss_notes(ranked, gone)
         for host in others:
             notes += lost_address_notes(host, self.base)
+        absent = [host.name for host in others if host.is_absent]
+        notes += absent_notes(absent)
         return Recovery(
             ensemble=self.inventory.ensemble,
             base=self.base,
@@ -259,7 +261,7 @@ class _RecoveryPlanner:
             survivors=tuple(ranked),
             gone=tuple(gone),
             hosts=(best.host, *with_files),
-            others=tuple(names),
+            others=tuple(name for name in names if name not in absent),
             proof=proof_text(proof.servers, proof.lists),
             notes=tuple(notes),
         )
@@ -287,6 +289,11 @@ class _RecoveryPlanner:
             f"{one.host} has older data (up to {one.reached.zxid:#x}); it is moved aside, not merged" for one in behind
         ]
         return [loss, *older]
+
+
+def absent_notes(names: list[str]) -> list[str]:
+    """A note for each former member that a rebuild leaves out."""
+    return [f"{name} is not added again, because it has {STATE}: {ABSENT}" for name in names]
 
 
 def _newest_configuration(survey: Survey, inventory: Inventory) -> Members | None:

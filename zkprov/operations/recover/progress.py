@@ -49,7 +49,7 @@ def emptied_voters(survey: Survey, inventory: Inventory) -> list[str]:
     if ledger is None or live is None:
         return []
     wiped = {retired.host for retired in ledger.retired if retired.fate == "wiped"}
-    voters = (host for host in inventory.hosts if host.role is Role.PARTICIPANT and host.name in wiped)
+    voters = (host for host in inventory.present_hosts if host.role is Role.PARTICIPANT and host.name in wiped)
     return [host.name for host in voters if not any(map(host.is_server, live.servers))]
 
 

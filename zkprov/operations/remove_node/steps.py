@@ -368,6 +368,8 @@ class RemoveHandler(Handler):
         members = run.plan.final.ids
         inventory = run.ensemble.inventory
         gone = [leaver.host for leaver in run.plan.leavers if leaver.host and leaver.server.id not in members]
+        absent = {host.name for host in inventory.hosts if host.is_absent}
+        gone = [name for name in gone if name not in absent]
         if not gone or inventory.lab:
             return Summary()
         names = " and ".join(gone)

@@ -29,7 +29,7 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Identity, Survey
 from zkprov.model.text.durations import utc
 from zkprov.model.text.shell import plain_name
-from zkprov.operations.recover.plan import first_server_under_proof, proof_text, refuse_second_leader
+from zkprov.operations.recover.plan import absent_notes, first_server_under_proof, proof_text, refuse_second_leader
 from zkprov.operations.restore.arguments import RestoreRequest
 from zkprov.operations.restore.data_holders import (
     DataHolder,
@@ -153,6 +153,8 @@ class _RestorePlanner:
         if not proof.safe:
             stop = manual_step("stop these servers, and move their configuration and data aside")
             return refuse_second_leader(proof, stop, self.request.again)
+        present = {host.name for host in self.inventory.present_hosts}
+        absent = [holder.name for holder in returning[1:] if holder.name not in present]
         return Recovery(
             ensemble=self.inventory.ensemble,
             base=self.base,
@@ -161,9 +163,9 @@ class _RestorePlanner:
             survivors=(),
             gone=tuple(gone),
             hosts=tuple(holder.name for holder in self.cleared),
-            others=tuple(holder.name for holder in returning[1:]),
+            others=tuple(holder.name for holder in returning[1:] if holder.name not in absent),
             proof=proof_text(proof.servers, proof.lists),
-            notes=(*self._backup_notes(), *self._host_notes()),
+            notes=(*self._backup_notes(), *self._host_notes(), *absent_notes(absent)),
             restore=_restore(self.request, self.health, self.base, self.cleared),
         )
 

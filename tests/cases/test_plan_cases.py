@@ -48,6 +48,7 @@ from zkprov.plan.bounds import misplaced_server, out_of_bounds
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.options import check_options
 from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.reports.plan_summary import difference_lines, forecast_rows
 
 FILES = sorted((Path(__file__).parent / "plan").glob("*.txt"))
 
@@ -376,9 +377,9 @@ def printed(made: Plan | Refusal | None) -> str:
         f"{made.states_proved} states proved; newcomers there already: {', '.join(map(str, made.unseasoned)) or 'none'}"
     )
     sides = split_lines(made.split) if made.split is not None else ()
-    return "\n".join(
-        ["plan", *sides, *table, states, *(f"missing  {m}" for m in made.missing), *(f"note  {n}" for n in made.notes)]
-    )
+    weakest = [f"{label}  {text}" for label, text in forecast_rows(made) if label == "weakest"]
+    remarks = [*(f"missing  {m}" for m in made.missing), *(f"note  {n}" for n in made.notes)]
+    return "\n".join(["plan", *sides, *difference_lines(made), *table, states, *weakest, *remarks])
 
 
 @pytest.mark.parametrize("file", FILES, ids=lambda f: f.stem)

@@ -96,11 +96,13 @@ def looks(zkprov: Planted) -> None:
     assert "metricsProvider.token" in (zkprov.written / "found.yml").read_text()
 
 
-@scenario("plan add-node, apply, report, history, remove-node", sampled=True)
+@scenario("plan add-node, show, apply, report, history, remove-node", sampled=True)
 def grows(zkprov: Planted) -> None:
     """The inventory does not even name most of the members' lines, and the joiner gets them from a saved plan."""
     zkprov.write_inventory("unaware", zkprov_kept_settings=["vendor.password"])
     zkprov(f"plan add-node zk4 {PLAN} --role observer --out add.plan", inventory="unaware").expect(0, "token=(hidden)")
+    for form in ("text", "json", "markdown"):
+        zkprov(f"show add.plan --output {form}", inventory=None)
     zkprov(f"apply add.plan --yes {RECORDED}", inventory="unaware")
     assert_has_members_lines(zkprov, 4)
     assert not zkprov.leaks(), "the next run replaces /zkprov/run"

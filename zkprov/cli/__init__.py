@@ -56,6 +56,7 @@ SECTIONS = {
     },
     "Plan and control runs": {
         "plan": ("zkprov.cli.change.plan:plan", "Show the steps of a change without making it."),
+        "show": ("zkprov.cli.change.show:show", "Show a saved plan."),
         "apply": ("zkprov.cli.change.apply:apply", "Run a saved plan."),
         "resume": ("zkprov.cli.change.resume:resume", "Continue an interrupted run."),
         "abort": ("zkprov.cli.change.resume:abort", "End an interrupted run and undo what is safe to undo."),

@@ -104,6 +104,8 @@ CLIENT_ANSWER = Limit(
     "an answer to a change, or to `salvage`", 100 * MB, remedy="name a copy of a member's data: --kept DIR"
 )
 DIFF_LINES = Limit("a file whose changes are shown line by line", 2000, "lines")
+PLAN_DIFFERENCES = Limit("the differences in a plan", 32 * KB)
+DIFFERENCE_TEXT = Limit("a name or a value in a difference", 200, "characters")
 
 # What zkprov stores. Journals, files of stranded writes and canary files grow with use, so only their records have limits.
 DATABASE_RECORD = Limit("a record of the journal, or a stranded write", 300 * MB)

@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
 
+from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_jvms
 from zkprov.ensemble.surveys.brokers import check_brokers
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.clients import check_clients
 from zkprov.operations.hook_checks import check_hooks
 from zkprov.operations.local_archives import check_archives
 from zkprov.operations.registry import traits_of
 from zkprov.operations.start_checks import check_starts
+from zkprov.plan.duration import Experience
 from zkprov.plan.host_changes import with_host_changes
+from zkprov.plan.implied_differences import Present
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.release_notes import with_release_notes
 from zkprov.plan.server_settings import with_server_settings
+from zkprov.plan.summary import with_summary
 
 
 def check_plan(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
@@ -37,15 +43,35 @@ def _check_server_settings(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     return with_server_settings(plan, topology_of(survey), traits_of(plan).command(plan))
 
 
-def annotate_plan(ensemble: Ensemble, plan: Plan, playbooks: Path | None) -> Plan:
-    """The plan with what it changes on the hosts, the notes about its releases, and the operator's hooks.
+def annotate_plan(
+    ensemble: Ensemble, plan: Plan, playbooks: Path | None, measured: Mapping[str, float] | None = None
+) -> Plan:
+    """The plan with what it changes on the hosts, the notes about its releases, its summary, and the operator's hooks.
 
     `playbooks`: the folder with the hooks. Raises `BadInput` if the run may need one that cannot be run.
+    `measured`: see `Journal.usual_steps`
     """
     without_unit = _joiners_without_unit(ensemble, plan)
     plan = with_host_changes(plan, ensemble.inventory, ensemble.surveys.last, without_unit)
     plan = with_release_notes(plan)
+    over_ssh = not all(host.is_local for host in ensemble.inventory.hosts)
+    plan = with_summary(plan, _present_in(ensemble.surveys.last, plan), Experience(measured or {}, over_ssh=over_ssh))
     return check_hooks(playbooks, plan) if playbooks else plan
+
+
+def _present_in(survey: Survey | None, plan: Plan) -> Present:
+    """In a split, a member that serves may do so on another side. So only the plan counts there."""
+    if survey is None or plan.split is not None:
+        return Present()
+    settings = {}
+    serving = set()
+    for server_id, name in plan.names.items():
+        facts = survey.by_name(name)
+        if facts is not None and facts.serving:
+            serving.add(server_id)
+        if disk := survey.disk(name):
+            settings[server_id] = disk.settings
+    return Present(settings, serving, lacks_ledger=ledger_of(survey) is None)
 
 
 def _joiners_without_unit(ensemble: Ensemble, plan: Plan) -> set[str]:

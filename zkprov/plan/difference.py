@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Literal
 
 import msgspec
 
+from zkprov.model.limits import DIFFERENCE_TEXT, PLAN_DIFFERENCES
+
 Sign = Literal["+", "-", "~"]
+_CUT = "…"
+_CONTEXT = 30
+"""How many equal characters remain before the place where two long values differ."""
 
 
 class Difference(msgspec.Struct, frozen=True):
@@ -40,3 +45,41 @@ def merged(differences: Iterable[Difference]) -> tuple[Difference, ...]:
 def _numbers_in_order(host: str) -> tuple[int, str]:
     """Sorts `zk2` before `zk10`."""
     return len(host), host
+
+
+def bounded(differences: Sequence[Difference]) -> tuple[Difference, ...]:
+    """The first differences that fit into a plan, with long texts shortened. The ledger stores the plan at each step."""
+    kept = []
+    size = 0
+    for difference in map(_shortened, differences):
+        size += len(msgspec.json.encode(difference))
+        if size > PLAN_DIFFERENCES.most:
+            break
+        kept.append(difference)
+    return tuple(kept)
+
+
+def _shortened(difference: Difference) -> Difference:
+    """Of two long values, the place where they begin to differ remains."""
+    old = difference.old
+    new = difference.new
+    if max(len(old), len(new)) > DIFFERENCE_TEXT.most:
+        skipped = _equal_length(old, new) - _CONTEXT
+        if skipped > 0:
+            old = _CUT + old[skipped:]
+            new = _CUT + new[skipped:]
+    return msgspec.structs.replace(difference, what=_cut_off(difference.what), old=_cut_off(old), new=_cut_off(new))
+
+
+def _equal_length(old: str, new: str) -> int:
+    """How many characters at their beginning are the same."""
+    for position, (one, other) in enumerate(zip(old, new, strict=False)):
+        if one != other:
+            return position
+    return min(len(old), len(new))
+
+
+def _cut_off(text: str) -> str:
+    if len(text) <= DIFFERENCE_TEXT.most:
+        return text
+    return text[: DIFFERENCE_TEXT.most - 1] + _CUT

@@ -15,6 +15,7 @@ from zkprov.model.suggestion import Suggestions
 from zkprov.model.text.shell import plain_name
 from zkprov.model.waits import Wait
 from zkprov.plan.difference import Difference
+from zkprov.plan.forecast import Forecast
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.step import RECONFIGURING, Step, StepKind
 
@@ -152,7 +153,8 @@ class Plan(msgspec.Struct, frozen=True):
     `stay_down`: if the plan only starts members, the ids of the others that did not serve; it does not wait for them
     `watched`, `waits`, `unchecked`: the systems that its run watches, its waits between steps, and what it cannot check
     `parts`: the changes that a sync consists of, in their order; empty for a single change
-    `differences`: what it changes, with old and new values
+    `differences`: what it changes, with old and new values; `differences_left_out`: how many more there are
+    `forecast`: its duration and its weakest moment; null in a plan of an older zkprov
     """
 
     id: str
@@ -191,6 +193,8 @@ class Plan(msgspec.Struct, frozen=True):
     stay_down: tuple[int, ...] = ()
     parts: tuple[Part, ...] = ()
     differences: tuple[Difference, ...] = ()
+    differences_left_out: int = 0
+    forecast: Forecast | None = None
 
     @property
     def final(self) -> Members:

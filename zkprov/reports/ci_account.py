@@ -138,6 +138,7 @@ class CiAccount:
         self._runs: dict[str, RunReader] = {}
         self._lines: list[str] = []
         self._verdict = ""
+        self._unchanged = "nothing to do"
         self._ensembles: list[Case] = []
 
     def __call__(self, event: Event) -> None:
@@ -152,6 +153,11 @@ class CiAccount:
     def planned(self, plan: Plan) -> None:
         self.plan = plan
         self.ensemble = plan.ensemble
+
+    def found_unchanged(self, ensemble: str, words: str) -> None:
+        """Record that there is no plan. `words`: those that say so, such as `in sync`."""
+        self.ensemble = ensemble
+        self._unchanged = words
 
     def refused(self, refused: Refusal) -> None:
         following = tuple(next_lines(refused.next))
@@ -223,7 +229,7 @@ class CiAccount:
         if self._ensembles:
             return f"{len(self._ensembles)} ensembles"
         steps = len(self.plan.steps) if self.plan else 0
-        return f"{steps} steps planned, nothing was changed" if steps else "nothing to do"
+        return f"{steps} steps planned, nothing was changed" if steps else self._unchanged
 
     @property
     def bad_gates(self) -> tuple[GateRow, ...]:

@@ -9,6 +9,7 @@ from zkprov.model.text.printable import printable
 from zkprov.reports.ci_account import MEANINGS, Case, CiAccount
 from zkprov.reports.markdown import MOST_LINES, fenced, inline, table
 from zkprov.reports.plan import has_tolerance, leader_text
+from zkprov.reports.plan_markdown import summary_markdown
 from zkprov.reports.words import tolerated
 
 MOST_NOTES = 5
@@ -78,6 +79,7 @@ def summary(account: CiAccount) -> str:
         plan = account.plan
         by = f"Plan {inline(plan.id)} of {inline(plan.made_by)}, made for config {plan.base.version_hex}"
         parts.append(f"{by}, members {inline(str(plan.base))}, {inline(leader_text(plan))}.")
+        parts.append(summary_markdown(plan) if plan.steps else "")
     cases = [c for s in account.suites for c in s.cases if c.number]
     if cases:
         parts.append(_steps(account, cases))

@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby, pairwise
+from typing import TYPE_CHECKING
 
 from zkprov.checks.changes.data_size import DataSize, sync_s, write_s
 from zkprov.checks.dependents.kafka import grouped
 from zkprov.model.repair.split_brain import SideSeen
-from zkprov.model.text.durations import short_duration
+from zkprov.model.text.durations import short_duration, utc
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 from zkprov.reports.heal import show_split
+from zkprov.reports.plan_summary import difference_lines, forecast_rows
 from zkprov.reports.text import console, labelled, paragraph, table
 from zkprov.reports.words import counted, tolerated
+
+if TYPE_CHECKING:
+    from rich.console import Console
 
 ROLLING_KINDS = frozenset({PlanKind.RESTART, PlanKind.ADOPT, PlanKind.UPGRADE, PlanKind.DOWNGRADE, PlanKind.REVERT})
 """The kinds with `Traits.rolls`. Reports cannot import the registry, so a test keeps the two the same."""
@@ -26,30 +31,72 @@ CHANGES: dict[str, str] = {
 }
 """What a plan does, if the name of its kind is not enough."""
 NOTICEABLE_S = 0.5
+SIGN_STYLES = {"+": "green", "-": "red", "~": "yellow"}
+LATEST_S = 1e11
+"""A plan from a file can have any time. This one is in the year 5138."""
 
 
 def show_plan(plan: Plan) -> None:
-    """Print what a plan is about, its steps, and what was proved."""
+    """Print what a plan changes, its steps, what was proved, and what to expect of its run."""
     out = console()
-    paragraph(out, f"Plan {plan.id} on {plan.ensemble}: {_change(plan)}{_starting_point(plan)}", "", "  ")
+    paragraph(out, f"Plan {plan.id} on {plan.ensemble}: {headline(plan)}{_starting_point(plan)}", "", "  ")
     if plan.split is not None:
         out.print()
         show_split(out, plan.split)
+    if differences := difference_lines(plan):
         out.print()
-        table(out, ["#", "step"], _grouped(plan), right=())
-    else:
-        columns = _step_columns(plan)
-        rows = [[cell_of(step) for cell_of in columns.values()] for step in plan.steps]
-        table(out, list(columns), rows)
-    for sentence in _proved(plan):
+        show_differences(out, differences)
+    if differences or plan.split is not None:
+        out.print()
+    head, rows = step_table(plan)
+    table(out, head, rows, right=() if plan.split is not None else (0,))
+    for sentence in proof_sentences(plan):
         paragraph(out, sentence, "", "  ")
-
-    brokers = [("brokers", text) for text in brokers_know(plan)]
-    missing = [("missing", lacking) for lacking in plan.missing]
-    data = [("data", data_text(plan.data))] if plan.data is not None else []
     changes = [("changes", text) for text in host_changes_text(plan)]
-    notes = [("note", note) for note in plan.notes]
-    labelled(out, [*data, *brokers, *missing, *changes, *watching_lines(plan), *notes])
+    labelled(out, [*forecast_rows(plan), *data_rows(plan), *changes, *note_rows(plan)])
+
+
+def show_differences(out: Console, lines: Iterable[str]) -> None:
+    """Print the lines of `difference_lines`, each in the colour of its sign."""
+    for line in lines:
+        paragraph(out, line, "", "    ", style=SIGN_STYLES.get(line[:1], ""))
+
+
+def show_origin(plan: Plan) -> None:
+    paragraph(console(), f"This plan was {origin_text(plan)}.", "", "  ")
+
+
+def origin_text(plan: Plan) -> str:
+    """By whom, when and with which zkprov the plan was made."""
+    made_at_ms = int(min(max(0.0, plan.made_at), LATEST_S) * 1000)
+    return f"made by {plan.made_by} at {utc(made_at_ms)}, with zkprov {plan.zkprov}"
+
+
+def data_rows(plan: Plan) -> list[tuple[str, str]]:
+    """(label, text) for what the planner has found: the size of the data, brokers, and what an adoption must add."""
+    data = [("data", data_text(plan.data))] if plan.data is not None else []
+    return [
+        *data,
+        *(("brokers", text) for text in brokers_know(plan)),
+        *(("missing", lacking) for lacking in plan.missing),
+    ]
+
+
+def note_rows(plan: Plan) -> list[tuple[str, str]]:
+    """(label, text) for the systems that the run watches, what it cannot check, and the plan's notes."""
+    return [
+        *(("watches", text) for text in plan.watched),
+        *(("unknown", text) for text in plan.unchecked),
+        *(("note", note) for note in plan.notes),
+    ]
+
+
+def step_table(plan: Plan) -> tuple[list[str], list[list[str]]]:
+    """The titles of the columns, and the rows."""
+    if plan.split is not None:
+        return ["#", "step"], [list(row) for row in _grouped(plan)]
+    columns = _step_columns(plan)
+    return list(columns), [[cell_of(step) for cell_of in columns.values()] for step in plan.steps]
 
 
 def _starting_point(plan: Plan) -> str:
@@ -74,15 +121,6 @@ def _step_columns(plan: Plan) -> dict[str, Callable[[Step], str]]:
     if has_tolerance(plan):
         columns["tolerates"] = lambda step: tolerated(step.spare_after)
     return columns
-
-
-def watching_lines(plan: Plan) -> list[tuple[str, str]]:
-    """(label, text) for the systems that the run watches, its waits, and what it cannot check."""
-    return [
-        *(("watches", text) for text in plan.watched),
-        *(("waits", str(wait)) for wait in plan.waits),
-        *(("unknown", text) for text in plan.unchecked),
-    ]
 
 
 def host_changes_text(plan: Plan) -> Iterator[str]:
@@ -112,7 +150,7 @@ def leader_text(plan: Plan) -> str:
 def has_tolerance(plan: Plan) -> bool:
     """Whether the table of steps has how many failures are tolerated after each.
 
-    If voters restart, fewer are tolerated during the steps, and a note of the plan says how many.
+    If voters restart, fewer are tolerated during the steps, and the plan's forecast says how many.
     """
     has_running_voter = any(member.server.votes and member.up for member in plan.restarted)
     restarts_voters = plan.kind in ROLLING_KINDS and has_running_voter
@@ -124,7 +162,7 @@ def _side(side: SideSeen) -> str:
     return f"side {side.name} ({leader})"
 
 
-def _change(plan: Plan) -> str:
+def headline(plan: Plan) -> str:
     """What a plan does, and to which servers: `add zk4, zk5`."""
     if plan.split is not None:
         return f"keep {_side(plan.split.kept)}, fence {', '.join(map(_side, plan.split.lost))}"
@@ -156,7 +194,8 @@ def _row_key(step: Step) -> str | int:
     return step.title.replace(step.host, "") if step.kind is StepKind.FENCE else step.number
 
 
-def _proved(plan: Plan) -> Iterator[str]:
+def proof_sentences(plan: Plan) -> Iterator[str]:
+    """Why the plan is safe."""
     joiners = {j.server.id: j.host for j in plan.joiners if j.server.votes}
     if joiners:
         new = sorted(joiners.keys() | set(plan.unseasoned))

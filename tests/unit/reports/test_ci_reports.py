@@ -258,7 +258,8 @@ def test_text_from_a_server_is_escaped_in_markdown(said: str) -> None:
     text = summary(made)
     for row in (line for line in text.splitlines() if line.startswith("| 1 ")):
         assert len(re.findall(r"(?<!\\)\|", row)) == 8, row
-    shown = text.replace("\\\\", "")
+    # the plan's own differences are in a block of code
+    shown = re.sub(r"(?s)```diff\n.*?\n```", "", text).replace("\\\\", "")
     assert not re.search(r"(?<!\\)[<>\[\]`$~]", shown)
     assert "https://" not in shown and "www." not in shown
 

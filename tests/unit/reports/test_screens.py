@@ -179,13 +179,14 @@ class TestPlan:
         assert "keep side B (no leader)" in screen(lambda: show_plan(made))
 
     def test_a_rolling_restart_says_once_what_is_tolerated(self, screen: Screen) -> None:
-        """The column has the state after each step, and the note the one during it."""
-        note = "while a voter restarts, the ensemble tolerates no failure"
+        """The column would have the state after each step, but the one during it counts."""
+        three = plan().base.at_version(0)
+        steps = (Step(1, StepKind.RESTART, 1, "zk1", three, three, 1, plan().steps[0].proofs),)
         restarted = (Restarted("zk1", server(1), up=True),)
-        shown = screen(
-            lambda: show_plan(plan(kind=PlanKind.RESTART.value, joiners=(), restarted=restarted, notes=(note,)))
-        )
-        assert note in shown and shown.count("tolerates") == 1 and "1 failure" not in shown
+        restart = plan(kind=PlanKind.RESTART.value, joiners=(), restarted=restarted, steps=steps)
+        shown = screen(lambda: show_plan(restart))
+        assert "weakest  the ensemble tolerates no failure during step 1 (restart zk1)" in shown
+        assert shown.count("tolerates") == 1 and "1 failure" not in shown
         assert "members after" in shown and "proof" in shown
 
     def test_a_repair_names_the_sides_and_all_steps(self, screen: Screen) -> None:

@@ -270,6 +270,12 @@ EXAMPLES = {
         "In CI: exit 10 if a host differs from the inventory.":
             "zkprov plan configure -i hosts.yml --detailed-exitcode",
     },
+    "zkprov show": {
+        "Read a saved plan before you approve it.":
+            "zkprov show plan.json",
+        "Print it as a comment for a pull request.":
+            "zkprov show plan.json --output markdown",
+    },
     "zkprov apply": {
         "Run a saved plan, after you have confirmed it.":
             "zkprov apply plan.json -i hosts.yml",

@@ -1,4 +1,4 @@
-"""Prints an error as a JSON document, so that `--output json` always gives one."""
+"""Prints an error as a JSON document, so that `--output json` always gives one. The same holds for Markdown."""
 
 from __future__ import annotations
 
@@ -7,19 +7,40 @@ import sys
 from collections.abc import Sequence
 from itertools import pairwise
 
+import click
+
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import manual_step, parse_suggestion
 from zkprov.reports.terminal import Guarded
 
 _OPTION = re.compile(r"--output|-[yvK]*o")
 """Also at the end of a group of short flags, as in `-yo json`."""
 _JOINED = re.compile(r"(?:--output=|-[yvK]*o)(.+)")
+_ONLY_PLANS = frozenset({"plan", "show", "--dry-run", "--detailed-exitcode"})
+"""The words of a command line that prints a plan and changes nothing. Only such a one has Markdown."""
 
 
 def print_error_document(words: Sequence[str], problem: str, remedy_lines: Sequence[str], exit_code: int) -> None:
-    """Print the error as a refusal, if JSON was requested and nothing is on stdout yet."""
-    if not wants_json(words) or (isinstance(sys.stdout, Guarded) and sys.stdout.wrote):
+    """Print the error as a refusal, if JSON or Markdown was requested and nothing is on stdout yet."""
+    if isinstance(sys.stdout, Guarded) and sys.stdout.wrote:
         return
+    if wants_json(words):
+        _print_json(problem, remedy_lines, exit_code)
+    elif requested_output(words) == "markdown" and _ONLY_PLANS.intersection(words):
+        _print_markdown(problem, remedy_lines, exit_code)
+
+
+def _print_markdown(problem: str, remedy_lines: Sequence[str], exit_code: int) -> None:
+    from zkprov.plan.plan import Refusal
+    from zkprov.reports.plan_markdown import refusal_markdown
+
+    headline, _, details = problem.partition("\n")
+    next_steps = tuple(map(parse_suggestion, remedy_lines))
+    refusal = Refusal(Rule.NONE, headline, evidence=tuple(details.splitlines()), next=next_steps, exit_code=exit_code)
+    click.echo(refusal_markdown(refusal))
+
+
+def _print_json(problem: str, remedy_lines: Sequence[str], exit_code: int) -> None:
     from zkprov.cli.common.output import print_json
     from zkprov.plan.plan import Refusal
     from zkprov.reports.documents import ChangeDocument

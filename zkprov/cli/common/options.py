@@ -39,6 +39,14 @@ def yes_option_with(text: str) -> Decorator:
 
 
 output_option = output_option_with("-o", "--output")
+plan_output_option = click.option(
+    "-o",
+    "--output",
+    type=click.Choice(["text", "json", "markdown"]),
+    default="text",
+    show_default=True,
+    help="Print text for people, one JSON document for programs, or the plan as Markdown for a pull request.",
+)
 yes_option = yes_option_with("Do not ask for confirmation.")
 dry_run_option = click.option("--dry-run", is_flag=True, help="Show what would be done; change nothing.")
 operator_option = click.option(

@@ -10,7 +10,7 @@ import click
 
 from zkprov.cli.common.ci_reports import report_options
 from zkprov.cli.common.duration_types import Duration
-from zkprov.cli.common.options import duration_option, output_option, with_options, yes_option
+from zkprov.cli.common.options import duration_option, plan_output_option, with_options, yes_option
 from zkprov.cli.common.param_type import ParamType
 from zkprov.cli.common.surroundings import surroundings
 
@@ -60,9 +60,14 @@ class RunOptions(NamedTuple):
         return not self.dry_run and not self.lock_timeout_s
 
     def check_one_stdout(self) -> None:
-        """Raises `UsageError` if the document and the events would be mixed."""
-        if self.output == "json" and self.streams_events:
-            raise click.UsageError("--output json and --events - would both write to stdout; give --events a file")
+        """Raises `UsageError` if the document and the events would be mixed, or if a run is to be Markdown."""
+        if self.output != "text" and self.streams_events:
+            both = f"--output {self.output} and --events -"
+            raise click.UsageError(f"{both} would both write to stdout; give --events a file")
+        if self.output == "markdown" and not self.dry_run:
+            raise click.UsageError(
+                "--output markdown shows only a plan: add --dry-run. After a run, use: zkprov report last --md"
+            )
 
 
 class Until(ParamType[float]):
@@ -115,7 +120,7 @@ plan_options = with_options(
     click.option(
         "--out", type=click.Path(dir_okay=False, path_type=Path), help="Save the plan to FILE, for `zkprov apply`."
     ),
-    output_option,
+    plan_output_option,
     click.option("--detailed-exitcode", is_flag=True, help="Exit 10 if there is something to change."),
     report_options,
 )
@@ -125,7 +130,7 @@ plan_options = with_options(
 run_options = with_options(
     yes_option,
     click.option("--dry-run", is_flag=True, help="Show the plan; change nothing."),
-    output_option,
+    plan_output_option,
     events_option,
     ci_options,
 )

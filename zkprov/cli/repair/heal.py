@@ -84,12 +84,12 @@ def _exit_nothing_to_heal(ensemble: Ensemble, output: str, journal: Journal) -> 
     result = nothing_to_heal(f"{ensemble.inventory.ensemble}: there is no split; nothing to heal", ensemble, journal)
     if output == "text":
         show(completed_result(result), show_result)
-    elif result.evidence:
+    elif output == "json" and result.evidence:
         from zkprov.reports.documents import ChangeDocument
 
         print_json(ChangeDocument(result=result))
     else:
-        exit_nothing_to_do(ensemble, output)
+        exit_nothing_to_do(ensemble, output, remarks=result.evidence)
     exit_with(ExitCode.DONE)
 
 

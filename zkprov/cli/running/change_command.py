@@ -113,6 +113,8 @@ class ChangeDefinition(Generic[A]):
         @pass_arguments(ChangeArguments, FleetChangeOptions, self.own_arguments)
         def command(args: ChangeArguments, fleet: FleetChangeOptions, own: A) -> None:
             fleet.check()
+            if fleet.selection.is_used and args.run.output == "markdown":
+                raise click.UsageError("--output markdown shows the plan of one ensemble: choose it with -E")
             if fleet.selection.is_used:
                 FleetChange(args.target, fleet, args.run, self.build_plan_command()).carry_out()
             else:

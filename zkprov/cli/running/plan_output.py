@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
@@ -27,6 +28,10 @@ def print_plan(plan: Plan, output: str) -> None:
 
     if output == "json":
         print_json(ChangeDocument(plan=plan))
+    elif output == "markdown":
+        from zkprov.reports.plan_markdown import plan_markdown
+
+        show(plan, lambda shown: click.echo(plan_markdown(shown)))
     else:
         show(plan, show_plan)
 
@@ -64,19 +69,27 @@ def add_to_ci_reports(plan: Plan) -> None:
         ci_recorder.planned(plan)
 
 
-def exit_nothing_to_do(ensemble: Ensemble, output: str, unchanged: str = NOTHING_TO_DO) -> NoReturn:
-    """`unchanged`: the words that say so, such as `in sync`."""
+def exit_nothing_to_do(
+    ensemble: Ensemble, output: str, unchanged: str = NOTHING_TO_DO, remarks: Sequence[str] = ()
+) -> NoReturn:
+    """`unchanged`: the words that say so, such as `in sync`. `remarks`: what Markdown has below them."""
+    if (ci_recorder := current_ci_recorder()) is not None:
+        ci_recorder.found_unchanged(ensemble.inventory.ensemble, unchanged)
     if output == "json":
         from zkprov.reports.documents import ChangeDocument
 
         print_json(ChangeDocument())
+    elif output == "markdown":
+        from zkprov.reports.plan_markdown import unchanged_markdown
+
+        click.echo(unchanged_markdown(ensemble.inventory.ensemble, unchanged, remarks))
     else:
         click.echo(f"{ensemble.inventory.ensemble}: {unchanged}")
     exit_with(ExitCode.DONE)
 
 
 def exit_refused(refusal: Refusal, output: str) -> NoReturn:
-    """Print the refusal, and end the command with its exit code. JSON gets the text on stderr too."""
+    """Print the refusal, and end the command with its exit code. The text is on stderr, whatever the output is."""
     from zkprov.reports.documents import ChangeDocument
     from zkprov.reports.text import show_refusal
 
@@ -85,5 +98,9 @@ def exit_refused(refusal: Refusal, output: str) -> NoReturn:
         ci_recorder.refused(with_typed_options)
     if output == "json":
         print_json(ChangeDocument(refusal=refusal))
+    elif output == "markdown":
+        from zkprov.reports.plan_markdown import refusal_markdown
+
+        click.echo(refusal_markdown(with_typed_options))
     show(with_typed_options, show_refusal)
     exit_with(refusal.exit_code)

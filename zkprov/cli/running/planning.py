@@ -8,8 +8,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from zkprov.cli.common.step_options import StepOptions
+from zkprov.cli.running.journal import open_journal
 from zkprov.cli.running.plan_output import NOTHING_TO_DO, add_to_ci_reports, exit_nothing_to_do, exit_refused
 from zkprov.cli.running.unfinished_run import check_journal, check_no_unfinished_run, mention_unfinished_run
+from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import say
 
@@ -74,10 +76,19 @@ def make_checked_plan(planner: Planner, change: ChangeInput, playbooks: Path | N
         exit_nothing_to_do(ensemble, change.output, change.unchanged)
     check_no_unfinished_run(ensemble, outcome, needs_lock_now=needs_lock_now)
 
-    plan = annotate_plan(ensemble, outcome, playbooks)
+    plan = annotate_plan(ensemble, outcome, playbooks, _measured_steps(ensemble))
     add_to_ci_reports(plan)
     check_pythons(ensemble, hosts_of(plan))
     return plan
+
+
+def _measured_steps(ensemble: Ensemble) -> dict[str, float]:
+    """Empty if the journal cannot be used. That is reported when a run needs it."""
+    try:
+        with open_journal() as journal:
+            return journal.usual_steps(ensemble.inventory.ensemble)
+    except ZkprovError:
+        return {}
 
 
 class WaitingPlanner:

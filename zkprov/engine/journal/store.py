@@ -390,20 +390,27 @@ class Journal:
 
     def longest_steps(self, ensemble: str) -> dict[str, float]:
         """Kind of step → the longest time in seconds that one took in the last runs on this ensemble."""
+        return {kind: max(times) for kind, times in self._step_times(ensemble).items()}
+
+    def usual_steps(self, ensemble: str) -> dict[str, float]:
+        """Like `longest_steps`, but the median, so that one step that was held up does not count."""
+        return {kind: sorted(times)[len(times) // 2] for kind, times in self._step_times(ensemble).items()}
+
+    def _step_times(self, ensemble: str) -> dict[str, list[float]]:
         rows = self._read(
             "SELECT event FROM event WHERE run IN (SELECT id FROM run WHERE ensemble=? ORDER BY began DESC LIMIT ?)"
             " AND CAST(event AS TEXT) LIKE '%\"step.done\"%' ORDER BY seq DESC LIMIT 1000",
             ensemble,
             MEASURED_RUNS,
         )
-        longest: dict[str, float] = {}
+        times: dict[str, list[float]] = {}
         for (row,) in rows:
             with contextlib.suppress(msgspec.MsgspecError, ValueError):
                 done = msgspec.json.decode(row, type=Event).body
                 if isinstance(done, StepDone) and done.took_s is not None:
                     kind = done.step.partition(" ")[0]
-                    longest[kind] = max(longest.get(kind, 0.0), done.took_s)
-        return longest
+                    times.setdefault(kind, []).append(done.took_s)
+        return times
 
     def keep(self, kind: str, key: str, document: bytes) -> None:
         """Stores a document of `kind` under `key`, and replaces an earlier one."""

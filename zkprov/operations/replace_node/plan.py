@@ -22,7 +22,6 @@ from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.gates.own_disk import why_not_new, why_not_start, why_unread
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members, Seat
-from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk
@@ -35,7 +34,7 @@ from zkprov.operations.proved_steps import make_step, unproved, wait_after, with
 from zkprov.operations.remove_node.plan import RemovePlanner, leaver_notes, refuse_removal
 from zkprov.plan.admission import refuse_id_seen_elsewhere, refuse_other_release
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.names import failures, listed, names_in, quorum_size
+from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.plan import WHILE_DOWN_FORMAT, Joiner, Plan, Refusal, Restarted
 from zkprov.plan.provenance import Request, plan_of, with_backup
 from zkprov.plan.quorum_groups import group_notes
@@ -353,16 +352,13 @@ def _plan_return(
         unseasoned=tuple(newcomer.id for newcomer in newcomers if newcomer.id != server.id),
         stay_down=stay_down,
         format=WHILE_DOWN_FORMAT if stay_down else plan.format,
-        notes=_return_notes(health, live, server, request, stay_down),
+        notes=_return_notes(health, server, request, stay_down),
     )
     return with_backup(plan, health, inventory)
 
 
-def _return_notes(
-    health: Health, live: Members, server: Server, request: NewDiskRequest, stay_down: Sequence[int]
-) -> tuple[str, ...]:
-    tolerated = tolerated_failures(live.quorums, voters_in_sync(health))
-    notes = [f"until {request.name} is in sync, the ensemble tolerates {failures(tolerated)}"]
+def _return_notes(health: Health, server: Server, request: NewDiskRequest, stay_down: Sequence[int]) -> tuple[str, ...]:
+    notes = []
     if server.votes:
         period = short_duration(request.options.season_s)
         notes.append(f"{request.name} is a newcomer for {period}; never start its former disk anywhere")

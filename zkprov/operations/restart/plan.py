@@ -23,7 +23,6 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_its_disk, why_not_new, why_not_start
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
-from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.boot import Boot
 from zkprov.model.inventory.hosts import Inventory
@@ -37,7 +36,7 @@ from zkprov.operations.restart.tls_rounds import Round
 from zkprov.operations.restart.traits import change_options
 from zkprov.plan.difference import Difference
 from zkprov.plan.kinds import PlanKind
-from zkprov.plan.names import failures, listed, names_in, quorum_size
+from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.plan import (
     REBOOTING_FORMAT,
     STARTING_FORMAT,
@@ -428,7 +427,6 @@ def _steps(roll: RollingRestart, handing_over: Leaver | None, request: RestartRe
 
 def restart_notes(roll: RollingRestart, request: RestartRequest, no_handover: str) -> Iterator[str]:
     """`no_handover`: why the leader restarts without a handover; empty if it hands over, or is not restarted."""
-    yield from _tolerance_note(roll)
     if no_handover:
         yield f"the leader restarts last without a handover, so the others elect ({no_handover}); writes pause meanwhile"
     release_gate = roll.health.gate(Gate.RELEASE)
@@ -447,17 +445,6 @@ def restart_notes(roll: RollingRestart, request: RestartRequest, no_handover: st
         yield f"not corrected by the restart: {line}"
     for rule, reason in sorted(request.options.overrides.items()):
         yield f"override {rule}: {reason}"
-
-
-def _tolerance_note(roll: RollingRestart) -> Iterator[str]:
-    voters = [member.server.id for member in roll.members if member.server.votes and member.up]
-    if not voters:
-        return
-    least = min(tolerated_failures(roll.live.quorums, roll.in_sync - {voter}) for voter in voters)
-    if least >= 0:
-        yield f"while a voter restarts, the ensemble tolerates {failures(least)}"
-    else:
-        yield "while a voter restarts, there is no quorum, so writes stop"
 
 
 def _notes_about_down_members(roll: RollingRestart) -> Iterator[str]:

@@ -162,6 +162,7 @@ class RunReport(msgspec.Struct, frozen=True):
     `planned_by`: who asked for the run (`--as`). `carried_out_by`: the users of its attempts. `overrides`: rule →
     reason. `events`: how many events the journal has of the run. `moments_told`: whether surveys recorded the leader;
     journals of older releases have it only from steps and plans. `names`: id → name of each member, if the plan has them.
+    `differences`: what the plan was to change, as lines that begin with `+`, `-` or `~`.
     """
 
     run: str
@@ -199,6 +200,7 @@ class RunReport(msgspec.Struct, frozen=True):
     format: int = 1
     names: dict[int, str] = {}
     reboots: list[Reboot] = []
+    differences: list[str] = []
 
     def name_of(self, server_id: int | None) -> str:
         return "none" if server_id is None else self.names.get(server_id, f"server {server_id}")

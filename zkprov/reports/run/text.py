@@ -29,12 +29,16 @@ MOST_STOPS = 8
 
 def show(report: RunReport) -> None:
     """Print the report."""
+    from zkprov.reports.plan import show_differences
     from zkprov.reports.text import console, labelled, paragraph
 
     out = console()
     out.print(f"{report.ensemble}  run {report.run}  {report.kind} {_members_text(report)}", style="bold")
     paragraph(out, report.verdict, "", "  ", STYLES[report.tone])
     out.print()
+    if report.differences:
+        show_differences(out, report.differences)
+        out.print()
     long_results = _show_steps(out, report) if report.steps else []
     labelled(out, [*long_results, *extra_rows(report)])
 
@@ -131,6 +135,8 @@ def markdown(report: RunReport) -> str:
         f"### {inline(report.kind)} on {inline(report.ensemble)}, run {inline(report.run)}",
         f"**{inline(report.verdict)}**",
     ]
+    if report.differences:
+        parts.append(fenced(report.differences, language="diff", most=len(report.differences)))
     steps = first_and_last(report.steps, MOST_STEPS)
     rows = [[str(s.number), s.title, ending_text(s.ending), *_figures(s), s.list_after, s.proof, s.said] for s in steps]
     head = ("#", "step", "outcome", "took", "write pause", "members after", "proof", "result")

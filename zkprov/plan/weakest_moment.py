@@ -1,0 +1,96 @@
+"""Finds how many failures an ensemble tolerates during the steps of a plan. `Step.spare_after` says that only after each."""
+
+from __future__ import annotations
+
+from collections.abc import Set
+from typing import NamedTuple
+
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.cluster.server import Role
+from zkprov.plan.plan import Plan
+from zkprov.plan.step import Step, StepKind
+
+NO_QUORUM = -1
+_STARTING = frozenset(
+    {StepKind.FOUND, StepKind.START, StepKind.RESTART, StepKind.REVIVE, StepKind.RETURN, StepKind.SEED, StepKind.MOVE}
+)
+"""The steps after which their server is in sync."""
+
+
+class WeakestMoment(NamedTuple):
+    """See `Forecast`."""
+
+    tolerates: int
+    steps: tuple[int, ...]
+    tolerates_before: int | None
+
+
+def weakest_moment(plan: Plan, serving: Set[int] = frozenset()) -> WeakestMoment:
+    """`serving`: members that serve, even if the plan treats them as down."""
+    in_sync = (plan.base.ids - _down_at_first(plan)) | serving
+    tolerates_before = _tolerated(plan.base, in_sync) if plan.base.voters else None
+
+    during = {}
+    for step in plan.steps:
+        if step.kind is StepKind.STOP:
+            in_sync -= {member.server.id for member in plan.restarted if member.host in step.hosts}
+        in_sync_after = _in_sync_after(step, in_sync)
+        # the planner may know of more voters that are not in sync
+        unaccounted = max(0, _tolerated(step.after, in_sync_after) - step.spare_after)
+        during[step.number] = max(NO_QUORUM, _tolerated_during(step, in_sync) - unaccounted)
+        if step.number == plan.first_number and tolerates_before is not None:
+            tolerates_before = max(NO_QUORUM, tolerates_before - unaccounted)
+        in_sync = in_sync_after
+
+    least = min(during.values(), default=tolerates_before or 0)
+    steps = tuple(number for number, tolerates in during.items() if tolerates == least)
+    return WeakestMoment(least, steps, tolerates_before)
+
+
+def _down_at_first(plan: Plan) -> set[int]:
+    down = set(plan.stay_down)
+    for group in (plan.leavers, plan.restarted, plan.moved):
+        down.update(member.server.id for member in group if not member.up)
+    return down
+
+
+def _in_sync_after(step: Step, in_sync: Set[int]) -> frozenset[int]:
+    if step.kind is StepKind.REUNITE:
+        return step.after.ids
+    if step.kind in _STARTING:
+        return frozenset({*in_sync, step.server})
+    return frozenset(in_sync)
+
+
+def _tolerated_during(step: Step, in_sync: Set[int]) -> int:
+    """The fewest tolerated failures from the first act of the step to its end."""
+    others = set(in_sync) - {step.server}
+    if step.kind is StepKind.FOUND:
+        return 0
+    if step.kind is StepKind.REUNITE:
+        return NO_QUORUM
+    if step.kind is StepKind.RESTART:
+        configurations = [step.before, _without_vote(step)] if step.hands_over else [step.before]
+        return min(_tolerated(members, others) for members in configurations)
+    if step.kind is StepKind.PROMOTE or _changes_quorum_address(step):
+        # the server connects to the others again; a quorum that needs it only waits for that
+        return min(_tolerated(step.before, in_sync), max(0, _tolerated(step.after, others)))
+    return _tolerated(step.after, in_sync)
+
+
+def _without_vote(step: Step) -> Members:
+    """The configuration while the step's server hands over leadership."""
+    leader = step.before.get(step.server)
+    return step.before.with_server(leader.with_role(Role.OBSERVER)) if leader else step.before
+
+
+def _changes_quorum_address(step: Step) -> bool:
+    """Whether the other servers must find the member at a new place. They need not for a new client port."""
+    old = step.before.get(step.server)
+    new = step.after.get(step.server)
+    return old is not None and new is not None and old.canonical.addresses != new.canonical.addresses
+
+
+def _tolerated(members: Members, in_sync: Set[int]) -> int:
+    return tolerated_failures(members.quorums, in_sync) if members.voters else NO_QUORUM

@@ -276,11 +276,21 @@ def _with_neighbours(host: InventoryHost, known: Mapping[str, Sequence[tuple[str
 def clashes(path: str, hosts: Sequence[InventoryHost]) -> Iterator[BadInput]:
     """Find hosts that share an id, an address and port, or a folder on one machine."""
     claims = _Claims()
-    for host in hosts:
+    for number, host in enumerate(hosts):
         place = f"{path}: {host.name}"
         yield from claims.claim_id(host, place)
+        if twin := next((other for other in hosts[:number] if _has_same_place(other, host)), None):
+            # a copied line, whose ports and folders all clash
+            remedy = "give each host its own address (ansible_host or zkprov_address), or its own ports and folders"
+            yield BadInput(f"{twin.name} has the address {host.address} and the same ports", place=place, remedy=remedy)
+            continue
         yield from claims.claim_ports(host, place)
         yield from claims.claim_paths(host, place)
+
+
+def _has_same_place(one: InventoryHost, other: InventoryHost) -> bool:
+    has_same_ports = one.client_port == other.client_port and one.quorum_port == other.quorum_port
+    return has_same_ports and one.address.lower() == other.address.lower()
 
 
 class _Claims:

@@ -43,3 +43,11 @@ def test_an_absent_host_keeps_its_id(write) -> None:
     hosts = with_hosts("zk1 zkprov_id=1 zkprov_state=absent", "zk4 zkprov_id=1")
     with pytest.raises(BadInput, match="zk4: zk1 has zkprov_id 1 too"):
         read_inventory(write(hosts))
+
+
+@pytest.mark.parametrize("state", ["present", "absent"])
+def test_two_hosts_with_one_address_get_one_error(write, state: str) -> None:
+    hosts = with_hosts(f"zk1 ansible_host=192.0.2.1 zkprov_state={state}", "zk4 ansible_host=192.0.2.1")
+    with pytest.raises(BadInput) as raised:
+        read_inventory(write(hosts))
+    assert raised.value.problem == "zk1 has the address 192.0.2.1 and the same ports"

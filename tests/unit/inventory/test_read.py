@@ -351,7 +351,7 @@ class TestSeveralHosts:
         "second, word",
         [
             ({"zkprov_id": 1}, "zk1 has zkprov_id 1 too"),
-            ({"zkprov_id": 2, "ansible_host": "zk1"}, "at zk1 is also zk1's zkprov_client_port"),
+            ({"zkprov_id": 2, "ansible_host": "zk1"}, "zk1 has the address zk1 and the same ports"),
             ({"ansible_host": "ZK1", "zkprov_client_port": 2182}, "zkprov_quorum_port 2888"),
             ({"zkprov_client_port": 2888}, "zkprov_quorum_port 2888 at zk2 is also zk2's zkprov_client_port"),
             ({"zkprov_admin_port": 2181}, "zkprov_admin_port 2181"),

@@ -6,6 +6,7 @@ import msgspec
 import pytest
 
 from tests.simulation.explore import truth
+from tests.simulation.explore.rules import without_rule
 from tests.simulation.scene import Scene
 from tests.simulation.step_views import events, records_and_acts, results_of_steps, steps_in_records
 from tests.simulation.world.oracle import live_config
@@ -164,3 +165,17 @@ def test_a_file_that_lets_an_empty_server_vote_stops_the_start() -> None:
 
     scene.play("add zk4", at={"event step.begun": write_file})
     assert scene.summary == "failed at step 1: joiner; undone; members {1,2,3}"
+
+
+def test_the_run_refuses_a_promotion_that_its_plan_should_have_refused() -> None:
+    """With majorities, the gate `members answer` fails first. The first voter of a new group passes that gate."""
+    scene = Scene(*THREE, "edit zk4 quorum_group=2", checked=False)
+    (leader,) = scene.world.leaders
+    with_group = ",".join((*leader.config.lines, "group.1=1:2:3"))
+    scene.world.reconfig(leader, None, None, with_group, leader.config.version)
+    with without_rule("R4"):
+        scene.play("zkprov plan add zk4 --out plan.json")
+
+    outcome = scene.play("zkprov apply plan.json")
+    assert scene.summary == "failed at step 3: R4 spare; undone; members {1,2,3}"
+    assert "in sync without the joiner" in outcome.text

@@ -24,6 +24,7 @@ from tests.simulation.explore.findings import Findings
 from tests.simulation.explore.rules import REPLACEMENTS
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import counterexample, short_scenarios
+from tests.simulation.explore.syncs import play_pairs
 
 SHORT = "short"
 KINDS = (*(change.name for change in CHANGES), SHORT)
@@ -41,9 +42,12 @@ def main() -> int:
         return 0 if found else 1
 
     if asked.sequences:
-        seeds = Random(asked.seed)
+        random = Random(asked.seed)
         counts = (min(BATCH, asked.sequences - done) for done in range(0, asked.sequences, BATCH))
-        jobs = [partial(play_sequences, count, seeds.getrandbits(32), shrink=not asked.no_shrink) for count in counts]
+        jobs = [partial(play_sequences, count, random.getrandbits(32), shrink=not asked.no_shrink) for count in counts]
+    elif asked.pairs:
+        seeds = Random(asked.seed).sample(range(1 << 32), asked.pairs)
+        jobs = [partial(play_pairs, [seed], asked.kills) for seed in seeds]
     else:
         scenarios = _scenarios(asked.kinds or KINDS)
         print(f"there are {len(scenarios):,} scenarios", file=sys.stderr)
@@ -52,7 +56,7 @@ def main() -> int:
         # an exploration that ends early has still seen many kinds
         Random(asked.seed).shuffle(jobs)
     findings = _do(jobs, asked.jobs)
-    print(findings.as_scenarios(), findings, sep="\n\n")
+    print(*filter(None, (findings.as_scenarios(), findings.as_endings())), findings, sep="\n\n")
     return 1 if findings.counts else 0
 
 
@@ -61,9 +65,13 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("kinds", nargs="*", metavar="KIND", help=f"of {', '.join(KINDS)}; by default all")
     parser.add_argument("--scenarios", type=int, metavar="N", help="play only so many, drawn at random")
     parser.add_argument("--sequences", type=int, metavar="N", help="play so many random sequences instead")
+    parser.add_argument("--pairs", type=int, metavar="N", help="sync so many random pairs of inventories instead")
+    parser.add_argument(
+        "--kills", type=int, default=4, metavar="N", help="kill the sync of each pair at so many points"
+    )
     parser.add_argument("--no-shrink", action="store_true", help="print a sequence as it was found")
     parser.add_argument("--without-rule", choices=REPLACEMENTS, help="print the shortest counterexample instead")
-    parser.add_argument("--seed", type=int, default=1, help="draws scenarios and sequences")
+    parser.add_argument("--seed", type=int, default=1, help="draws scenarios, sequences and pairs")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="how many processes play them")
     asked = parser.parse_args()
     if unknown := set(asked.kinds) - set(KINDS):

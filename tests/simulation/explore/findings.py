@@ -19,6 +19,7 @@ class Findings:
 
     `examples`: a violation without its numbers → a scenario and what it printed. `counts`: how often each was found.
     `broken`: each scenario that broke a promise, after its violation
+    `endings`: how scenarios that broke no promise have ended → those scenarios; only pairs of inventories have them
     """
 
     scenarios: int = 0
@@ -26,6 +27,7 @@ class Findings:
     examples: dict[str, tuple[Scenario, str]] = field(default_factory=dict)
     counts: Counter[str] = field(default_factory=Counter)
     broken: list[tuple[str, Scenario]] = field(default_factory=list)
+    endings: dict[str, list[Scenario]] = field(default_factory=dict)
 
     def __str__(self) -> str:
         return f"{self.scenarios:,} scenarios with {self.changes:,} changes; {self.counts.total():,} broke a promise"
@@ -54,6 +56,9 @@ class Findings:
         self.broken.append((kind, scenario))
         self._keep(kind, scenario, text)
 
+    def note_ending(self, ending: str, scenario: Scenario) -> None:
+        self.endings.setdefault(ending, []).append(scenario)
+
     def _keep(self, kind: str, scenario: Scenario, text: str) -> None:
         known = self.examples.get(kind)
         if known is None or len("".join(scenario)) < len("".join(known[0])):
@@ -66,6 +71,16 @@ class Findings:
         self.broken += other.broken
         for kind, example in other.examples.items():
             self._keep(kind, *example)
+        for ending, scenarios in other.endings.items():
+            self.endings.setdefault(ending, []).extend(scenarios)
+
+    def as_endings(self) -> str:
+        """How often each ending was seen, with its shortest scenario."""
+        lines = []
+        for ending, scenarios in sorted(self.endings.items()):
+            shortest = min(("|".join(scenario) for scenario in scenarios), key=len)
+            lines.append(f"{len(scenarios):6,}  {ending}\n        {shortest}")
+        return "\n".join(lines)
 
     def as_scenarios(self) -> str:
         """In the format of `scenarios/*.txt`, the most frequent first."""

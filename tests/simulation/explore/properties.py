@@ -43,6 +43,7 @@ class Promise(StrEnum):
     NO_FALSE_ALARM = "false alarm"
     TRUE_RESULT = "wrong result"
     NO_DEAD_END = "dead end"
+    IN_SYNC = "not in sync"
     NO_CRASH = "zkprov has crashed"
 
 

@@ -11,9 +11,11 @@ Commands, each of which gives one summary line:
     The file `plan.json` lasts between commands: `zkprov plan add zk4 --out plan.json`, `zkprov apply plan.json`.
 Views, each of which gives one line (not on real servers):
     show acts           what the last command has done to servers, to their files and to the configuration
+    show differences    how the members, their roles, addresses, releases and settings differ from the inventory
     show fences         the hosts that have a fence
     show ledger         the voters in the ledger: `known` or `new`, and whether a configuration was seen on their disks
     show servers        the release with which each server serves
+    show starts         how often each server was started, the set-up included
 Edits of the inventory, which has all members and spares at first:
     absent zk1, zk2 | present zk1 | unlist zk1 (its line is deleted; `present` puts it back)
     edit zk4 role=observer client_port=2182    any variables, without `zkprov_`; `all` names all hosts
@@ -74,6 +76,7 @@ FAULTS = {
     "no digests": "SERVERS",
     "foreign fence": "SERVERS",
     "mend": "",
+    "clients write": "",
     "lose answer": "",
     "lose request": "",
     "outage": "SERVERS",
@@ -137,9 +140,11 @@ class FollowAll:
 
 class Show(StrEnum):
     ACTS = "acts"
+    DIFFERENCES = "differences"
     FENCES = "fences"
     LEDGER = "ledger"
     SERVERS = "servers"
+    STARTS = "starts"
 
 
 class Signal(Enum):

@@ -57,6 +57,7 @@ ON_ALL_MACHINES = {
 }
 ON_WORLD = {
     "mend": faults.mend,
+    "clients write": faults.clients_write,
     "lose answer": faults.lose_answer,
     "lose request": faults.lose_request,
     "new setting": faults.new_setting,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from tests.simulation.explore import truth
+from tests.simulation.explore.differences import differences
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.world.machine import Machine
 from zkprov.model.survey.ledger_entries import LedgerMember
@@ -13,9 +14,17 @@ RECORDS = ("journal", "write ", "delete ", "transaction", "test of", "set the AC
 """The points that change neither a server, nor its files, nor the configuration."""
 
 
-def _acts(stage: SimulatedStage) -> list[str]:
+def acts(stage: SimulatedStage) -> list[str]:
     done = (point.removeprefix("after ") for point in stage.points if point.startswith("after "))
     return [act for act in done if not act.startswith((*RECORDS, "backup"))]
+
+
+def _differences(stage: SimulatedStage) -> list[str]:
+    return differences(stage.world)
+
+
+def _starts(stage: SimulatedStage) -> list[str]:
+    return [f"{machine.name} {machine.starts}" for machine in stage.world.machines.values()]
 
 
 def _fences(stage: SimulatedStage) -> list[str]:
@@ -43,10 +52,12 @@ def _state_of_server(machine: Machine) -> str:
 
 
 VIEWS: dict[str, Callable[[SimulatedStage], list[str]]] = {
-    "acts": _acts,
+    "acts": acts,
+    "differences": _differences,
     "fences": _fences,
     "ledger": _ledger,
     "servers": _servers,
+    "starts": _starts,
 }
 
 

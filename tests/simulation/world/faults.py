@@ -14,7 +14,7 @@ from tests.simulation.world.machine import SYNC_S, Data, Machine
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.reconfig import ANY_CONFIG
 from tests.simulation.world.unit import unit_path
-from tests.simulation.world.world import Mishap, World
+from tests.simulation.world.world import WRITES_PER_S, Mishap, World
 from zkprov.ensemble.hosts.server_files import as_static
 from zkprov.model.cluster.server import Role
 from zkprov.model.host import disk_mark
@@ -113,6 +113,12 @@ def mend(world: World) -> None:
     world.cut.clear()
     for machine in world.machines.values():
         machine.reachable = True
+    world.react()
+
+
+def clients_write(world: World) -> None:
+    """No fault: clients begin to write, which they do not on hosts that were empty."""
+    world.writes_per_s = WRITES_PER_S
     world.react()
 
 

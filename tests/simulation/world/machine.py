@@ -58,6 +58,7 @@ class Machine:
     """`files`: path → text. `data`: None if there is no `version-2`.
 
     `reachable`: whether zkprov can reach it. `powered`: False while it is switched off or reboots.
+    `starts`: how often its server was started
     `fence`: the run and the attempt that may change it
     `release`: the one that the next start runs. `releases`: the installed ones.
     `written_at`: when a program other than ZooKeeper last wrote zoo.cfg
@@ -77,6 +78,7 @@ class Machine:
     powered: bool = True
     boots_at: float | None = None
     boots: int = 1
+    starts: int = 0
     fence: tuple[str, int] | None = None
     disabled: bool = False
     disabled_by_repair: bool = False

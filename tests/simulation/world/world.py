@@ -23,6 +23,7 @@ BEGINNING = 1_790_000_000.0
 """The time at which every world begins, in seconds since 1970."""
 START_S = (0.7, 1.1)
 REBOOT_S = 20.0
+WRITES_PER_S = 100
 CLIENT_EVERY_S = 0.5
 """Clients write all the time. Their writes of this long, or longer, are one `Transaction`."""
 
@@ -51,7 +52,7 @@ class World:
         self.random = Random(seed)
         self.now = BEGINNING
         self.machines: dict[str, Machine] = {}
-        self.writes_per_s = 100
+        self.writes_per_s = WRITES_PER_S
         self.cut: set[frozenset[str]] = set()
         self.mishap: Mishap | None = None
         self.acknowledged: list[Transaction] = []
@@ -186,6 +187,7 @@ class World:
 
         own = found.config.get(found.id)
         self._processes += 1
+        machine.starts += 1
         machine.server = Server(
             machine,
             pid=self._processes,

@@ -17,9 +17,11 @@ from zkprov.model.config.secrets import Seal
 from zkprov.model.host.installed import Installed, InstalledUnit
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.configure.diff import WantedFiles
+from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import ComparedHost, configure_plan, files_to_write, remaining_differences
 from zkprov.plan.plan import Refusal
 from zkprov.reports.configure import drift_document, show
+from zkprov.reports.plan_summary import difference_line
 
 FILES = sorted((Path(__file__).parent / "drift").glob("*.txt"))
 SEAL = Seal(b"one command's")
@@ -101,7 +103,10 @@ class Scene:
 
 
 def compared(lines: tuple[str, ...]) -> str:
-    """Survey, then what differs on hosts, then `configure` with `diff` or `hosts zk1 zk2`, or `restart`: what a restart writes."""
+    """Survey, then what differs on hosts, then `configure` with `diff` or `hosts zk1 zk2`, or `restart`: what a restart writes.
+
+    Or `differences`: what the plan of that restart shows.
+    """
     *given, last = lines
     survey = [x for x in given if x.split()[0] in WORDS]
     made = survey_of(tuple(survey))
@@ -116,6 +121,12 @@ def compared(lines: tuple[str, ...]) -> str:
     drift = configure_plan(made.health(), [scene.seen(h.name, made) for h in hosts], hosts=hosts)
     if words == ["restart"]:
         return restarted(files_to_write(drift), remaining_differences(drift))
+    if words == ["differences"]:
+        files = files_to_write(drift)
+        assert not isinstance(files, Refusal), files
+        differences = differences_in(drift, files)
+        assert "c4nary" not in repr(differences)
+        return "\n".join(map(difference_line, differences))
     out = io.StringIO()
     with contextlib.redirect_stdout(out):
         show(drift_document(drift), diff="diff" in words)

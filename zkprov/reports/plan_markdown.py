@@ -43,7 +43,10 @@ def summary_markdown(plan: Plan) -> str:
     """The plan's differences, its duration, its waits and its weakest moment, without a heading."""
     lines = difference_lines(plan)
     differences = fenced(lines, language="diff", most=len(lines)) if lines else NO_DIFFERENCE
-    return "\n\n".join(filter(None, (differences, _bullets(forecast_rows(plan), ROOM_FOR_FORECAST))))
+    # the last row is the weakest moment, which no number of waits may push out
+    rows = forecast_rows(plan)
+    forecast = "\n".join(_bullets(part, ROOM_FOR_FORECAST) for part in (rows[:-1], rows[-1:]))
+    return f"{differences}\n\n{forecast}".rstrip()
 
 
 def unchanged_markdown(ensemble: str, unchanged: str, remarks: Sequence[str] = ()) -> str:

@@ -279,6 +279,14 @@ class TestMeasured:
         assert journal.longest_steps("kafka") == {"restart": 5.5, "settle": 30.0}
         assert journal.longest_steps("nobody") == {}
 
+    def test_one_slow_step_does_not_change_the_usual_time(self, path: Path) -> None:
+        with contextlib.closing(Journal(path)) as journal:
+            journal.begin(plan("a"), "hosts", "you", 1.0)
+            for took_s in (4.0, 58.0, 5.0):
+                done = {"step": "restart 1", "took_s": took_s}
+                journal.record(Event("2026-11-24T22:00:00.000Z", "a", 1, "step.done", done))
+            assert journal.usual_steps("kafka") == {"restart": 5.0}
+
     def test_documents_are_kept_by_kind_and_key_also_in_an_older_journal(self, path: Path) -> None:
         Journal(path).close()
         old = sqlite3.connect(path)

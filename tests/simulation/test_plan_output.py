@@ -1,0 +1,59 @@
+"""What the commands that make plans print and store for an approver."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.scene import Scene
+from zkprov.plan.difference import Difference
+
+MARKDOWN = "--output markdown"
+
+
+def test_the_plan_file_and_the_journal_have_old_and_new_values() -> None:
+    scene = Scene("healthy 3", "edit all settings.tickTime=3000", "zkprov plan restart --config --out plan.json")
+    changed = (Difference("~", "zoo.cfg tickTime", "2000", "3000", ("zk1", "zk2", "zk3")),)
+    shown = scene.play("zkprov show plan.json").plan
+    assert shown is not None and shown.differences == changed and shown.format == 1
+
+    assert scene.play("zkprov apply plan.json").exit_code == 0
+    assert scene.recorded_runs[0].plan.differences == changed
+    assert "~ zoo.cfg tickTime: 2000 → 3000 (on zk1, zk2, zk3)" in scene.play("zkprov report last").text
+
+
+def test_the_duration_comes_from_earlier_runs() -> None:
+    scene = Scene("healthy 3")
+    first = scene.play("restart").plan
+    second = scene.play("zkprov plan restart").plan
+    assert first is not None and first.forecast is not None and first.forecast.measured_steps == 0
+    assert second is not None and second.forecast is not None and second.forecast.measured_steps == 3
+
+    run = scene.recorded_runs[0]
+    assert run.ended is not None
+    assert second.forecast.duration_s == pytest.approx(run.ended - run.began, rel=0.25)
+
+
+@pytest.mark.parametrize(
+    ("command", "exit_code", "heading"),
+    [
+        ("plan add-node zk4 --detailed-exitcode", 10, "### Plan for main: add zk4"),
+        ("plan add-node zk4 --out plan.json", 0, "### Plan for main: add zk4"),
+        ("add-node zk4 --dry-run", 0, "### Plan for main: add zk4"),
+        ("plan restart --config", 0, "### main: nothing to do"),
+        ("plan heal", 0, "### main: nothing to do"),
+        ("plan remove-node zk1", 3, "### Refused (R4): "),
+        ("plan add-node zk9", 2, "### No plan: hosts.yml: no host 'zk9'"),
+    ],
+)
+def test_each_outcome_of_planning_is_markdown(command: str, exit_code: int, heading: str) -> None:
+    outcome = Scene("healthy 3", "spare zk4").play(f"zkprov {command} {MARKDOWN}")
+    assert outcome.exit_code == exit_code
+    assert any(line.startswith(heading) for line in outcome.text.splitlines()), outcome.text
+    assert "saved to" not in outcome.text
+
+
+def test_a_run_has_no_markdown() -> None:
+    scene = Scene("healthy 3")
+    outcome = scene.play(f"restart {MARKDOWN}")
+    assert outcome.exit_code == 2 and "add --dry-run" in outcome.text
+    assert scene.acts == []

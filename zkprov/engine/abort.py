@@ -103,7 +103,7 @@ def _may_have_fence(run: ActiveRun, live: Members, unreached: Sequence[str]) -> 
 
     A run fences the host of a leaving server only once that server is no longer a member.
     """
-    staying = {leaver.host for leaver in run.plan.leavers if leaver.server.id in live.ids}
+    staying = {leaver.host for leaver in run.whole_plan.leavers if leaver.server.id in live.ids}
     return [name for name in unreached if name not in staying]
 
 
@@ -113,7 +113,7 @@ def _fences_left(run: ActiveRun, fenced: Sequence[str], known: Sequence[str]) ->
     A server that is being removed may no longer be there. Then no variable says where its fence is.
     """
     texts = [f"; {name} could not be reached and still has this run's fence" for name in known]
-    gone = [leaver for leaver in run.plan.leavers if leaver.host in fenced and leaver.host not in known]
+    gone = [leaver for leaver in run.whole_plan.leavers if leaver.host in fenced and leaver.host not in known]
     texts += [_fence_outside_inventory(leaver) for leaver in gone]
     return "".join(texts)
 

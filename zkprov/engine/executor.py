@@ -123,13 +123,18 @@ class Executor(ActiveRun):
         self, plan: Plan, context: RunContext, handler: Handler, access: WriteAccess, attempt: int = 0
     ) -> None:
         super().__init__(plan, context, client=access.client, ledger=access.ledger, attempt=attempt)
-        self.handler = handler
+        self._whole_handler = handler
         self.finish_by: float | None = None
         """When the run must pause, in seconds since 1970."""
         self.dependents = DependentChecks(self)
         """Checks between the steps that what depends on the ensemble, such as its clients, is still there."""
         self._endpoints = access.endpoints
         self.ensemble.on_play = self._on_play_event
+
+    @property
+    def handler(self) -> Handler:
+        """The handler of the change that the run is at."""
+        return self._whole_handler.for_part(self.plan)
 
     def open_canary(self) -> RunCanary:
         """Gives the run a canary, which does not write yet."""
@@ -141,9 +146,10 @@ class Executor(ActiveRun):
     def carry_out(self, first: int = 1) -> Result:
         """Runs the steps from number `first` on. Problems do not raise an exception, but end with a result."""
         self.first = first
+        self.enter_part(first)
         try:
-            self.dependents.before(self.plan.steps[first - 1])
-            self.take_steps(first, len(self.plan.steps))
+            self.dependents.before(self.plan.step_numbered(first))
+            self.take_steps(first, self.whole_plan.last_number)
             self.dependents.after_last_step()
         except (GateFailed, ZkprovError) as error:
             return self._end_after_error(error)
@@ -154,7 +160,7 @@ class Executor(ActiveRun):
 
     def _record_done(self) -> Result:
         """Releases the hosts, and records that the run is done."""
-        last = len(self.plan.steps)
+        last = self.whole_plan.last_number
         try:
             self.record_head(last)  # a run that was taken over must not release the hosts
             self.release_host_fences()
@@ -164,7 +170,7 @@ class Executor(ActiveRun):
             interruption = InterruptedRun(error.problem, place=error.place, remedy=remedy)
             return self.record_stop(self.current_step, interruption)
 
-        summary = self.handler.summary(self)
+        summary = self._whole_handler.summary(self)
         headline = f"Done: {self.plan.ensemble} has the members {self.plan.final}"
         if summary.text:
             headline += f"; {summary.text}"
@@ -193,7 +199,7 @@ class Executor(ActiveRun):
 
     def before_next_step(self, step: Step) -> None:
         """Checks the time and the dependents. If there is no time for `step`, moves to it and raises `InterruptedRun`."""
-        if shortage := find_time_shortage(self.plan, step.number, self.finish_by, self.clock, self.journal):
+        if shortage := find_time_shortage(self.whole_plan, step.number, self.finish_by, self.clock, self.journal):
             # `resume` takes the clients that it finds as its baseline, so a lost client must be reported now
             self.dependents.clients.confirm(stops_next=False)
             self.move_to(step)
@@ -255,7 +261,8 @@ class Executor(ActiveRun):
 
     def abort(self, head: int) -> Result:
         """Ends the run at step `head`, and undoes that step if it can. If that fails, the run remains unfinished."""
-        step = self.plan.steps[head - 1]
+        self.enter_part(head)
+        step = self.plan.step_numbered(head)
         self.gates.always_excused = excused_ids(self.plan, step.number)
         try:
             self.events.emit(RunAborting(head=head, by=self.who))
@@ -267,7 +274,7 @@ class Executor(ActiveRun):
             remedy = suggestions_then(error, ABORT, Suggestion("zkprov resume", "continues it instead"))
             return self.record_stop(step, InterruptedRun(f"not aborted: {error}", remedy=remedy))
         result = self.handler.aborted(self, Abort(step=step, live=live, undone=undone, unreached=unreached))
-        return with_missing_members(self, result)
+        return self._whole_handler.after_abort(self, with_missing_members(self, result))
 
     def undo(self, step: Step, cause: UndoCause = UndoCause.FAILURE) -> str | None:
         """Undoes `step`. For the result, see `Handler.undo`.
@@ -304,7 +311,7 @@ class Executor(ActiveRun):
         emit_write_pauses(self)
         self.events.try_emit(StepFailed(step=step.name, host=step.host, why=str(error), gate=gate_name))
 
-        text = describe_stop(self.plan, step, error)
+        text = describe_stop(self.whole_plan, step, error)
         return _Failure(step=step, error=error, headline=text.headline, evidence=text.evidence)
 
     def _undo_after(self, failure: _Failure) -> Result:
@@ -415,9 +422,13 @@ class Executor(ActiveRun):
             live = self.ledger.live()
         except ZkprovError:
             return _Remainder(UNKNOWN_STATE, commands=())
-        as_before = ", as before" if live.same_list(self.plan.base) else ""
-        commands = self.handler.left_to_do(self.plan, live, self.ensemble.inventory)
-        return _Remainder(f"members {live}{as_before}", commands)
+        members = f"members {live}"
+        if live.same_list(self.whole_plan.base):
+            members += ", as before"
+        if self.plan.first_number > 1:
+            members += f"; the steps before step {self.plan.first_number} remain done"
+        commands = self._whole_handler.left_to_do(self.whole_plan, live, self.ensemble.inventory)
+        return _Remainder(members, commands)
 
     def _first_step_to_repeat(self, step: Step) -> Step:
         """The step with which `resume` begins. If the joiner was removed again, that is the joiner's first step."""
@@ -435,7 +446,7 @@ class Executor(ActiveRun):
         self.events.try_emit(RunStopped(why=str(interruption)))
         self._try_record_stop(step.number if step else 1)
 
-        where = f"at step {step.number} of {len(self.plan.steps)}" if step else "before the first step"
+        where = f"at step {step.number} of {self.whole_plan.last_number}" if step else "before the first step"
         return Result(
             run=self.plan.id,
             state=State.STOPPED,
@@ -458,7 +469,7 @@ class Executor(ActiveRun):
             # or until `resume` or `abort` compares it with the ledger (`reconcile_with_ledger`).
             #
             # The step is the same as in the ledger, because `resume` uses the journal if no member serves.
-            self.journal.advance(self.plan.id, head, self.plan)
+            self.journal.advance(self.plan.id, head, self.whole_plan)
             self.journal.finish(self.plan.id, State.STOPPED, self.clock.now())
 
 

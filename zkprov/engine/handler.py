@@ -114,6 +114,10 @@ class Handler:
         """What a plan of this kind may do, if it comes from the ledger."""
         return Bounds(self.steps.keys(), self.traits.permits)
 
+    def for_part(self, part: Plan) -> Handler:
+        """The handler for one of the plan's changes (`plan/parts.py`)."""
+        return self
+
     def for_step(self, step: Step) -> StepHandler:
         """The functions for this step. A kind that is not in `steps` belongs to the plan's `QuorumlessRun`."""
         return self.steps.get(step.kind, StepHandler(reject_quorumless_step))
@@ -194,6 +198,10 @@ class Handler:
         state = self.state_after_abort(run, step, abort.live)
         name = server_name(run.plan, step.server)
         return aborted_result(run, abort, state._replace(text=f"{name} {state.text}"))
+
+    def after_abort(self, run: ActiveRun, result: Result) -> Result:
+        """The result of `aborted`, with what the handler of the whole plan adds."""
+        return result
 
 
 def handler_of(plan: Plan, handlers: Mapping[str, Handler]) -> Handler:

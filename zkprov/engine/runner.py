@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.plan.parts import part_at
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.admission.fenced_hosts import check_no_other_fence
 from zkprov.engine.admission.open_run import (
@@ -362,7 +363,7 @@ class Runner:
         if reason := self._why_hosts_must_stay_untouched(ledger_run, ledger_only=ledger_only):
             return self._abort_without_hosts(ledger_run, access.ledger, run_id, reason)
         accepted = self.acceptance.accept(ledger_run, access.ledger, run_id)
-        check_same_place(self.ensemble, accepted, self.traits_of(accepted.plan))
+        check_same_place(self.ensemble, accepted, self.traits_of(part_at(accepted.plan, accepted.head)))
 
         attempt = accepted.attempt + 1
         plan = self._take_over(accepted, access.ledger, attempt)
@@ -474,7 +475,7 @@ class Runner:
         with writing(executor.open_canary()) as canary:
             if first > 1:
                 # without this, a stop before that step would record step 1, and `resume` would repeat finished steps
-                executor.current_step = executor.plan.steps[first - 1]
+                executor.current_step = executor.whole_plan.step_numbered(first)
             try:
                 executor.announce()
                 executor.dependents.begin()

@@ -26,7 +26,8 @@ GROWN = 1.1
 
 def check_capacity(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     """The plan with the size of the data, or why it is refused. A repair of a split is never refused for the size."""
-    if plan.split is not None:
+    is_new_ensemble = not plan.base.servers
+    if plan.split is not None or is_new_ensemble:
         return plan
     health = check_health(ensemble.surveys.last or ensemble.survey())
     size = data_size(health.topology.survey)
@@ -51,8 +52,9 @@ def refuse_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
         return None
 
     empty_hosts = [name for name, empty in started_hosts(plan).items() if empty]
-    for name in empty_hosts:
-        inherit_settings_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))
+    if plan.options.inherits_settings:
+        for name in empty_hosts:
+            inherit_settings_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))
     judged = check_capacity(ensemble, plan)
     if not isinstance(judged, Refusal):
         return None

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.plan.parts import part_at
 from zkprov.engine.journal.result import Result
 from zkprov.engine.run.texts import server_names
 from zkprov.engine.runner import Runner
@@ -36,11 +37,11 @@ def abort_and_roll_back(runner: Runner, *, stay: bool, only: str = "", ledger_on
     if aborted is None:
         return result
 
-    plan = aborted.plan
+    plan = part_at(aborted.plan, aborted.head)
     if plan.kind == PlanKind.ADOPT and any(step.layout == CURRENT for step in plan.steps):
         return _revert_adoption(runner, plan, result)
     if plan.kind == PlanKind.UPGRADE:
-        return _roll_back_upgrade(runner, plan, owning_step(plan, plan.steps[aborted.head - 1]), result)
+        return _roll_back_upgrade(runner, plan, owning_step(plan, plan.step_numbered(aborted.head)), result)
     return result
 
 
@@ -52,7 +53,7 @@ def _roll_back_upgrade(runner: Runner, plan: Plan, aborted_step: Step, result: R
     oldest = releases[0]
     newest = releases[-1]
 
-    begun = plan.steps[: aborted_step.number]
+    begun = plan.steps_before(aborted_step.number + 1)
     upgraded = {step.server for step in begun if step.kind is StepKind.RESTART and step.release == str(newest)}
     on_newest = {server_id for server_id, release in running.items() if release == str(newest)}
     # this plan may have continued another upgrade
@@ -67,7 +68,7 @@ def _roll_back_upgrade(runner: Runner, plan: Plan, aborted_step: Step, result: R
 def _downgrade(runner: Runner, plan: Plan, release: Release, result: Result) -> Result:
     # the upgrade has made a backup, and the older release ran until now, so it needs no soak
     reason = plan.options.reason or f"run {plan.id} was aborted"
-    options = msgspec.structs.replace(plan.options, soak_s=0.0, backup=False, reason=reason)
+    options = msgspec.structs.replace(plan.options, soak_s=0.0, backup=False, configure=False, reason=reason)
     try:
         rollback = request_downgrade(runner.ensemble, str(release), options, runner.who)
         if rollback is None:

@@ -59,8 +59,9 @@ def find_final_state(plan: Plan, health: Health, ran: str = "") -> FinalState | 
     live = health.topology.live
     if live is None or not live.same_list(plan.final):
         return None
-    keeps_configuration = plan.final.same_list(plan.base)
-    has_run = ran == plan.id if keeps_configuration else live.version > plan.base.version
+    # a sync may restart members after its last change of the configuration
+    shows_in_configuration = not plan.final.same_list(plan.base) and not plan.parts
+    has_run = live.version > plan.base.version if shows_in_configuration else ran == plan.id
     if not has_run:
         return None
 
@@ -141,13 +142,16 @@ def _missing_records(plan: Plan, survey: Survey, ledger: LedgerEntries | None, r
         if joiner.server.votes and joiner.server.id not in ledger.members:
             name = joiner.host or joiner.server.id
             yield f"the ledger does not say since when {name} votes (R2)"
-    if plan.changes_only_a_role:
-        return
 
     entries = {retired.id: retired for retired in _retired_by(plan, ledger)}
-    for leaver in plan.leavers:
+    for leaver in _removed_by(plan):
         if why := _why_removal_incomplete(leaver, entries.get(leaver.server.id), survey):
             yield why
+
+
+def _removed_by(plan: Plan) -> list[Leaver]:
+    """The leavers, without those that only give up their vote."""
+    return [leaver for leaver in plan.leavers if leaver.server.id not in plan.final.ids]
 
 
 def _why_removal_incomplete(leaver: Leaver, entry: Retired | None, survey: Survey) -> str:
@@ -173,11 +177,12 @@ def _retired_by(plan: Plan, ledger: LedgerEntries | None) -> Iterator[Retired]:
     If the ledger has the id as a voter, an entry of another run belongs to an earlier server with
     that id.
     """
-    if ledger is None or plan.changes_only_a_role:
+    if ledger is None:
         return
+    removed = {leaver.server.id for leaver in _removed_by(plan)}
     for retired in ledger.retired:
         is_of_this_run = retired.reason.startswith(f"run {plan.id} ")
-        if retired.id in plan.leaving and (is_of_this_run or retired.id not in ledger.members):
+        if retired.id in removed and (is_of_this_run or retired.id not in ledger.members):
             yield retired
 
 

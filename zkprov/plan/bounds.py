@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple
 
@@ -49,6 +49,8 @@ class Bounds(NamedTuple):
 
     steps: Collection[StepKind] = ()
     permits: Permit = Permit.NOTHING
+    parts: Mapping[str, Collection[StepKind]] | None = None
+    """Kind of a part → the steps that it may have; None if such a plan has no parts."""
 
 
 def out_of_bounds(plan: Plan, head: int, attempt: int, inventory: Inventory, bounds: Bounds) -> str:
@@ -71,6 +73,7 @@ def unsafe_name_in(plan: Plan) -> str:
         return "it has an invalid host name"
 
     words = [plan.kind, *plan.options.overrides, *plan.options.accepted, *(side.name for side in sides)]
+    words += [part.kind for part in plan.parts]
     words += [step.release for step in plan.steps if step.release]
     if not all(map(is_plain_name, words)):
         return "it has an invalid kind, option, side or release"
@@ -100,11 +103,33 @@ def _flaws(plan: Plan, head: int, attempt: int, inventory: Inventory, bounds: Bo
         if _names_wrong_host(step, plan):
             yield f"step {step.number} names the wrong host for its server"
 
+    yield from _wrong_parts(plan, bounds)
     yield from _forbidden_fields(plan, bounds.permits)
     if _excuses_unrelated_members(plan, bounds):
         yield f"it excuses members that a run of kind {plan.kind} must wait for"
     if not _is_in_range(plan.options):
         yield "its options are out of range"
+
+
+def _wrong_parts(plan: Plan, bounds: Bounds) -> Iterator[str]:
+    if bounds.parts is None:
+        if plan.parts:
+            yield f"a run of kind {plan.kind} has no parts"
+        return
+
+    next_number = 1
+    for part in plan.parts:
+        if part.first != next_number or part.last < part.first:
+            yield "its parts do not follow each other"
+            return
+        next_number = part.last + 1
+        allowed = bounds.parts.get(part.kind, ())
+        if any(step.kind not in allowed for step in plan.steps[part.first - 1 : part.last]):
+            yield f"steps {part.first} to {part.last} do not fit the kind of their part"
+        if any(str(Release.read(release)) != release for release in part.releases.values()):
+            yield f"steps {part.first} to {part.last} begin with an invalid release"
+    if next_number != len(plan.steps) + 1:
+        yield "its parts do not cover its steps"
 
 
 def _unknown_hosts(step: Step, plan: Plan, inventory: Inventory) -> Iterator[str]:

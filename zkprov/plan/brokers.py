@@ -44,6 +44,7 @@ COMMANDS: dict[str, str] = {
     PlanKind.REMOVE: "remove-node",
     PlanKind.REPLACE: "replace-node",
     PlanKind.SET_ADDRESS: "set-address",
+    PlanKind.SYNC: "sync",
 }
 """Kind of a plan that R13 applies to → its command."""
 
@@ -201,6 +202,8 @@ def connect_string(plan: Plan, hosts: Sequence[InventoryHost]) -> str:
 
 def _command(plan: Plan) -> str:
     """The command that made the plan, without its options."""
+    if plan.parts:
+        return f"zkprov {COMMANDS[plan.kind]}"
     moved = [member.host or str(member.server.id) for member in plan.moved]
     return " ".join(["zkprov", COMMANDS[plan.kind], *leaver_names(plan), *joiner_names(plan), *moved])
 

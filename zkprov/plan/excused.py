@@ -39,4 +39,4 @@ def _have_all_joined(plan: Plan, number: int) -> bool:
     """Whether every joiner has its final role before step `number`. Without joiners, that is so after the last step."""
     joiners = {joiner.server.id for joiner in plan.joiners}
     joining = [step.number for step in plan.steps if step.server in joiners and step.before != step.after]
-    return number > max(joining, default=len(plan.steps))
+    return number > max(joining, default=plan.last_number)

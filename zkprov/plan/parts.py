@@ -57,7 +57,14 @@ def _as_plan(plan: Plan, part: Part) -> Plan:
         leavers=_subjects_of(steps, LEAVING_STEP_KINDS, plan.leavers),
         restarted=_subjects_of(steps, {StepKind.RESTART}, plan.restarted),
         moved=_subjects_of(steps, {StepKind.MOVE}, plan.moved),
+        stay_down=_down_until_later(plan, part),
     )
+
+
+def _down_until_later(plan: Plan, part: Part) -> tuple[int, ...]:
+    """The members that are down until a later part starts them at their new address."""
+    later = _subjects_of(plan.steps_after(part.last), {StepKind.MOVE}, plan.moved)
+    return tuple(member.server.id for member in later if not member.up)
 
 
 def _subjects_of(steps: Sequence[Step], kinds: Set[StepKind], subjects: Sequence[Subject]) -> tuple[Subject, ...]:

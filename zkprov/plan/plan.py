@@ -71,6 +71,11 @@ class Options(msgspec.Struct, frozen=True):
     reboot_timeout_s: float = 600.0
     accepted: tuple[str, ...] = ()
 
+    @property
+    def inherits_settings(self) -> bool:
+        """Whether a new server takes from the members what the inventory does not set. With `configure`, the inventory decides."""
+        return not self.configure
+
 
 class Joiner(msgspec.Struct, frozen=True):
     """A server that joins: its inventory host, its final server line, and its seat if there are groups."""
@@ -235,12 +240,13 @@ class Plan(msgspec.Struct, frozen=True):
         """The inventory hosts that the run acts on."""
         if self.split is not None:
             return self.split.hosts
-        return (
+        hosts = (
             *(joiner.host for joiner in self.joiners),
             *(leaver.host for leaver in self.leavers if leaver.host),
             *(member.host for member in self.restarted),
             *(member.host for member in self.moved if not member.up),
         )
+        return tuple(dict.fromkeys(hosts))
 
     @property
     def leaving(self) -> frozenset[int]:

@@ -19,9 +19,10 @@ def with_release_notes(plan: Plan) -> Plan:
 
 def _installed(plan: Plan) -> Iterable[str]:
     """The releases that the plan gives to a server for good. Those in the middle of an upgrade path do not count."""
-    if plan.joiners and not plan.changes_only_a_role:
-        return plan.releases.values()
     last_of_server = {step.server: step.release for step in plan.steps if step.release}
+    adds_servers = any(joiner.server.id not in plan.base.ids for joiner in plan.joiners)
+    if adds_servers and not last_of_server:
+        return plan.releases.values()
     return last_of_server.values()
 
 

@@ -37,7 +37,7 @@ def owning_step(plan: Plan, step: Step) -> Step:
 
     If such a wait fails, the server that was restarted has failed.
     """
-    if step.number <= 1 or step.kind is not StepKind.SETTLE or not switches_release(plan):
+    if step.number <= plan.first_number or step.kind is not StepKind.SETTLE or not switches_release(plan):
         return step
     previous = plan.step_numbered(step.number - 1)
     follows_restart = previous.kind is StepKind.RESTART and previous.server == step.server
@@ -46,7 +46,7 @@ def owning_step(plan: Plan, step: Step) -> Step:
 
 def has_restarted_others(plan: Plan, step: Step) -> bool:
     """Whether other members were restarted before `step`, so that undoing it does not restore the former state."""
-    earlier = plan.steps[: owning_step(plan, step).number - 1]
+    earlier = plan.steps_before(owning_step(plan, step).number)
     return any(other.kind is StepKind.RESTART for other in earlier)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.plan.parts import part_at
 from zkprov.checks.cluster.time_limits import patience_s
 from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.checks.cluster.zoo_cfg_digests import digests, renewed
@@ -138,11 +139,14 @@ def _check_same_history(plan: Plan, survey: Survey) -> None:
 
 
 def check_same_place(ensemble: Ensemble, document: RunDocument, traits: Traits) -> None:
-    """Raises `StaleError` if the inventory lacks a host that `abort` must change, or has another address for the joiner."""
-    plan = document.plan
-    _check_hosts_in_inventory(ensemble, plan)
+    """Raises `StaleError` if the inventory lacks a host that `abort` must change, or has another address for the joiner.
 
-    step = plan.steps[document.head - 1]
+    `traits`: those of the change that the run is at
+    """
+    _check_hosts_in_inventory(ensemble, document.plan)
+
+    plan = part_at(document.plan, document.head)
+    step = plan.step_numbered(document.head)
     if not step.undo_touches_host:
         return
     if traits.rolls and ensemble.inventory.has_digest(plan.inventory_digest):

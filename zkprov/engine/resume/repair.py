@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from zkprov.plan.parts import part_at
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote
 from zkprov.engine.admission.open_run import names_another_run
@@ -38,6 +39,7 @@ class InterruptedPlanRun(PlanRun):
     def __init__(self, runner: _Runner, record: Run) -> None:
         super().__init__(runner.limits.applied_to(record.plan), runner, record.attempt)
         self._runner = runner
+        self.enter_part(record.head)
 
     def ensure_alone(self) -> None:
         """Raises `BusyError` if another process of this machine is at work on the run."""
@@ -51,12 +53,12 @@ def can_repair(plan: Plan, step: Step, survey: Survey) -> bool:
     if adds_second_voter(step):
         vote = awaited_vote(topology_of(survey), step.before, step.after, step.host)
         return isinstance(vote, AwaitedVote)
-    return step.kind is StepKind.RESTART and can_start(plan, step, survey)
+    return step.kind is StepKind.RESTART and can_start(part_at(plan, step.number), step, survey)
 
 
 def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:
     """The members that need not serve when the run is resumed at `step`, because it starts them or does without them."""
-    excused = excused_ids(plan, step.number)
+    excused = excused_ids(part_at(plan, step.number), step.number)
     starts_server = step.kind in (StepKind.RESTART, StepKind.RETURN)
     return excused | {step.server} if starts_server else excused
 

@@ -17,6 +17,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
+from zkprov.plan.parts import part_at, with_part
 from zkprov.engine.journal.event_kinds import RunBegun, StepBegun, StepDone, Undoing
 from zkprov.engine.journal.events import Event, Events
 from zkprov.engine.journal.progress import Meters, ProgressMeter
@@ -126,7 +127,9 @@ class PlanRun(BaseRun):
 
     def __init__(self, plan: Plan, context: RunContext, attempt: int = 0) -> None:
         super().__init__(context, attempt)
-        self.plan = plan
+        self.whole_plan = plan
+        """The plan with all its steps, as the journal and the ledger have it."""
+        self._number_in_part = 1
         self.journal = context.journal
         self.who = context.who
         self.events = Events(plan.id, self.clock.now, context.readers)
@@ -134,6 +137,19 @@ class PlanRun(BaseRun):
         """The step that runs, or that has raised an exception; None before the first one."""
         self.not_undone: list[str] = []
         """What was not undone and why, in words. The result has it as evidence."""
+
+    @property
+    def plan(self) -> Plan:
+        """The change that the run is at. Only for a sync, that is less than `whole_plan`: one of its parts."""
+        return part_at(self.whole_plan, self._number_in_part)
+
+    @plan.setter
+    def plan(self, changed: Plan) -> None:
+        self.whole_plan = with_part(self.whole_plan, changed)
+
+    def enter_part(self, number: int) -> None:
+        """Makes `plan` the change that step `number` belongs to."""
+        self._number_in_part = number
 
     @property
     def holder(self) -> FenceHolder:
@@ -150,7 +166,7 @@ class PlanRun(BaseRun):
 
     def announce(self) -> None:
         """Emits the first event of a run."""
-        plan = self.plan
+        plan = self.whole_plan
         self.events.emit(
             RunBegun(
                 plan=plan.id,
@@ -172,8 +188,9 @@ class PlanRun(BaseRun):
         """Runs the steps with these numbers. If one raises an exception, it is `current_step`."""
         for number in range(first, last + 1):
             if number > first:
-                self.before_next_step(self.plan.steps[number - 1])
-            self._run_step(self.plan.steps[number - 1])
+                self.enter_part(number)
+                self.before_next_step(self.whole_plan.step_numbered(number))
+            self._run_step(self.whole_plan.step_numbered(number))
 
     def _run_step(self, step: Step) -> None:
         self.move_to(step)
@@ -196,6 +213,7 @@ class PlanRun(BaseRun):
 
     def move_to(self, step: Step) -> None:
         """Makes `step` the one that errors and events belong to."""
+        self.enter_part(step.number)
         self.current_step = step
         self.events.step = step.number
 
@@ -216,7 +234,7 @@ class PlanRun(BaseRun):
 
     def record_head(self, head: int) -> None:
         """Records in the journal that the run is at step `head`. `ActiveRun` writes to the ledger instead."""
-        self.journal.advance(self.plan.id, head, self.plan)
+        self.journal.advance(self.plan.id, head, self.whole_plan)
 
     def confirm_ownership(self, step: Step) -> None:
         """Raises `InterruptedRun` if another process has taken the run over. Checks that by recording the run at `step`."""
@@ -261,7 +279,7 @@ class ActiveRun(PlanRun):
         self.client = client
         self.ledger = ledger
         self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop)
-        self.gates.unneeded = self.traits.unneeded_gates(plan)
+        self.gates.unneeded = self.traits.unneeded_gates(self.plan)
         self.canary: RunCanary | None = None
         self.first = 1
         """The number of the first step of this attempt."""
@@ -271,6 +289,14 @@ class ActiveRun(PlanRun):
         """The state of the server that is being changed, in words; empty once that server is complete."""
         self.hosts_to_restart: list[str] = []
         """Hosts that got their former files back after another client had started the server with the new ones."""
+
+    def enter_part(self, number: int) -> None:
+        """The gates are then those of that change."""
+        former = self.plan
+        super().enter_part(number)
+        self.gates.unneeded = self.traits.unneeded_gates(self.plan)
+        if self.plan.first_number != former.first_number:
+            self.gates.releases = None
 
     @property
     def reconfigurer(self) -> Reconfigurer:
@@ -290,7 +316,7 @@ class ActiveRun(PlanRun):
 
     def record_intent(self, step: Step) -> None:
         """Records that `step` begins, in the journal and in the ledger. Raises `InterruptedRun` after a takeover."""
-        self.journal.advance(self.plan.id, step.number, self.plan)
+        self.journal.advance(self.plan.id, step.number, self.whole_plan)
         self.record_head(step.number)
 
     def record_head(self, head: int) -> None:
@@ -315,8 +341,8 @@ class ActiveRun(PlanRun):
         Only the host of a server that is being removed may keep its fence. If the run `is_aborted`, any host
         may, because a machine may never answer again.
         """
-        hosts = self.plan.hosts
-        may_keep = set(hosts) if is_aborted else {leaver.host for leaver in self.plan.leavers}
+        hosts = self.whole_plan.hosts
+        may_keep = set(hosts) if is_aborted else {leaver.host for leaver in self.whole_plan.leavers}
 
         def keeps_fence(name: str) -> bool:
             try:
@@ -336,7 +362,8 @@ class ActiveRun(PlanRun):
 
     def document(self, state: State, head: int) -> RunDocument:
         """The run at step `head`, as the ledger has it."""
-        return RunDocument(run=self.plan.id, state=state, head=head, attempt=self.attempt, who=self.who, plan=self.plan)
+        plan = self.whole_plan
+        return RunDocument(run=plan.id, state=state, head=head, attempt=self.attempt, who=self.who, plan=plan)
 
     def end(self, state: State, head: int) -> None:
         """Records how the run ended, in the ledger and in the journal."""

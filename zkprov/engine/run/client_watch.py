@@ -158,7 +158,7 @@ class ClientWatch:
         self.accepted = reading
         self._accepted_at = self._run.clock.monotonic()
         self._interval = Interval(reading, reading)
-        self.unchecked += unchecked_clients(self._run.plan, reading)
+        self.unchecked += unchecked_clients(self._run.whole_plan, reading)
 
     def _stop_for(self, losses: Sequence[Loss]) -> InterruptedRun:
         """The error for the first loss. The others are added to `evidence`."""

@@ -53,7 +53,7 @@ class DependentChecks:
         # surveys need only Kafka's znodes, to name the brokers on each side of a split
         ensemble.surveys.dependents = tuple(system for system in watched.systems if system.paths.found == KAFKA.found)
         try:
-            unchecked = unchecked_brokers(ensemble, self._run.plan)
+            unchecked = unchecked_brokers(ensemble, self._run.whole_plan)
         except BadInput as error:
             raise _interrupted_by(error) from None
         self.clients.begin(watched.systems, (*watched.gaps, *unchecked))
@@ -115,7 +115,7 @@ class DependentChecks:
         Servers that `step` or a later one stops may have clients.
         """
         run = self._run
-        remaining = run.plan.steps[step.number - 1 :] if step is not None else ()
+        remaining = run.whole_plan.steps_from(step.number) if step is not None else ()
         excused = {later.server for later in remaining if later.kind is StepKind.RETIRE}
         for _ in run.polls(timeout_s=run.gates.patience_s(ELSEWHERE_S), every_s=POLL_S):
             topology = topology_of(run.ensemble.survey())
@@ -135,7 +135,7 @@ def _ask_brokers(run: ActiveRun, step: Step) -> None:
     meter = ProgressMeter(run.events, run.clock, limit_s=limit.seconds)
     while True:
         try:
-            refusal = why_stranded(run.ensemble, run.plan, step)
+            refusal = why_stranded(run.ensemble, run.whole_plan, step)
         except BadInput as error:
             raise _interrupted_by(error) from None
         if refusal is None:

@@ -94,7 +94,7 @@ def season(run: ActiveRun, step: Step) -> str:
 
 
 def _is_season_over(plan: Plan, step: Step, newcomer_ids: set[int]) -> bool:
-    promotions = [later for later in plan.steps[step.number :] if later.kind is StepKind.PROMOTE]
+    promotions = [later for later in plan.steps_after(step.number) if later.kind is StepKind.PROMOTE]
     if not promotions:
         return step.server not in newcomer_ids
     promotion = promotions[0]

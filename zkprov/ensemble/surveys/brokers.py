@@ -34,7 +34,8 @@ def check_brokers(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
 
     Raises `BadInput` if `tls` or `sasl` of the inventory cannot be used.
     """
-    if plan.split is not None:
+    is_new_ensemble = not plan.base.servers
+    if plan.split is not None or is_new_ensemble:
         return plan
     clusters = ask_clusters(ensemble, _configurations(plan))
     judged = with_brokers(plan, clusters, ensemble.inventory)

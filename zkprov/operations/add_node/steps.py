@@ -7,6 +7,7 @@ from functools import partial
 
 import msgspec
 
+from zkprov.operations.add_node.members_release import inherit_release_from_members
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.cluster.newcomers import (
     NewMajority,
@@ -96,8 +97,11 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
 def _host_with_member_settings(run: ActiveRun, step: Step, health: Health) -> Host:
     """Writes the members' settings into the joiner's entry in the loaded inventory. Returns the host of that new entry."""
     render = partial(_render_files, run, step, health)
-    # its result is only the notes for a plan
-    inherit_settings_from_members(run.ensemble, step.host, health.topology, render)
+    # the result of both is only the notes for a plan
+    if run.plan.options.inherits_settings:
+        inherit_settings_from_members(run.ensemble, step.host, health.topology, render)
+    else:
+        inherit_release_from_members(run.ensemble, step.host, health.topology)
     return run.ensemble.host(step.host)
 
 

@@ -62,8 +62,8 @@ def back_up(run: ActiveRun, step: Step) -> str:
             by=run.who,
             now=run.clock.now(),
             run=run.plan.id,
-            leaving=run.plan.leaving,
-            source=data_source(health, listed, run.plan.leaving, step.host),
+            leaving=run.whole_plan.leaving,
+            source=data_source(health, listed, run.whole_plan.leaving, step.host),
             meters=run.meters,
         )
     except InterruptedRun:

@@ -37,7 +37,7 @@ def checked_files(run: ActiveRun, health: Health, step: Step, unit: str) -> Mapp
         summary = f"{step.host}: the configuration on its disk may not be the current one: {shown}"
         raise GateFailed(failed_gate(Gate.FILES, summary, remedy=STATUS))
 
-    rendered = render_files(run.ensemble, health, host)
+    rendered = render_files(run.ensemble, health, host, step.release)
     if rendered.violations:
         violations = "; ".join(map(str, rendered.violations[:3]))
         raise GateFailed(failed_gate(Gate.FILES, f"{step.host}: {violations}", remedy=f"zkprov render {step.host}"))

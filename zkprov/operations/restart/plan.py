@@ -210,7 +210,7 @@ def leader_last(plan: Plan, number: int, leader: int | None) -> Plan:
     turns = sorted(this_round, key=lambda step: step.server == leader)
     turn = this_round[0]
     steps = list(plan.steps)
-    for index in range(number - 1, len(steps)):
+    for index in range(number - plan.first_number, len(steps)):
         step = steps[index]
         if step.kind is StepKind.RESTART:
             if not turns:

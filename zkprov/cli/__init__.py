@@ -38,6 +38,7 @@ SECTIONS = {
         "render": ("zkprov.cli.inspect.render:render", "Preview a host's configuration files."),
     },
     "Change an ensemble": {
+        "sync": ("zkprov.cli.change.sync:sync", "Make the ensemble match the inventory."),
         "bootstrap": ("zkprov.cli.change.bootstrap:bootstrap", "Create an ensemble on empty hosts."),
         "adopt": ("zkprov.cli.change.adopt:adopt", "Prepare an existing ensemble for changes by zkprov."),
         "add-node": ("zkprov.cli.change.add_node:add_node", "Add servers, one at a time."),
@@ -84,6 +85,7 @@ SECTIONS = {
 COMMANDS = {name: command for section in SECTIONS.values() for name, command in section.items()}
 
 CHANGES = {
+    "sync": ("sync", "create"),
     "add-node": ("add",),
     "remove-node": ("remove",),
     "replace-node": ("replace", "renew"),

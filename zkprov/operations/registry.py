@@ -28,6 +28,9 @@ from zkprov.operations.set_address import steps as set_address
 from zkprov.operations.set_address.traits import SET_ADDRESS
 from zkprov.operations.set_role import steps as set_role
 from zkprov.operations.set_role.traits import SET_ROLE
+from zkprov.operations.sync import handler as sync
+from zkprov.operations.sync.creation_run import CreationRun
+from zkprov.operations.sync.traits import SYNC
 from zkprov.operations.upgrade import steps as upgrade
 from zkprov.operations.upgrade.traits import DOWNGRADE, UPGRADE
 from zkprov.plan.kinds import PlanKind
@@ -44,12 +47,12 @@ NEWCOMERS = {StepKind.SEASON: StepHandler(season, nothing_to_undo)}
 """The wait for newcomers (R2), in plans that make some."""
 ON_ITS_MACHINE = "continues it, on the machine where it began"
 
-HANDLERS: Mapping[str, Handler] = {
+_SINGLE_CHANGES: Mapping[str, Handler] = {
     PlanKind.ADD: add_node.AddHandler(EVERY | NEWCOMERS | add_node.STEPS, ADD),
     PlanKind.REMOVE: remove_node.RemoveHandler(EVERY | remove_node.STEPS, REMOVE),
     PlanKind.REPLACE: ReplaceHandler(EVERY | NEWCOMERS | add_node.STEPS | remove_node.STEPS, REPLACE),
     PlanKind.NEW_DISK: new_disk.NewDiskHandler(EVERY | new_disk.STEPS, NEW_DISK),
-    PlanKind.SET_ROLE: set_role.RoleHandler(EVERY | set_role.STEPS, SET_ROLE),
+    PlanKind.SET_ROLE: set_role.RoleHandler(EVERY | NEWCOMERS | set_role.STEPS, SET_ROLE),
     PlanKind.SET_ADDRESS: set_address.AddressHandler(EVERY | set_address.STEPS, SET_ADDRESS),
     PlanKind.RESTART: restart.RestartHandler(EVERY | restart.STEPS, RESTART),
     PlanKind.START: Handler({}, START, create_quorumless_run=StartRun),
@@ -63,6 +66,12 @@ HANDLERS: Mapping[str, Handler] = {
     PlanKind.BOOTSTRAP: Handler({}, continue_command=NarrowSuggestion("zkprov bootstrap", "continues it")),
     PlanKind.RECOVER: Handler({}, continue_command=NarrowSuggestion("zkprov recover", ON_ITS_MACHINE)),
     PlanKind.RESTORE: Handler({}, continue_command=NarrowSuggestion("zkprov backup restore", ON_ITS_MACHINE)),
+}
+
+HANDLERS: Mapping[str, Handler] = {
+    **_SINGLE_CHANGES,
+    PlanKind.SYNC: sync.SyncHandler(EVERY | NEWCOMERS | sync.STEPS, SYNC, _SINGLE_CHANGES),
+    PlanKind.CREATE: Handler({}, SYNC, create_quorumless_run=CreationRun),
 }
 """Kind of a plan → its handler. A bootstrap, a recovery and a restore have no plan, and their hosts are fenced."""
 

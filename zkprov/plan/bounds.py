@@ -16,7 +16,7 @@ import msgspec
 
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import ServerStanding, Topology
-from zkprov.model.cluster.server import Server
+from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.repair.split_brain import SideServer
@@ -230,5 +230,14 @@ def _misplaced_members(plan: Plan, topology: Topology) -> Iterator[str]:
                 yield f"{member.host} is not server {server.id}"
 
         configured = topology.live.get(server.id) if topology.live is not None else None
-        if configured is not None and configured.canonical.addresses != server.canonical.addresses:
+        if configured is not None and configured.canonical.addresses not in _planned_addresses(plan, server):
             yield f"the members have server {server.id} at another address"
+
+
+def _planned_addresses(plan: Plan, server: Server) -> list[tuple[ServerAddress, ...]]:
+    """The addresses that a member may have during the run. A sync may move a member that it also restarts."""
+    lines = [server]
+    for moved in plan.moved:
+        if moved.server.id == server.id:
+            lines += [moved.server, moved.to]
+    return [line.canonical.addresses for line in lines]

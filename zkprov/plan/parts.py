@@ -55,9 +55,18 @@ def _as_plan(plan: Plan, part: Part) -> Plan:
         releases=part.releases,
         joiners=_subjects_of(steps, JOINING_STEP_KINDS, plan.joiners),
         leavers=_subjects_of(steps, LEAVING_STEP_KINDS, plan.leavers),
-        restarted=_subjects_of(steps, {StepKind.RESTART}, plan.restarted),
+        restarted=_restarted_in(steps, plan),
         moved=_subjects_of(steps, {StepKind.MOVE}, plan.moved),
         stay_down=_down_until_later(plan, part),
+    )
+
+
+def _restarted_in(steps: Sequence[Step], plan: Plan) -> tuple[Restarted, ...]:
+    """The members that these steps restart, with their lines at that time. Another part may change an address or a role."""
+    configuration = steps[0].before
+    return tuple(
+        msgspec.structs.replace(member, server=configuration.get(member.server.id) or member.server)
+        for member in _subjects_of(steps, {StepKind.RESTART}, plan.restarted)
     )
 
 

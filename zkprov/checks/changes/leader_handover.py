@@ -34,14 +34,14 @@ def leader_in(health: Health) -> int | None:
     return leaders[0].id if len(leaders) == 1 else None
 
 
-def why_no_transfer(health: Health, leader: int, in_sync: Set[int]) -> str:
+def why_no_transfer(health: Health, leader: int, in_sync: Set[int], members: Members | None = None) -> str:
     """Why `leader` must not hand over, in words; empty if it may.
 
     If it must not, it is simply stopped, and the others elect a new leader. `in_sync`: the voters
-    in sync at that time.
+    in sync at that time. `members`: the configuration at that time, if it is not the live one.
     """
-    live = health.topology.live
-    server = health.topology.live_server(leader)
+    live = health.topology.live if members is None else members
+    server = None if live is None else live.get(leader)
     if live is None or server is None:
         return "no configuration could be read from any server"
     return (

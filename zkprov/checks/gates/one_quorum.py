@@ -144,11 +144,14 @@ def prove_step(topology: Topology, before: Members, after: Members, server: Serv
 def prove_move(topology: Topology, before: Members, to: Server) -> tuple[StageProof, ...]:
     """Like `prove_step`, for a member that changes its address to that of `to`.
 
-    It stays the same server, so it is found by its id and not by its address. `before` is the live
-    configuration.
+    It stays the same server, so it is found by its id and not by its address.
     """
-    after = before.with_server(to).at_version(before.version + 1)
+    live = topology.live
     servers = servers_of(topology)
+    if live is not None and not before.same_list(live):
+        before = before.at_version(max(before.version, live.version + 1))
+        servers = state_after_step(servers, live, before, _serving(topology))
+    after = before.with_server(to).at_version(before.version + 1)
     within = prove.prove(state_within_step(servers, before, after))
     if within.safe:
         return _stages(before=within, within=within, after=within)

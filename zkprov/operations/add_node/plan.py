@@ -126,13 +126,18 @@ def plan_add(health: Health, inventory: Inventory, request: AddRequest) -> Plan 
     return _plan_joiners(health, live, inventory, request, joiners)
 
 
-def joiners_of(health: Health, inventory: Inventory, request: AddRequest) -> list[Joiner] | Refusal:
-    """The requested hosts with their server lines and seats, or the refusal of the first host that cannot join."""
+def joiners_of(
+    health: Health, inventory: Inventory, request: AddRequest, earlier: Sequence[Joiner] = ()
+) -> list[Joiner] | Refusal:
+    """The requested hosts with their server lines and seats, or the refusal of the first host that cannot join.
+
+    `earlier`: the joiners that the same plan adds before them
+    """
     joiners: list[Joiner] = []
     live = health.topology.live or Members(())
     inherited = request.inherited_seat(health)
     for host in request.hosts:
-        joiner = joiner_of(host, health, inventory, joiners, request.options.role)
+        joiner = joiner_of(host, health, inventory, [*earlier, *joiners], request.options.role)
         if isinstance(joiner, Refusal):
             return joiner
         candidate = SeatCandidate(name=host.name, host=host, votes=joiner.server.votes, default=inherited)
@@ -215,7 +220,7 @@ def _refuse_ensemble_state(health: Health, inventory: Inventory, request: AddReq
         return refusal
     if stop := first_stop(health.gates):
         return refuse_by_gate(stop, request.command, start_members(health))
-    return _refuse_newcomer_period(health, inventory, request)
+    return refuse_newcomer_period(health, inventory, request)
 
 
 def _refuse_unsafe(danger: GateResult) -> Refusal:
@@ -267,7 +272,7 @@ def _hypothetical_promotion(host: InventoryHost, health: Health, live: Members, 
     )
 
 
-def _refuse_newcomer_period(health: Health, inventory: Inventory, request: AddRequest) -> Refusal | None:
+def refuse_newcomer_period(health: Health, inventory: Inventory, request: AddRequest) -> Refusal | None:
     """R2: refuses a `--season` that is too short for this ensemble."""
     policy = PromotionPolicy.of(request.options, inventory)
     default_period = Suggestion(request.command, "without --season")
@@ -322,8 +327,25 @@ class AddPlanner:
         """Id → the seconds that remain of its newcomer period."""
         self._has_made_newcomers = False
 
+    def assume(self, *, in_sync: Set[int], is_bootstrap: bool) -> None:
+        """Replaces what the survey shows, because `steps` start servers. `in_sync`: the voters that are in sync after them."""
+        self._in_sync = set(in_sync)
+        self._is_bootstrap = is_bootstrap
+
+    @property
+    def newcomers(self) -> dict[int, float]:
+        """Id → the seconds that remain of its newcomer period, after the steps so far."""
+        return dict(self._newcomers)
+
     def add(self, joiner: Joiner) -> Refusal | None:
         """Appends the steps for the joiner, or returns why it cannot join."""
+        return self._plan_joiner(joiner, is_member=False)
+
+    def promote(self, observer: Joiner) -> Refusal | None:
+        """Like `add`, for a member that only gets its vote."""
+        return self._plan_joiner(observer, is_member=True)
+
+    def _plan_joiner(self, joiner: Joiner, *, is_member: bool) -> Refusal | None:
         if joiner.server.votes:
             # wait before the start, because a server that runs and waits for its vote can also fail
             refusal = self._plan_waits_for_newcomers(joiner) or self._refuse_early_vote(joiner)
@@ -331,7 +353,8 @@ class AddPlanner:
                 return refusal
 
         self._names[joiner.server.id] = joiner.host
-        self._plan_start_and_admission(joiner)
+        if not is_member:
+            self._plan_start_and_admission(joiner)
         if joiner.server.votes:
             self._plan_promotion(joiner)
         if self.options.settle_s > 0:

@@ -20,6 +20,7 @@ from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.host_line import host_line
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import NarrowSuggestion, Suggestion, manual_step
@@ -114,8 +115,8 @@ def prepare_new_servers(
 
         gates = run_preflight(ensemble, topology, name=new.host, live=plan.base, server=new.server, excused=excused)
         if failed := first_stop(gates):
-            return _refuse_not_ready(new.host, failed, command)
-        notes += _notes_on_unchecked(gates)
+            return refuse_not_ready(new.host, failed, command)
+        notes += notes_on_unchecked(gates)
 
         notes += line_notes(new.host, new.server, topology)
         notes += inherit_settings_from_members(ensemble, new.host, topology, new.render)
@@ -125,12 +126,12 @@ def prepare_new_servers(
     return plan.with_notes(*distinct_notes)
 
 
-def _notes_on_unchecked(gates: Iterable[GateResult]) -> list[str]:
+def notes_on_unchecked(gates: Iterable[GateResult]) -> list[str]:
     """The warnings of gates that let the plan continue, and their evidence, which says what they could not check."""
     return [f"{gate.gate}: {evidence}" for gate in gates for evidence in (*gate.evidence, *gate.warnings)]
 
 
-def _refuse_not_ready(host: str, failed: GateResult, command: str) -> Refusal:
+def refuse_not_ready(host: str, failed: GateResult, command: str) -> Refusal:
     return Refusal(
         rule=Rule.ASK_EVERY_SERVER,
         headline=f"{host} and the members are not ready for each other.",
@@ -172,13 +173,7 @@ def find_named_host(inventory: Inventory, name: str) -> InventoryHost:
 
 def _how_to_list(inventory: Inventory, name: str) -> str:
     """Tells the operator to add the host to the inventory, with a line in the inventory's format."""
-    variables = _address_variables(inventory, name)
-    if inventory.path.endswith((".yml", ".yaml")):
-        pairs = ", ".join(f"{key}: {value}" for key, value in variables.items())
-        line = name + ": {" + pairs + "}"
-    else:
-        assignments = [f"{key}={value}" for key, value in variables.items()]
-        line = " ".join([name, *assignments])
+    line = host_line(inventory, name, _address_variables(inventory, name))
     return f"add {name} to {inventory.path}: {line}"
 
 

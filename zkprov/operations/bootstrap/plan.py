@@ -152,14 +152,14 @@ def _adapt_to_disks(
     for host in inventory.hosts:
         if has_our_fence and host.name == plan.host:
             continue
-        if host.is_absent and not _has_server_or_data(host, health):
+        if host.is_absent and not has_server_or_data(host, health):
             continue
         if refusal := _refuse_unless_bare(host, health):
             return refusal
     return _after_earlier_attempt(founder_of(inventory), plan, health) if has_our_fence else plan
 
 
-def _has_server_or_data(host: InventoryHost, health: Health) -> bool:
+def has_server_or_data(host: InventoryHost, health: Health) -> bool:
     facts = health.topology.survey.by_name(host.name)
     if facts is None:
         return False
@@ -194,7 +194,7 @@ def _after_earlier_attempt(host: InventoryHost, plan: BootstrapPlan, health: Hea
     if disk is None and facts.disk.outcome is not FactOutcome.ABSENT:
         return _refuse_unread(host, str(facts.disk))
 
-    if not _has_server_or_data(host, health):
+    if not has_server_or_data(host, health):
         return msgspec.structs.replace(plan, stage=Stage.BEGUN)
     members = disk.acting.members if disk is not None and disk.acting is not None else None
     if members is not None and members.same_list(Members.of(plan.founder)):

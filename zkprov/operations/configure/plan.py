@@ -150,13 +150,15 @@ class Drift(msgspec.Struct, frozen=True):
 
 
 _SHOW_DIFFERENCES = Suggestion("zkprov plan configure --diff", "shows what differs")
-_RESTART_AGAIN = Suggestion("zkprov restart --config", AGAIN)
 
 
-def files_to_write(drift: Drift) -> dict[str, tuple[str, ...]] | Refusal:
-    """Host → the files that its restart must write, or none if a restart is enough; or a refusal."""
+def files_to_write(drift: Drift, again: str = "zkprov restart --config") -> dict[str, tuple[str, ...]] | Refusal:
+    """Host → the files that its restart must write, or none if a restart is enough; or a refusal.
+
+    `again`: what to type again after a refusal
+    """
     if refusal := _breaks_rule(drift) or _has_unread_files(drift) or _loses_super_user(drift):
-        return refusal
+        return msgspec.structs.replace(refusal, next=(*refusal.next, Suggestion(again, AGAIN)))
     files = {host.host: host.written_files for host in drift.restarts if host.helped}
     if drift.restarts and not files:
         return _restart_does_not_help(drift)
@@ -174,7 +176,7 @@ def _breaks_rule(drift: Drift) -> Refusal | None:
         rule=Rule(rule),
         headline="a generated configuration file breaks a rule.",
         evidence=tuple(f"{name}: {violation}" for name, violation in violations),
-        next=(_SHOW_DIFFERENCES, _RESTART_AGAIN),
+        next=(_SHOW_DIFFERENCES,),
     )
 
 
@@ -187,7 +189,7 @@ def _has_unread_files(drift: Drift) -> Refusal | None:
         rule=Rule.ASK_EVERY_SERVER,
         headline="some files of a host could not be read.",
         evidence=unread,
-        next=(_SHOW_DIFFERENCES, _RESTART_AGAIN),
+        next=(_SHOW_DIFFERENCES,),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
@@ -200,7 +202,7 @@ def _loses_super_user(drift: Drift) -> Refusal | None:
         rule=Rule.NONE,
         headline="a new zoo.cfg would lose the super user.",
         evidence=(f"{', '.join(names)}: zoo.cfg has {SUPER_DIGEST}, and its password is not given",),
-        next=(manual_step(f"set {SUPER_PASSWORD}, or the digest in zkprov_settings"), _RESTART_AGAIN),
+        next=(manual_step(f"set {SUPER_PASSWORD}, or the digest in zkprov_settings"),),
         exit_code=ExitCode.WRONG_USAGE,
     )
 

@@ -41,20 +41,26 @@ def find_drift(ensemble: Ensemble, limit: Sequence[str] = ()) -> Drift:
     Raises `BadInput` for an unknown host or a broken template, `NotHealthyError` if the configuration is unknown.
     """
     hosts = tuple(host_of(ensemble.inventory, name) for name in dict.fromkeys(limit)) or ensemble.inventory.hosts
-    health = Watcher(ensemble).watch_until_clear()
+    return compare_hosts(ensemble, Watcher(ensemble).watch_until_clear(), hosts)
+
+
+def compare_hosts(ensemble: Ensemble, health: Health, hosts: Sequence[InventoryHost], release: str = "") -> Drift:
+    """Like `find_drift`, with a survey at hand. `release`: the one that the files are for; by default the one that runs."""
     live_members(health.topology)  # raises before any host is read
     if not limit:
         hosts = tuple(host for host in hosts if not health.topology.is_gone(host))
     seal = Seal(secrets.token_bytes(32))
     there = read_installed(ensemble, hosts, seal)
-    seen = [_compare_host(ensemble, health, host, there[host.name], seal) for host in hosts]
+    seen = []
+    for host in hosts:
+        rendered = render_files(ensemble, health, host, release)
+        seen.append(_compare_host(ensemble, health, host, rendered=rendered, fact=there[host.name], seal=seal))
     return configure_plan(health, seen, hosts=ensemble.inventory.hosts)
 
 
-def _compare_host(
-    ensemble: Ensemble, health: Health, host: InventoryHost, fact: Fact[Installed], seal: Seal
+def _compare_host(  # noqa: PLR0913 - both sides of the comparison, and the seal of their secrets
+    ensemble: Ensemble, health: Health, host: InventoryHost, *, rendered: HostFiles, fact: Fact[Installed], seal: Seal
 ) -> ComparedHost:
-    rendered = render_files(ensemble, health, host)
     facts = health.topology.survey.by_name(host.name)
     notes = _whitelist_notes(host, facts)
     seen = ComparedHost(host=host, member=rendered.member, facts=facts, there=fact, wanted=None, notes=notes)
@@ -69,7 +75,7 @@ def _compare_host(
         files.pop("myid", None)
     # zkprov starts a server on this machine with its own logging and the inventory's flags
     stands_in = OF_START if host.is_child_process else frozenset[str]()
-    wanted = WantedFiles(files, release=_wanted_release(host, release_of(health.topology)), optional=stands_in)
+    wanted = WantedFiles(files, release=wanted_release(host, release_of(health.topology)), optional=stands_in)
     if fact.value is None:
         return msgspec.structs.replace(seen, wanted=wanted)
     return _with_unit_and_release(ensemble, seen, wanted, fact.value, seal)
@@ -142,7 +148,7 @@ def _without_files(wanted: WantedFiles, names: frozenset[str]) -> WantedFiles:
     return msgspec.structs.replace(wanted, files=files)
 
 
-def _wanted_release(host: InventoryHost, running: str) -> str:
+def wanted_release(host: InventoryHost, running: str) -> str:
     """The release in the inventory, otherwise the one in the archive's name, as in the playbooks.
 
     If it is too old for changes and the members run a newer one, an adoption has replaced it, and theirs counts.
@@ -171,14 +177,16 @@ def host_of(inventory: Inventory, name: str) -> InventoryHost:
     return host
 
 
-def render_files(ensemble: Ensemble, health: Health, host: InventoryHost) -> HostFiles:
+def render_files(ensemble: Ensemble, health: Health, host: InventoryHost, for_release: str = "") -> HostFiles:
     """The files by templates and variables. A member keeps its configuration (R10).
+
+    `for_release`: the release that will read them; by default the one that the members run
 
     Raises `BadInput` for a broken template, `NotHealthyError` if the configuration is unknown.
     """
     topology = health.topology
     live = live_members(health.topology)
-    release_text = release_of(topology) or host.release or ""
+    release_text = for_release or release_of(topology) or host.release or ""
     release = Release.parse(release_text, place=f"{ensemble.inventory.path}: zkprov_release")
 
     member = member_on(topology, host)

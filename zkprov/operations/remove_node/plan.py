@@ -263,6 +263,21 @@ class RemovePlanner:
             self.steps.append(wait_after(self.steps[-1], StepKind.SETTLE, self.options.settle_s))
         return self._why_not_proved()
 
+    def demote(self, named: NamedServer, server: Server) -> Reason | None:
+        """Like `remove`, for a voter that remains a member."""
+        observer = server.with_role(Role.OBSERVER)
+        after = self.members.with_server(observer)
+        if reason := self._why_vote_must_stay(named, server, after):
+            return reason
+
+        leaver = Leaver(named.name, server, up=True)
+        self.leavers.append(leaver)
+        self._in_sync -= {server.id}
+        self._reconfigure(StepKind.DEMOTE, leaver, observer, after)
+        if self.options.settle_s > 0:
+            self.steps.append(wait_after(self.steps[-1], StepKind.SETTLE, self.options.settle_s))
+        return self._why_not_proved()
+
     def _why_vote_must_stay(self, named: NamedServer, server: Server, after: Members) -> Reason | None:
         """R2 and R4, in the state after the earlier removals."""
         reasons = why_vote_must_stay(

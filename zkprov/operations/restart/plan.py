@@ -140,7 +140,9 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
         return refusal
 
     roll = RollingRestart(health, live, members=as_restarted(asked, live), in_sync=in_sync)
-    plan = plan_of(health, live, inventory, request, kind=PlanKind.RESTART, steps=_steps(roll, handing_over, request))
+    plan = plan_of(
+        health, live, inventory, request, kind=PlanKind.RESTART, steps=rolling_steps(roll, handing_over, request)
+    )
 
     notes = list(restart_notes(roll, request, no_handover))
     excused = excused_in_restart(health.topology, asked, request.options)
@@ -246,8 +248,10 @@ def _round_of(step: Step) -> tuple[str, frozenset[str]]:
     return step.release, frozenset(step.settings) & CHANGING
 
 
-def why_no_handover(health: Health, leader: Leaver, in_sync: Set[int], request: RestartRequest) -> str:
-    """Why the leader restarts without handing over leadership; empty if it hands over."""
+def why_no_handover(
+    health: Health, leader: Leaver, in_sync: Set[int], request: RestartRequest, members: Members | None = None
+) -> str:
+    """Why the leader restarts without handing over leadership; empty if it hands over. See `why_no_transfer`."""
     if not request.options.handover:
         return "--no-handover"
     if OTHER_RELEASE in request.options.accepted:
@@ -258,7 +262,7 @@ def why_no_handover(health: Health, leader: Leaver, in_sync: Set[int], request: 
         return too_large
     if leader.id is None:
         return request.no_right or "its id is unknown"
-    return request.no_right or why_no_transfer(health, leader.id, in_sync)
+    return request.no_right or why_no_transfer(health, leader.id, in_sync, members)
 
 
 def _refuse_not_in_inventory(inventory: Inventory, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:
@@ -375,12 +379,12 @@ def _refuse_unstartable_member(topology: Topology, member: Restarted, command: s
 
 
 def refuse_loss_of_quorum(
-    health: Health, live: Members, asked: Sequence[Leaver], request: RestartRequest
+    health: Health, live: Members, asked: Sequence[Leaver], request: RestartRequest, in_sync: Set[int] | None = None
 ) -> Refusal | None:
-    """R4: a server is stopped only if the others that are in sync are a quorum."""
+    """R4: a server is stopped only if the others that are in sync are a quorum. `in_sync`: by default, those of `health`."""
     if Rule.SPARE_VOTER in request.options.overrides:
         return None
-    in_sync = voters_in_sync(health)
+    in_sync = voters_in_sync(health) if in_sync is None else frozenset(in_sync)
     names = names_in(health.topology)
     for member in asked:
         if member.id is None or member.id not in live.voters:
@@ -404,8 +408,8 @@ def refuse_loss_of_quorum(
     return None
 
 
-def _steps(roll: RollingRestart, handing_over: Leaver | None, request: RestartRequest) -> list[Step]:
-    """`handing_over`: the leader, if it hands over leadership."""
+def rolling_steps(roll: RollingRestart, handing_over: Leaver | None, request: RestartRequest) -> list[Step]:
+    """The restarts of all rounds, with their waits. `handing_over`: the leader, if it hands over leadership."""
     files_by_host = {member.host: request.files.get(member.host, ()) for member in roll.members}
     steps: list[Step] = []
     for round_ in request.rounds or (Round(files_by_host),):

@@ -98,10 +98,21 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
     if moved.up and not _changes_line(moved):
         return plan_of(health, live, inventory, request, kind=PlanKind.SET_ADDRESS, steps=())
 
-    host = inventory.host(request.host)
+    step = refuse_for_state(health, request.command) or plan_move(health, live, moved, inventory, request)
+    if isinstance(step, Refusal):
+        return step
+    steps = with_wait(step, request.options.settle_s)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.SET_ADDRESS, steps=steps)
+    return msgspec.structs.replace(plan, moved=(moved,), notes=move_notes(moved, request.options))
+
+
+def plan_move(
+    health: Health, live: Members, moved: Moved, inventory: Inventory, request: SetAddressRequest
+) -> Step | Refusal:
+    """The step that moves a member, or why it is refused. `live`: the configuration before that step."""
+    host = inventory.host(moved.host)
     refusal = (
-        refuse_for_state(health, request.command)
-        or _refuse_new_line(health.topology, live, moved, host, request.command)
+        _refuse_new_line(health.topology, live, moved, host, request.command)
         or _refuse_for_now(health, live, moved, request)
         or _refuse_start(health.topology, moved, host, request.command)
     )
@@ -111,7 +122,7 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
     step = make_step(
         health=health,
         kind=StepKind.MOVE,
-        server=server.id,
+        server=moved.server.id,
         host=moved.host,
         before=live,
         after=live.with_server(moved.to),
@@ -119,11 +130,7 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
         proofs=prove_move(health.topology, live, moved.to),
         undo=f"{moved.host} gets its former address back" if moved.up else "",
     )
-    if refusal := refuse_two_quorums(step):
-        return refusal
-    steps = with_wait(step, request.options.settle_s)
-    plan = plan_of(health, live, inventory, request, kind=PlanKind.SET_ADDRESS, steps=steps)
-    return msgspec.structs.replace(plan, moved=(moved,), notes=_notes(moved, request.options))
+    return refuse_two_quorums(step) or step
 
 
 def _changes_line(moved: Moved) -> bool:
@@ -136,7 +143,7 @@ def _new_client_endpoint(moved: Moved) -> HostPort | None:
     return None if endpoint in moved.server.client_endpoints else endpoint
 
 
-def _notes(moved: Moved, options: Options) -> tuple[str, ...]:
+def move_notes(moved: Moved, options: Options) -> tuple[str, ...]:
     notes = []
     if (endpoint := _new_client_endpoint(moved)) is not None:
         notes.append(f"add {endpoint} to the connection strings of clients: {moved.host} moves there")
@@ -424,6 +431,18 @@ def _why_files_unfit(disk: Disk | None, moved: Moved, host: InventoryHost | None
         return ""
     file = dynamic_file or "zoo.cfg"
     return f"its configuration is in {file}, not in a dynamic file beside zoo.cfg"
+
+
+def member_on_disk(disk: Disk, host: InventoryHost, live: Members, *, is_up: bool) -> Server | None:
+    """The member whose disk this is, as in the configuration. An id alone does not prove that it is the same server."""
+    if disk.my_id is None:
+        return None
+    server = live.get(disk.my_id)
+    own_line = line_on_disk(disk, disk.my_id)
+    if server is None or own_line is None:
+        return None
+    has_moved_already = not is_up and host.is_server(server)
+    return server if own_line.same_place(server) or has_moved_already else None
 
 
 def line_on_disk(disk: Disk | None, server_id: int) -> Server | None:

@@ -21,7 +21,7 @@ from zkprov.model.suggestion import NarrowSuggestion, Suggestion
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.operations.add_node.request import check_resolves, find_named_host
 from zkprov.operations.remove_node.request import live_members
-from zkprov.operations.set_address.plan import SetAddressRequest, line_on_disk, plan_address, wanted_line
+from zkprov.operations.set_address.plan import SetAddressRequest, member_on_disk, plan_address, wanted_line
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.refusals import (
     AGAIN,
@@ -54,7 +54,7 @@ def request_set_address(ensemble: Ensemble, name: str, options: Options, made_by
         return plan
 
     if failed := first_stop(run_preflight(ensemble, health.topology, host.name, live, to)):
-        return _refuse_not_ready(failed, request)
+        return refuse_address_not_ready(failed, request.host, request.command)
     return plan
 
 
@@ -65,30 +65,25 @@ def _host_by_name_or_id(inventory: Inventory, name: str) -> InventoryHost:
     return find_named_host(inventory, name)
 
 
-def _refuse_not_ready(failed: GateResult, request: SetAddressRequest) -> Refusal:
+def refuse_address_not_ready(failed: GateResult, host: str, command: str) -> Refusal:
     return Refusal(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"{request.host} and the members cannot use its new address yet.",
+        headline=f"{host} and the members cannot use its new address yet.",
         evidence=tuple(map(str, failed.evidence)),
-        next=(*failed.next, Suggestion(request.command, AGAIN)),
+        next=(*failed.next, Suggestion(command, AGAIN)),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
 
 def _member_on_disk(survey: Survey, host: InventoryHost, live: Members) -> Server:
-    """The member whose disk is on the host, as in the configuration. An id alone does not prove that it is the same server."""
+    """The member whose disk is on the host, as in the configuration."""
     facts = survey.by_name(host.name)
     if facts is None or facts.disk.value is None:
         raise _unread_disk(host, facts)
 
-    disk = facts.disk.value
-    if disk.my_id is not None:
-        server = live.get(disk.my_id)
-        own_line = line_on_disk(disk, disk.my_id)
-        if server is not None and own_line is not None:
-            has_moved_already = not facts.up and host.is_server(server)
-            if own_line.same_place(server) or has_moved_already:
-                return server
+    server = member_on_disk(facts.disk.value, host, live, is_up=facts.up)
+    if server is not None:
+        return server
     problem = f"the data on {host.name} does not belong to a member of {live}"
     raise BadInput(problem, place=survey.ensemble, remedy=NarrowSuggestion(*SHOW_MEMBERS))
 

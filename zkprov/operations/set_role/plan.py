@@ -9,7 +9,7 @@ from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members, Seat
-from zkprov.model.cluster.server import Role
+from zkprov.model.cluster.server import Role, Server
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
@@ -55,17 +55,9 @@ def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> 
     if refusal := refuse_for_state(health, request.command):
         return refusal
 
-    host = inventory.host(member.name)
-    changed = server.with_role(request.role)
-    # the configuration keeps an observer's group, but its weight there is 0
-    former_seat = live.seat(server.id)
-    default_seat = Seat(former_seat.group) if former_seat is not None else None
-    candidate = SeatCandidate(name=member.name, host=host, votes=changed.votes, default=default_seat)
-    seat = seat_for(candidate, live, request.command)
-    if isinstance(seat, Refusal):
-        return seat
-
-    target = Joiner(host=member.name if host else "", server=changed, seat=seat)
+    target = with_new_role(server, live, inventory, request)
+    if isinstance(target, Refusal):
+        return target
     step = _plan_step(health, live, target, request)
     if isinstance(step, Refusal):
         return step
@@ -73,11 +65,25 @@ def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> 
     steps = with_wait(step, request.options.settle_s)
     plan = plan_of(health, live, inventory, request, kind=PlanKind.SET_ROLE, steps=steps)
     plan = msgspec.structs.replace(plan, unseasoned=tuple(newcomer.id for newcomer in health.newcomers))
-    if changed.votes:
+    if target.server.votes:
         plan = msgspec.structs.replace(plan, joiners=(target,), notes=group_notes([target], steps))
     else:
         plan = msgspec.structs.replace(plan, leavers=(Leaver(target.host, server, up=True),))
     return plan.with_notes(*override_notes(request.options))
+
+
+def with_new_role(server: Server, live: Members, inventory: Inventory, request: SetRoleRequest) -> Joiner | Refusal:
+    """The member with the requested role, and with its seat if there are groups."""
+    host = inventory.host(request.name)
+    changed = server.with_role(request.role)
+    # the configuration keeps an observer's group, but its weight there is 0
+    former_seat = live.seat(server.id)
+    default_seat = Seat(former_seat.group) if former_seat is not None else None
+    candidate = SeatCandidate(name=request.name, host=host, votes=changed.votes, default=default_seat)
+    seat = seat_for(candidate, live, request.command)
+    if isinstance(seat, Refusal):
+        return seat
+    return Joiner(host=request.name if host else "", server=changed, seat=seat)
 
 
 def _plan_step(health: Health, live: Members, target: Joiner, request: SetRoleRequest) -> Step | Refusal:
@@ -106,19 +112,24 @@ def _plan_step(health: Health, live: Members, target: Joiner, request: SetRoleRe
     return refuse_two_quorums(step) or step
 
 
-def _refuse_promotion(health: Health, live: Members, target: Joiner, request: SetRoleRequest) -> Refusal | None:
+def refuse_unfit_observer(health: Health, live: Members, target: Joiner, name: str) -> Refusal | None:
+    """Refuse a vote that ZooKeeper cannot give to this observer, whatever the state of the members."""
     if len(live.voters) == 1:
         return Refusal(
             rule=Rule.SPARE_VOTER,
             headline="an observer cannot become the second voter.",
             evidence=(f"members {live}", "ZooKeeper does not count an observer towards the new quorum (error -13)"),
-            next=remove_and_add(request.name, Role.PARTICIPANT, "then adds it as a voter at once"),
+            next=remove_and_add(name, Role.PARTICIPANT, "then adds it as a voter at once"),
         )
+    return refuse_id_with_ttl(name, target.server, health.topology)
+
+
+def _refuse_promotion(health: Health, live: Members, target: Joiner, request: SetRoleRequest) -> Refusal | None:
+    if refusal := refuse_unfit_observer(health, live, target, request.name):
+        return refusal
 
     voter = target.server
     after = live.with_server(voter, target.seat)
-    if refusal := refuse_id_with_ttl(request.name, voter, health.topology):
-        return refusal
     if refusal := refuse_lone_quorum(after, voter.id, request.name):
         return refusal
 

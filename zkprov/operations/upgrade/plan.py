@@ -117,11 +117,11 @@ class UpgradeRequest(SwitchRequest, frozen=True, kw_only=True):
 
 
 def plan_upgrade(health: Health, inventory: Inventory, request: UpgradeRequest) -> Plan | Refusal | None:
-    request = msgspec.structs.replace(request, known=_available_releases(inventory, request))
+    request = msgspec.structs.replace(request, known=available_releases(inventory, request))
     return plan_release_change(health, inventory, request)
 
 
-def _available_releases(inventory: Inventory, request: SwitchRequest) -> frozenset[Release]:
+def available_releases(inventory: Inventory, request: SwitchRequest) -> frozenset[Release]:
     """The releases that every host has, or can get from the inventory."""
     per_host = []
     for name in request.names:

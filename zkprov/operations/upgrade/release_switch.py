@@ -94,16 +94,23 @@ def plan_release_change(health: Health, inventory: Inventory, request: SwitchReq
     if stop := refuse_for_state(health, request.command, unneeded=frozenset({Gate.DYNAMIC})):
         return stop
 
+    path = path_to_target(health, request)
+    if isinstance(path, Refusal):
+        return path
+    if not path:
+        return None
+    return _plan_along(path, health, live, inventory, request)
+
+
+def path_to_target(health: Health, request: SwitchRequest) -> ReleasePath:
+    """The upgrade path from the releases that run; empty if all members run the target."""
     running = running_releases(health.topology)
     others = sorted(set(running.values()) - {request.target})
     if not others:
-        return None
+        return ()
     if others[0] < request.target < others[-1]:
         return refuse_mixed(health, running)
-    path = request.path(health, running, others)
-    if isinstance(path, Refusal):
-        return path
-    return _plan_along(path, health, live, inventory, request)
+    return request.path(health, running, others)
 
 
 def _plan_along(
@@ -114,7 +121,7 @@ def _plan_along(
     members = [member_named(health.topology, name) for name in request.names]
     behind = [member for member in members if member.id is not None and running.get(member.id) != request.target]
     asked = in_restart_order(behind)
-    refusal = _refuse_hosts(health, asked, path, inventory, request) or refuse_loss_of_quorum(
+    refusal = refuse_hosts(health, asked, path, inventory, request) or refuse_loss_of_quorum(
         health, live, asked, request
     )
     if refusal:
@@ -124,9 +131,25 @@ def _plan_along(
     leader = leader_among(asked)
     no_handover = why_no_handover(health, leader, roll.in_sync, request) if leader is not None else ""
     old = next(release for release in running.values() if release != request.target)
-    steps = _steps(roll, old, path, request, hands_over=leader is not None and not no_handover)
+    steps = switch_steps(roll, old, path, request, hands_over=leader is not None and not no_handover)
 
     notes = list(restart_notes(roll, request, no_handover))
+    notes += switch_notes(health, old, path, request, steps)
+    notes.append("members cannot be added or removed until all run the same release")
+
+    plan = plan_of(health, live, inventory, request, kind=request.kind, steps=steps)
+    plan = msgspec.structs.replace(
+        plan, restarted=roll.members, notes=tuple(notes), releases=releases_to_record(health)
+    )
+    return with_backup(plan, health, inventory)
+
+
+def switch_notes(
+    health: Health, old: Release, path: Sequence[Release], request: SwitchRequest, steps: Sequence[Step]
+) -> list[str]:
+    """What a plan says about the releases on its upgrade path, which begins at `old`."""
+    running = running_releases(health.topology)
+    notes = []
     if done := [server_id for server_id, release in running.items() if release == request.target]:
         notes.append(f"{request.target} already runs on {listed(done, names_in(health.topology))}")
     notes += first_start_notes(steps)
@@ -135,13 +158,7 @@ def _plan_along(
     notes += [f"{release}: {concern}" for release in path for concern in concerns(release)]
     if not request.target.allows_membership_changes:
         notes.append(f"{request.target}: {request.target.least_advice}")
-    notes.append("members cannot be added or removed until all run the same release")
-
-    plan = plan_of(health, live, inventory, request, kind=request.kind, steps=steps)
-    plan = msgspec.structs.replace(
-        plan, restarted=roll.members, notes=tuple(notes), releases=releases_to_record(health)
-    )
-    return with_backup(plan, health, inventory)
+    return notes
 
 
 def releases_to_record(health: Health) -> dict[int, str]:
@@ -209,7 +226,7 @@ def commands_to_one_release(running: Iterable[Release]) -> Suggestions:
     return tuple(commands)
 
 
-def _refuse_hosts(
+def refuse_hosts(
     health: Health, asked: Sequence[Leaver], path: Sequence[Release], inventory: Inventory, request: SwitchRequest
 ) -> Refusal | None:
     """Refuse if a host cannot change its release, a release on the path is not available, or a rollback is impossible."""
@@ -334,9 +351,10 @@ def _add_to_releases(inventory: Inventory) -> Suggestion:
     return manual_step(f"add it to zkprov_releases ({inventory.path})")
 
 
-def _steps(
+def switch_steps(
     roll: RollingRestart, old: Release, path: Sequence[Release], request: SwitchRequest, *, hands_over: bool
 ) -> list[Step]:
+    """The installation of each release on the path, then a rolling restart for each."""
     first = roll.members[0]
     hosts = tuple(member.host for member in roll.members)
     install = make_step(

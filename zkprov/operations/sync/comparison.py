@@ -1,0 +1,152 @@
+"""Compares the members with the inventory: which hosts must join, leave, move or change their role, and the release."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from zkprov.checks.changes.removed_servers import can_finish_removal
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role, Server
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.operations.configure.plan import member_on
+from zkprov.operations.set_address.plan import member_on_disk, wanted_line
+from zkprov.plan.plan import Moved
+
+
+class HostedMember(NamedTuple):
+    """A member, and its host in the inventory."""
+
+    host: InventoryHost
+    server: Server
+    serves: bool
+
+
+class Comparison(msgspec.Struct, frozen=True, kw_only=True):
+    """How the members differ from the inventory. The files on their hosts are compared separately."""
+
+    members: tuple[HostedMember, ...]
+    new_hosts: tuple[InventoryHost, ...]
+    """The present hosts that have no member."""
+    moved: tuple[Moved, ...]
+    never_stopped: tuple[str, ...]
+    """The absent hosts whose server was removed, but not stopped."""
+    release: Release | None
+    """The release that the members must change to; None if they keep theirs."""
+
+    @property
+    def staying(self) -> tuple[HostedMember, ...]:
+        return tuple(member for member in self.members if not member.host.is_absent)
+
+    @property
+    def leaving(self) -> tuple[HostedMember, ...]:
+        return tuple(member for member in self.members if member.host.is_absent)
+
+    def becoming(self, role: Role) -> tuple[HostedMember, ...]:
+        """The members that stay, and must change to this role."""
+        return tuple(member for member in self.staying if member.host.role is role and member.server.role is not role)
+
+    @property
+    def excused(self) -> frozenset[int]:
+        """The members that need not answer, because the sync removes them, or starts them at a new address."""
+        leaving = {member.server.id for member in self.leaving if not member.serves}
+        return frozenset(leaving | {moved.server.id for moved in self.moved if not moved.up})
+
+    @property
+    def differs(self) -> bool:
+        changes_roles = any(self.becoming(role) for role in Role)
+        changes_members = bool(self.new_hosts or self.leaving or self.never_stopped)
+        return changes_members or changes_roles or bool(self.moved) or self.release is not None
+
+
+def hosted_members(topology: Topology, live: Members, hosts: Sequence[InventoryHost]) -> dict[str, Server]:
+    """Host → its member: by what its server answers, by its address, or else by its disk, if it has a new address."""
+    members = {}
+    for host in hosts:
+        facts = topology.survey.by_name(host.name)
+        server = member_on(topology, host)
+        if server is None and facts is not None and facts.disk.value is not None:
+            server = member_on_disk(facts.disk.value, host, live, is_up=facts.up)
+        if server is not None:
+            members[host.name] = server
+    return members
+
+
+def compare(
+    topology: Topology, inventory: Inventory, members: Mapping[str, Server], release: Release | None
+) -> Comparison:
+    """`members`: host → its member. `release`: the one that the inventory names, if it names one."""
+    hosted = tuple(_hosted(topology, host, members[host.name]) for host in inventory.hosts if host.name in members)
+    moves = (move_of(topology, member) for member in hosted if not member.host.is_absent)
+    keeps_release = set(running_releases(topology).values()) <= {release}
+    return Comparison(
+        members=hosted,
+        new_hosts=tuple(host for host in inventory.present_hosts if host.name not in members),
+        moved=tuple(moved for moved in moves if moved is not None),
+        never_stopped=tuple(name for name in _never_stopped(topology, inventory) if name not in members),
+        release=None if keeps_release else release,
+    )
+
+
+def _hosted(topology: Topology, host: InventoryHost, server: Server) -> HostedMember:
+    facts = topology.member(server.id)
+    return HostedMember(host, server, serves=facts is not None and facts.serving)
+
+
+def _never_stopped(topology: Topology, inventory: Inventory) -> Iterator[str]:
+    ledger = ledger_in(topology)
+    for retired in ledger.retired if ledger else ():
+        host = inventory.host(retired.host)
+        if host is not None and host.is_absent and can_finish_removal(topology, retired):
+            yield host.name
+
+
+def move_of(topology: Topology, member: HostedMember) -> Moved | None:
+    """The change of the member's line that the inventory asks for; None if there is none."""
+    server = member.server
+    host = member.host
+    if _line_names_address(member):
+        host = msgspec.structs.replace(host, address=server.address.host)
+    wanted = wanted_line(server, host, topology.survey.disk(host.name))
+    if keeps_plain_port(member):
+        wanted = msgspec.structs.replace(wanted, client=server.client)
+    if wanted.canonical == server.canonical:
+        return None
+    return Moved(host=host.name, server=server, to=wanted, up=member.serves)
+
+
+def _line_names_address(member: HostedMember) -> bool:
+    """Whether the line has a name for the IP address in the inventory, at which the member serves.
+
+    Such an address is usually `ansible_host`, which says how to reach the host, and not what its line should be.
+    """
+    has_one_address = len(member.server.addresses) == 1
+    is_named = not _is_ip_address(member.server.address.host)
+    return member.serves and has_one_address and is_named and _is_ip_address(member.host.address)
+
+
+def _is_ip_address(text: str) -> bool:
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        return False
+    return True
+
+
+def keeps_plain_port(member: HostedMember) -> bool:
+    """Whether the member has its plain port on more addresses than its TLS mode allows.
+
+    ZooKeeper cannot narrow the address of a port that it listens on, so that is no difference which a sync could correct.
+    """
+    present = member.server.client
+    wanted = member.host.client_part
+    if not member.host.posture.clients or present is None or wanted is None:
+        return False
+    return present.port == wanted.port and present.host != wanted.host

@@ -1,0 +1,92 @@
+"""Plans a sync on empty hosts: the first server, then the others one at a time, as `bootstrap` does."""
+
+from __future__ import annotations
+
+import msgspec
+
+from zkprov.checks.health import Health
+from zkprov.model.cluster.members import Members
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.facts import FactOutcome
+from zkprov.operations.bootstrap.plan import FENCE, BootstrapPlan, has_server_or_data
+from zkprov.operations.proved_steps import make_step
+from zkprov.operations.sync.draft import Draft
+from zkprov.operations.sync.member_parts import plan_completion, plan_growth
+from zkprov.operations.sync.traits import COMMAND
+from zkprov.operations.sync.wrong_inventory import even_voters_warning
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Joiner, Plan, Refusal
+from zkprov.plan.provenance import Request, unknown_releases
+from zkprov.plan.refusals import AGAIN
+from zkprov.plan.release_notes import release_notes
+from zkprov.plan.step import StepKind
+
+NO_MEMBERS = Members(())
+
+
+def needs_first_server(health: Health, inventory: Inventory) -> bool:
+    """Whether no host shows a server or data, or an earlier attempt has not finished the first server."""
+    survey = health.topology.survey
+    disks = [survey.disk(host.name) for host in inventory.present_hosts]
+    if any(disk is not None and (disk.fence or "").startswith(FENCE) for disk in disks):
+        return True
+    return not any(has_server_or_data(host, health) for host in inventory.hosts)
+
+
+def refuse_unread_absent_hosts(health: Health, inventory: Inventory) -> Refusal | None:
+    """Refuse a new ensemble while the old one may run on absent hosts that do not answer."""
+    unread = []
+    for host in inventory.hosts:
+        facts = health.topology.survey.by_name(host.name)
+        if host.is_absent and facts is not None and facts.disk.outcome not in (FactOutcome.OK, FactOutcome.ABSENT):
+            unread.append(f"{host.name}: {facts.disk}")
+    if not unread:
+        return None
+    return Refusal(
+        rule=Rule.NO_OTHER_ENSEMBLE,
+        headline="the present hosts are empty, and an ensemble may run on the absent ones.",
+        evidence=tuple(unread),
+        next=(
+            manual_step("if the ensemble is there, make these hosts reachable"),
+            manual_step(f"to create a new, empty ensemble, delete the hosts with {STATE}: {ABSENT} from the inventory"),
+            Suggestion(COMMAND, AGAIN),
+        ),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def plan_creation(health: Health, inventory: Inventory, request: Request, bootstrap: BootstrapPlan) -> Plan | Refusal:
+    """`bootstrap`: the first server and the order of the others, for hosts that were found to be empty."""
+    draft = Draft(health, NO_MEMBERS, inventory, request)
+    founder = bootstrap.founder
+    found = make_step(
+        health=health,
+        kind=StepKind.FOUND,
+        server=founder.id,
+        host=bootstrap.host,
+        before=NO_MEMBERS,
+        after=Members.of(founder),
+        in_sync_after={founder.id},
+    )
+    draft.joiners.append(Joiner(bootstrap.host, founder))
+    draft.append_part(PlanKind.SYNC, [msgspec.structs.replace(found, asks=())])
+
+    others = [host for name in bootstrap.others if (host := inventory.host(name)) is not None]
+    if refusal := plan_growth(draft, others, promoted=()):
+        return refusal
+    plan_completion(draft)
+
+    releases = [host.release for host in inventory.present_hosts if host.release]
+    draft.notes[:0] = [
+        *even_voters_warning(NO_MEMBERS, draft.members),
+        "no host of the inventory has data, so this creates a new, empty ensemble",
+        *release_notes(used=releases, installed=releases),
+    ]
+    plan = draft.as_plan(PlanKind.CREATE)
+    # an earlier attempt may have started the first server, but the plan is made for no running ensemble
+    return msgspec.structs.replace(
+        plan, leader=-1, history="", releases={}, unknown=unknown_releases(releases, request.options)
+    )

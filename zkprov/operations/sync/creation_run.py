@@ -1,0 +1,113 @@
+"""Runs a sync on empty hosts. Once its first server leads, it is a sync like any other, and the ledger has it."""
+
+from __future__ import annotations
+
+import msgspec
+
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.engine.journal.event_kinds import Acting, StepFailed
+from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Run
+from zkprov.engine.quorumless_run import QuorumlessRun
+from zkprov.engine.run.active_run import StepReport
+from zkprov.engine.run.suggestions import each_once, suggestions_for
+from zkprov.engine.run.texts import describe_stop
+from zkprov.engine.steps.closing_events import emit_run_ended
+from zkprov.model.errors import NotHealthyError, StaleError, ZkprovError
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import ABORT, RESUME, Suggestion, suggestion_lines
+from zkprov.operations.bootstrap.first_server import refusal_text
+from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage
+from zkprov.operations.bootstrap.request import request_bootstrap
+from zkprov.operations.bootstrap.steps import BootstrapRun
+from zkprov.operations.sync.traits import COMMAND
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Refusal
+from zkprov.plan.run_state import State
+from zkprov.plan.step import Step
+
+FIRST_STEP_WITH_QUORUM = 2
+PLAN_AGAIN = "make a new plan: zkprov plan sync"
+
+
+class CreationRun(QuorumlessRun):
+    """Its first step uses the fences of a bootstrap, so `bootstrap` or a new sync can continue it from any machine."""
+
+    def check_may_begin(self) -> Result | None:
+        """The run may begin while the hosts have no ensemble, or only its first server."""
+        plan = self.whole_plan
+        self.check_no_signal()
+        bootstrap = request_bootstrap(self.ensemble)
+        live = topology_of(self.ensemble.surveys.recent()).live
+        if bootstrap is None and live is not None and live.same_list(plan.final):
+            headline = f"nothing to do: plan {plan.id} has already been applied"
+            return Result(plan.id, State.DONE, ExitCode.DONE, headline, stands=f"members {live}")
+        self._checked(bootstrap)
+        return None
+
+    def check_may_resume(self) -> None:
+        """The first step checks the fences itself."""
+
+    def _checked(self, bootstrap: BootstrapPlan | Refusal | None) -> BootstrapPlan:
+        """Raises `ZkprovError` unless the hosts are as the plan needs them."""
+        place = f"plan {self.plan.id}"
+        if isinstance(bootstrap, Refusal):
+            raise NotHealthyError(refusal_text(bootstrap), place=place, remedy=Suggestion(COMMAND, "says what to do"))
+        live = topology_of(self.ensemble.surveys.recent()).live
+        has_more_members = live is not None and len(live.servers) > 1
+        if bootstrap is None or (bootstrap.stage is Stage.FOUNDED and has_more_members):
+            problem = f"the members are {live}, but the plan was made for empty hosts"
+            raise StaleError(problem, place=place, remedy=PLAN_AGAIN)
+        return bootstrap
+
+    def act(self, step: Step) -> StepReport:
+        bootstrap = self._checked(request_bootstrap(self.ensemble))
+        first_server = BootstrapRun(self.runner, bootstrap, say=lambda line: self.events.emit(Acting(what=line)))
+        first_server.again = RESUME
+        first_server.create_first_server(self.plan.options)
+        return StepReport(f"{step.host} leads")
+
+    def carry_out(self, first: int) -> Result:
+        try:
+            with self.recording_crash():
+                self.announce_attempt(first)
+                self.take_steps(first, FIRST_STEP_WITH_QUORUM - 1)
+            sync = msgspec.structs.replace(self.whole_plan, kind=PlanKind.SYNC.value)
+            return self.runner.continue_with_quorum(sync, FIRST_STEP_WITH_QUORUM, self.attempt, complete=_unchanged)
+        except ZkprovError as error:
+            return self._stopped_result(error)
+
+    def _stopped_result(self, error: ZkprovError) -> Result:
+        step = self.whole_plan.step_numbered(1)
+        self.events.try_emit(StepFailed(step=step.name, host=step.host, why=str(error), gate=""))
+        self.try_record_end(State.STOPPED)
+
+        # the first step is that of `bootstrap`, but that command would leave this run unfinished
+        advice = [advice for advice in suggestions_for(error) if advice.command != BootstrapRun.again.command]
+        suggestions = (ABORT, Suggestion(COMMAND)) if isinstance(error, StaleError) else (*advice, RESUME, ABORT)
+        result = Result(
+            run=self.plan.id,
+            state=State.STOPPED,
+            exit_code=ExitCode.INTERRUPTED,
+            headline=describe_stop(self.whole_plan, step, error).headline,
+            stands=f"{step.host} may run as the first server; no other host has a server",
+            next=suggestion_lines(each_once(*suggestions)),
+        )
+        return emit_run_ended(self, result, step=step.number)
+
+    def record_abort(self, record: Run) -> Result:
+        """Ends the run. A first server may have data already, so it remains, and so do the fences that mark it as ours."""
+        self.record_end(State.ABORTED)
+        host = self.whole_plan.step_numbered(1).host
+        return Result(
+            run=self.plan.id,
+            state=State.ABORTED,
+            exit_code=ExitCode.DONE,
+            headline=f"Aborted run {self.plan.id}.",
+            stands=f"{host} may run as the first server of an unfinished ensemble",
+            next=suggestion_lines([Suggestion(COMMAND, "completes the ensemble")]),
+        )
+
+
+def _unchanged(result: Result) -> Result:
+    return result

@@ -1,0 +1,75 @@
+"""Runs a sync. Each of its parts is run by the handler of its own kind; this one has only what is about the whole."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import msgspec
+
+from zkprov.engine.handler import Handler, StepHandler, Summary, nothing_to_undo, reject_quorumless_step
+from zkprov.engine.journal.result import Result
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.model.cluster.members import Members
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.suggestion import Suggestion, Suggestions, suggestion_lines
+from zkprov.plan.bounds import Bounds
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan
+from zkprov.plan.restarts import target_release
+from zkprov.plan.step import Step, StepKind
+from zkprov.plan.traits import Traits
+
+PART_KINDS = (
+    PlanKind.ADD,
+    PlanKind.REMOVE,
+    PlanKind.SET_ROLE,
+    PlanKind.SET_ADDRESS,
+    PlanKind.RESTART,
+    PlanKind.UPGRADE,
+    PlanKind.DOWNGRADE,
+)
+"""The changes that a sync consists of. A part of the kind `sync` has the steps between them."""
+
+
+def complete(run: ActiveRun, step: Step) -> str:
+    """Records that the new ensemble has all its members. From now on, a new voter is a newcomer (R2)."""
+    run.gates.wait_until_passed(expect=step.after)
+    run.confirm_ownership(step)
+    run.ledger.end_founding()
+    return f"members {step.after}"
+
+
+STEPS = {
+    StepKind.FOUND: StepHandler(reject_quorumless_step, nothing_to_undo, hooks="none"),
+    StepKind.COMPLETE: StepHandler(complete, nothing_to_undo),
+}
+
+
+class SyncHandler(Handler):
+    """`handlers`: kind of plan → its handler, for the parts."""
+
+    def __init__(self, steps: Mapping[StepKind, StepHandler], traits: Traits, handlers: Mapping[str, Handler]) -> None:
+        super().__init__(steps, traits)
+        self._parts: dict[str, Handler] = {kind: handlers[kind] for kind in PART_KINDS}
+        self._parts[PlanKind.SYNC] = self
+
+    @property
+    def bounds(self) -> Bounds:
+        parts = {kind: handler.steps.keys() for kind, handler in self._parts.items()}
+        steps = {step for steps in parts.values() for step in steps}
+        return Bounds(steps, self.traits.permits, parts)
+
+    def for_part(self, part: Plan) -> Handler:
+        """A part of an unknown kind gets this handler, which rejects its steps."""
+        return self._parts.get(part.kind, self)
+
+    def summary(self, run: ActiveRun) -> Summary:
+        release = target_release(run.whole_plan)
+        return Summary(f"all run {release}; in sync" if release else "in sync")
+
+    def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
+        return (Suggestion(self.traits.command(plan)),)
+
+    def after_abort(self, run: ActiveRun, result: Result) -> Result:
+        show_rest = Suggestion("zkprov plan sync", "shows what still differs from the inventory")
+        return msgspec.structs.replace(result, next=(*result.next, *suggestion_lines([show_rest])))

@@ -1,0 +1,167 @@
+"""Plans a sync: the existing changes, each proved as under its own command, in an order that is safe.
+
+1. Absent members that are down leave. With them, a joiner could cost the quorum (R4).
+2. Members move to their new addresses.
+3. Members restart with their new release and files. A new server can join only members that have both.
+4. Servers join, and observers get their vote.
+5. When the newcomer periods are over, absent members leave, and voters become observers.
+
+If no server joins, the restarts come last, so that a member which leaves is not restarted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import msgspec
+
+from zkprov.checks.changes.stop_or_remove import configuration_unknown
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.health import Health
+from zkprov.checks.verdict import Verdict
+from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.cluster.server import Role
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.release.release import Release
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.operations.configure.plan import Drift
+from zkprov.operations.restart.plan import RestartRequest
+from zkprov.operations.sync.comparison import Comparison, keeps_plain_port
+from zkprov.operations.sync.draft import Draft
+from zkprov.operations.sync.member_parts import plan_completion, plan_growth, plan_removal_of_stopped, plan_shrinking
+from zkprov.operations.sync.move_parts import plan_moves
+from zkprov.operations.sync.restart_parts import plan_restarts
+from zkprov.operations.sync.settings import NewFiles, new_files
+from zkprov.operations.sync.traits import ALLOW_DOWNGRADE, COMMAND
+from zkprov.operations.sync.wrong_inventory import even_voters_warning
+from zkprov.operations.upgrade.release_switch import SwitchRequest, refuse_mixed, release_lines
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.options import override_notes
+from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.provenance import Request
+from zkprov.plan.refusals import refusal_for, refuse_for_state, refuse_static
+
+MIN_VOTERS_TO_RESTART = 3
+"""With fewer voters, the restart of one ends the quorum."""
+
+
+class SyncRequest(Request, frozen=True, kw_only=True):
+    """What a sync must change."""
+
+    comparison: Comparison
+    drift: Drift
+    """The files of the members, compared with those for the release that they will run."""
+    restart: RestartRequest
+    """What all restarts have in common."""
+    switch: SwitchRequest | None = None
+    """The request for another release, if the members need one."""
+
+
+def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Plan | Refusal:
+    """`health` must be checked for a change, with `Comparison.excused`. During a change of release, with the present ones."""
+    live = health.topology.live
+    if live is None:
+        return refusal_for(configuration_unknown(health), COMMAND)
+    if refusal := refuse_for_state(health, COMMAND) or _refuse_until_one_release(health, request.comparison):
+        return refusal
+
+    draft = Draft(health, live, inventory, request)
+    comparison = request.comparison
+    if refusal := plan_removal_of_stopped(draft, comparison) or plan_moves(draft, comparison, request.restart):
+        return refusal
+    files = _plan_members_and_restarts(draft, request)
+    if isinstance(files, Refusal):
+        return files
+
+    draft.notes[:0] = even_voters_warning(live, draft.members)
+    draft.notes += [*lasting_differences(comparison), *override_notes(request.options)]
+    return msgspec.structs.replace(draft.as_plan(PlanKind.SYNC), differences=files.differences)
+
+
+def _plan_members_and_restarts(draft: Draft, request: SyncRequest) -> NewFiles | Refusal:
+    """Returns the files that the restarts write."""
+    comparison = request.comparison
+    files = new_files(request.drift, comparison, with_leavers=True)
+    if isinstance(files, Refusal):
+        return files
+    if _restarts_come_first(draft, comparison, files):
+        refusal = plan_restarts(draft, comparison, files, request.restart, request.switch) or _plan_members(
+            draft, comparison
+        )
+        return refusal or files
+
+    files = new_files(request.drift, comparison, with_leavers=False)
+    if isinstance(files, Refusal):
+        return files
+    refusal = _plan_members(draft, comparison) or plan_restarts(
+        draft, comparison, files, request.restart, request.switch
+    )
+    return refusal or files
+
+
+def _plan_members(draft: Draft, comparison: Comparison) -> Refusal | None:
+    """Adds before it removes."""
+    if refusal := plan_growth(draft, comparison.new_hosts, comparison.becoming(Role.PARTICIPANT)):
+        return refusal
+    plan_completion(draft)
+    return plan_shrinking(draft, comparison)
+
+
+def _restarts_come_first(draft: Draft, comparison: Comparison, files: NewFiles) -> bool:
+    """Whether the members restart before servers join and leave."""
+    runs_one_release = len(set(draft.releases.values())) <= 1
+    if not runs_one_release:
+        return True  # until all run one release, the members cannot change
+
+    can_restart_now = tolerated_failures(draft.members.quorums, draft.in_sync) >= 1
+    if comparison.new_hosts:
+        joiners_depend_on_it = comparison.release is not None or files.changes_security
+        return can_restart_now or joiners_depend_on_it
+
+    final_voters = [member for member in comparison.staying if member.host.role is Role.PARTICIPANT]
+    return can_restart_now and len(final_voters) < MIN_VOTERS_TO_RESTART
+
+
+def _refuse_until_one_release(health: Health, comparison: Comparison) -> Refusal | None:
+    """Refuse the changes that come before the restarts, while the members run different releases."""
+    running = running_releases(health.topology)
+    changes_configuration_first = bool(comparison.excused or comparison.moved or comparison.never_stopped)
+    if changes_configuration_first and len(set(running.values())) > 1:
+        return refuse_mixed(health, running)
+    return None
+
+
+def refuse_unmanageable(health: Health) -> Refusal | None:
+    """Refuse an ensemble that is unsafe, has no leader, or needs `adopt`. That holds even if nothing differs."""
+    if refusal := refuse_for_state(health, COMMAND, unneeded=frozenset(Gate)):
+        return refusal
+    dynamic = health.gate(Gate.DYNAMIC)
+    return refuse_static(dynamic, COMMAND) if dynamic.verdict is Verdict.FAIL else None
+
+
+def refuse_downgrade(health: Health, inventory: Inventory, target: Release) -> Refusal:
+    """Refuse an older release without the option for it. The inventory may only be out of date."""
+    running = running_releases(health.topology)
+    newest = max(running.values())
+    return Refusal(
+        rule=Rule.NONE,
+        headline=f"the inventory has {target}, which is older than the running release.",
+        evidence=release_lines(health, running),
+        next=(
+            manual_step(f"to keep {newest}, set zkprov_release: {newest} in {inventory.path}"),
+            Suggestion(f"{COMMAND} {ALLOW_DOWNGRADE} --reason …", f"returns to {target}, if that can read the data"),
+        ),
+        exit_code=ExitCode.UNSAFE,
+    )
+
+
+def lasting_differences(comparison: Comparison) -> Iterator[str]:
+    """Notes on what differs from the inventory, and remains so after a sync."""
+    if open_hosts := [member.host.name for member in comparison.staying if keeps_plain_port(member)]:
+        yield (
+            f"{', '.join(open_hosts)}: the plain client port remains open to other hosts, "
+            "because ZooKeeper cannot change its address; close it with a firewall"
+        )

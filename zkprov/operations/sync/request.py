@@ -1,0 +1,215 @@
+"""Surveys the ensemble, compares it with the inventory, and plans a sync."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import msgspec
+
+from zkprov.checks.cluster.newcomers import ledger_in
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.health import Condition, Health, check_health
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.hosts.reachability import members_on_hosts
+from zkprov.ensemble.operator import new_provenance
+from zkprov.ensemble.surveys.moved_members import survey_at_present_ports
+from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.release.release import Release
+from zkprov.operations.add_node.request import check_resolves
+from zkprov.operations.bootstrap.request import request_bootstrap
+from zkprov.operations.configure.plan import Drift
+from zkprov.operations.configure.request import compare_hosts, wanted_release
+from zkprov.operations.local_archives import check_new_hosts
+from zkprov.operations.remove_node.request import live_members
+from zkprov.operations.restart.releases import accept_running
+from zkprov.operations.restart.request import MissingRights, missing_rights
+from zkprov.operations.sync.comparison import Comparison, compare, hosted_members
+from zkprov.operations.sync.creation_plan import needs_first_server, plan_creation, refuse_unread_absent_hosts
+from zkprov.operations.sync.new_hosts import check_new_places
+from zkprov.operations.sync.plan import (
+    SyncRequest,
+    lasting_differences,
+    plan_sync,
+    refuse_downgrade,
+    refuse_unmanageable,
+)
+from zkprov.operations.sync.restart_parts import SyncDowngradeRequest, SyncRestartRequest, SyncUpgradeRequest
+from zkprov.operations.sync.settings import NewFiles, new_files
+from zkprov.operations.sync.wrong_inventory import (
+    check_has_voter,
+    check_members_fit,
+    check_one_tls_mode,
+    one_release,
+    refuse_missing_members,
+    refuse_tls_too_early,
+)
+from zkprov.operations.upgrade.plan import available_releases
+from zkprov.operations.upgrade.release_switch import SwitchRequest
+from zkprov.operations.upgrade.steps import installed_releases
+from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.provenance import Request
+
+
+class InSync(NamedTuple):
+    """Nothing differs that a sync could correct. `notes`: what the operator should know nevertheless."""
+
+    notes: tuple[str, ...]
+
+
+def request_sync(
+    ensemble: Ensemble, options: Options, made_by: str | None = None, *, allows_downgrade: bool = False
+) -> Plan | Refusal | InSync:
+    """Plans to make the ensemble match the inventory. Raises `BadInput` for a wrong inventory."""
+    inventory = ensemble.inventory
+    check_has_voter(inventory)
+    check_one_tls_mode(inventory)
+    request = Request(new_provenance(ensemble, made_by), msgspec.structs.replace(options, configure=True, wait=True))
+
+    health = check_health(survey_at_present_ports(ensemble, ensemble.surveys.take_patiently()))
+    if needs_first_server(health, inventory):
+        return _request_creation(ensemble, health, request)
+    if refusal := refuse_tls_too_early(health.topology, inventory):
+        return refusal
+
+    health = _survey_at_present_addresses(ensemble, health)
+    if refuse_unmanageable(health):
+        health = steady_health(ensemble)  # the survey may have been taken during an election
+    comparison = refuse_unmanageable(health) or _compare_members(ensemble, health)
+    if isinstance(comparison, Refusal):
+        return comparison
+    if comparison.release is not None and _is_downgrade(health, comparison) and not allows_downgrade:
+        return refuse_downgrade(health, inventory, comparison.release)
+    return _request_changes(ensemble, health, comparison, request)
+
+
+def _request_creation(ensemble: Ensemble, health: Health, request: Request) -> Plan | Refusal | InSync:
+    inventory = ensemble.inventory
+    _release_in_inventory(ensemble, health)  # raises if the hosts have different ones
+    if refusal := refuse_unread_absent_hosts(health, inventory):
+        return refusal
+    bootstrap = request_bootstrap(ensemble)
+    if bootstrap is None:
+        # another run has completed the ensemble since the survey
+        return request_sync(ensemble, request.options, request.provenance.made_by)
+    if isinstance(bootstrap, Refusal):
+        return bootstrap
+    if refusal := check_new_hosts(ensemble, (bootstrap.host, *bootstrap.others)):
+        return refusal
+    return plan_creation(check_health(ensemble.surveys.recent()), inventory, request, bootstrap)
+
+
+def _release_in_inventory(ensemble: Ensemble, health: Health) -> Release | None:
+    running = max(running_releases(health.topology).values(), default=None)
+    hosts = ensemble.inventory.present_hosts
+    releases = {host.name: wanted_release(host, str(running or "")) for host in hosts}
+    return one_release(ensemble.inventory, releases)
+
+
+def _survey_at_present_addresses(ensemble: Ensemble, health: Health) -> Health:
+    """From now on, surveys look for each member that must move where it still is. Returns `health` itself if none must."""
+    topology = health.topology
+    if topology.live is None:
+        return health
+    members = hosted_members(topology, topology.live, ensemble.inventory.hosts)
+    moves = compare(topology, ensemble.inventory, members, release=None).moved
+    if not moves:
+        return health
+    ensemble.hosts.places |= {moved.host: moved.server for moved in moves}
+    return check_health(ensemble.survey())
+
+
+def _compare_members(ensemble: Ensemble, health: Health) -> Comparison | Refusal:
+    inventory = ensemble.inventory
+    live = live_members(health.topology)
+    members = _members_by_host(ensemble, health, live)
+    check_members_fit(inventory, live, members)
+    refusal = refuse_missing_members(inventory, live, members)
+    return refusal or compare(health.topology, inventory, members, _release_in_inventory(ensemble, health))
+
+
+def _members_by_host(ensemble: Ensemble, health: Health, live: Members) -> dict[str, Server]:
+    """Host → its member. Names are resolved only for a member that neither answers nor is found by its disk."""
+    members = hosted_members(health.topology, live, ensemble.inventory.hosts)
+    found = {server.id for server in members.values()}
+    if found == live.ids:
+        return members
+    for host, server in members_on_hosts(ensemble, live):
+        if server.id not in found:
+            members.setdefault(host.name, server)
+    return members
+
+
+def _is_downgrade(health: Health, comparison: Comparison) -> bool:
+    target = comparison.release
+    return target is not None and any(release > target for release in running_releases(health.topology).values())
+
+
+def _request_changes(
+    ensemble: Ensemble, health: Health, comparison: Comparison, request: Request
+) -> Plan | Refusal | InSync:
+    drift = _compare_files(ensemble, health, comparison)
+    files = new_files(drift, comparison, with_leavers=False)
+    ledger = ledger_in(health.topology)
+    is_founding = ledger is not None and ledger.founding
+    if files == NewFiles() and not comparison.differs and not is_founding:
+        return InSync(_notes_in_sync(health, comparison))
+
+    for host in (*comparison.new_hosts, *(ensemble.inventory_host(moved.host) for moved in comparison.moved)):
+        check_resolves(ensemble, host)
+    restarts = comparison.release is not None or bool(comparison.moved) or files != NewFiles()
+    rights = (
+        missing_rights(ensemble, health.topology, hands_over=request.options.handover) if restarts else MissingRights()
+    )
+    restart = SyncRestartRequest(
+        request.provenance, request.options, names=(), no_right=rights.to_reconfigure, unrecorded=rights.to_write_ledger
+    )
+    switch = _switch_request(ensemble, health, comparison, restart)
+
+    accepted = accept_running(running_releases(health.topology)) if switch else None
+    health = steady_health(ensemble, comparison.excused, accepted)
+    sync = SyncRequest(
+        request.provenance, request.options, comparison=comparison, drift=drift, restart=restart, switch=switch
+    )
+    plan = plan_sync(health, ensemble.inventory, sync)
+    if isinstance(plan, Refusal):
+        return plan
+    with_leavers = new_files(drift, comparison, with_leavers=True)
+    changes_security = isinstance(with_leavers, NewFiles) and with_leavers.changes_security
+    return check_new_places(ensemble, health, plan, changes_security=changes_security)
+
+
+def _compare_files(ensemble: Ensemble, health: Health, comparison: Comparison) -> Drift:
+    """The files of the members, except those that are removed because they are down."""
+    hosts = [member.host for member in comparison.members if member.serves or not member.host.is_absent]
+    return compare_hosts(ensemble, health, hosts, release=str(comparison.release or ""))
+
+
+def _notes_in_sync(health: Health, comparison: Comparison) -> tuple[str, ...]:
+    notes = list(lasting_differences(comparison))
+    if health.condition is not Condition.SAFE:
+        notes.append(f"the ensemble is not healthy, which a sync does not repair: {health.headline}; see zkprov status")
+    return tuple(notes)
+
+
+def _switch_request(
+    ensemble: Ensemble, health: Health, comparison: Comparison, restart: SyncRestartRequest
+) -> SwitchRequest | None:
+    """The request for the release in the inventory; None if the members run it."""
+    if comparison.release is None:
+        return None
+    names = tuple(member.host.name for member in comparison.members if member.server.id not in comparison.excused)
+    installed = installed_releases(ensemble, names)
+    kind = SyncDowngradeRequest if _is_downgrade(health, comparison) else SyncUpgradeRequest
+    switch = kind(
+        restart.provenance,
+        restart.options,
+        names,
+        no_right=restart.no_right,
+        unrecorded=restart.unrecorded,
+        target=comparison.release,
+        installed=installed.by_host,
+        unswitchable=installed.unswitchable,
+    )
+    return msgspec.structs.replace(switch, known=available_releases(ensemble.inventory, switch))

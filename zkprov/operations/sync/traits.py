@@ -1,0 +1,25 @@
+"""The traits of a sync as a whole. While it runs, each of its parts has the traits of its own kind."""
+
+from __future__ import annotations
+
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan
+from zkprov.plan.traits import Permit, Traits
+
+COMMAND = "zkprov sync"
+ALLOW_DOWNGRADE = "--allow-downgrade"
+
+
+def _downgrades(plan: Plan) -> bool:
+    return any(part.kind == PlanKind.DOWNGRADE for part in plan.parts)
+
+
+def _sync(plan: Plan) -> list[str]:
+    return ["sync", ALLOW_DOWNGRADE] if _downgrades(plan) else ["sync"]
+
+
+def _plan_sync(plan: Plan) -> str:
+    return f"sync {ALLOW_DOWNGRADE} --reason …" if _downgrades(plan) else "sync"
+
+
+SYNC = Traits(command_words=_sync, plan_arguments=_plan_sync, permits=Permit.SWITCH_RELEASE | Permit.CHANGE_TLS_MODE)

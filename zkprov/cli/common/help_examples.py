@@ -82,6 +82,20 @@ EXAMPLES = {
         "Check your templates in CI, without access to servers or hosts.":
             "zkprov render zk1 -i hosts.yml --templates templates --offline",
     },
+    "zkprov sync": {
+        "Make the ensemble match the inventory.":
+            "zkprov sync -i hosts.yml",
+        "Find drift in a scheduled job: change nothing, and exit 10 if anything differs.":
+            "zkprov sync -i hosts.yml --detailed-exitcode",
+        "Return to the older release in the inventory.":
+            "zkprov sync -i hosts.yml --allow-downgrade --reason 'clients fail with 3.9'",
+    },
+    "zkprov plan sync": {
+        "Show what differs from the inventory, and the steps that correct it.":
+            "zkprov plan sync -i hosts.yml",
+        "Save the plan, to apply it after an approval.":
+            "zkprov plan sync -i hosts.yml --out plan.json",
+    },
     "zkprov bootstrap": {
         "Show what would be done on the hosts.":
             "zkprov bootstrap -i hosts.yml --dry-run",

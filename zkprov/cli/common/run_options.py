@@ -43,6 +43,7 @@ class RunOptions(NamedTuple):
     made_by: str | None = None
     lock_timeout_s: float = 0.0
     finish_by: float | None = None
+    detailed_exitcode: bool = False
 
     @property
     def streams_events(self) -> bool:
@@ -125,6 +126,11 @@ plan_options = with_options(
     report_options,
 )
 """The options of a command that only plans."""
+
+
+drift_option = click.option(
+    "--detailed-exitcode", is_flag=True, help="Like --dry-run, and exit 10 if there is something to change."
+)
 
 
 run_options = with_options(

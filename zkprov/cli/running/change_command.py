@@ -21,6 +21,7 @@ from zkprov.cli.common.run_options import (
     EXIT_HAS_CHANGES,
     PlanOnlyOptions,
     RunOptions,
+    drift_option,
     plan_options,
     run_options,
 )
@@ -75,6 +76,7 @@ class ChangeDefinition(Generic[A]):
     `settle`: the default of `--settle`
     `risks`: the words for `--accept` that only this change has
     `supports_fleet`: whether `zkprov NAME` has `--all` and `--limit`
+    `finds_drift`: whether `zkprov NAME` has `--detailed-exitcode` too
     `unchanged`: what follows the ensemble's name if there is nothing to do
     """
 
@@ -87,6 +89,7 @@ class ChangeDefinition(Generic[A]):
     settle: str = "30s"
     risks: tuple[str, ...] = ()
     supports_fleet: bool = False
+    finds_drift: bool = False
     unchanged: str = NOTHING_TO_DO
 
     def build_plan_command(self) -> click.Command:
@@ -106,13 +109,16 @@ class ChangeDefinition(Generic[A]):
         """The command `zkprov NAME`."""
         _, summary = COMMANDS[self.name]
         options_for_fleet = [fleet_change_options] if self.supports_fleet else []
+        options_for_drift = [drift_option] if self.finds_drift else []
 
         @click.command(self.name, cls=RememberingCommand, help=f"{summary}\n\n{self.run_help}")
         @self._options_of_both()
-        @with_options(run_options, *options_for_fleet)
+        @with_options(run_options, *options_for_drift, *options_for_fleet)
         @pass_arguments(ChangeArguments, FleetChangeOptions, self.own_arguments)
         def command(args: ChangeArguments, fleet: FleetChangeOptions, own: A) -> None:
             fleet.check()
+            if args.run.detailed_exitcode:
+                args = args._replace(run=args.run._replace(dry_run=True))
             if fleet.selection.is_used and args.run.output == "markdown":
                 raise click.UsageError("--output markdown shows the plan of one ensemble: choose it with -E")
             if fleet.selection.is_used:
@@ -178,7 +184,7 @@ def _plan_and_run_once(args: ChangeArguments, planner: WaitingPlanner, unchanged
             # a program that reads events from stdout cannot parse a plan
             if not options.streams_events:
                 _print_without_running(ensemble, plan, options.output, is_saved=False)
-            exit_with(ExitCode.DONE)
+            exit_with(EXIT_HAS_CHANGES if options.detailed_exitcode else ExitCode.DONE)
 
         # planning may have used up a part of the time to wait
         options = options._replace(lock_timeout_s=planner.left_s)

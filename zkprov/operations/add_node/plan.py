@@ -11,7 +11,7 @@ who adds a fourth server may not know that the others are new. Each later voter 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Sequence, Set
 from typing import ClassVar
 
 import msgspec

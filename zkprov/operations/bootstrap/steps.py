@@ -35,7 +35,7 @@ ADD_NODE = "zkprov add-node"
 class BootstrapRun(FirstServerRun):
     """Creates the first server."""
 
-    again = CONTINUE
+    again: Suggestion = CONTINUE
 
     def __init__(self, runner: Runner, plan: BootstrapPlan, say: Callable[[str], None]) -> None:
         super().__init__(runner, plan.run, say)

@@ -41,14 +41,15 @@ def find_drift(ensemble: Ensemble, limit: Sequence[str] = ()) -> Drift:
     Raises `BadInput` for an unknown host or a broken template, `NotHealthyError` if the configuration is unknown.
     """
     hosts = tuple(host_of(ensemble.inventory, name) for name in dict.fromkeys(limit)) or ensemble.inventory.hosts
-    return compare_hosts(ensemble, Watcher(ensemble).watch_until_clear(), hosts)
+    health = Watcher(ensemble).watch_until_clear()
+    if not limit:
+        hosts = tuple(host for host in hosts if not health.topology.is_gone(host))
+    return compare_hosts(ensemble, health, hosts)
 
 
 def compare_hosts(ensemble: Ensemble, health: Health, hosts: Sequence[InventoryHost], release: str = "") -> Drift:
     """Like `find_drift`, with a survey at hand. `release`: the one that the files are for; by default the one that runs."""
     live_members(health.topology)  # raises before any host is read
-    if not limit:
-        hosts = tuple(host for host in hosts if not health.topology.is_gone(host))
     seal = Seal(secrets.token_bytes(32))
     there = read_installed(ensemble, hosts, seal)
     seen = []

@@ -51,7 +51,7 @@ from zkprov.plan.refusals import (
     remove_and_add,
 )
 from zkprov.plan.server_lines import refuse_several_addresses
-from zkprov.plan.step import StepKind
+from zkprov.plan.step import Step, StepKind
 
 
 class SetAddressRequest(Request, frozen=True):

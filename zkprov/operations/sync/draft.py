@@ -61,10 +61,9 @@ class Draft:
     def named(self, member: HostedMember) -> NamedServer:
         """The member as the other planners need it, with its part in the ensemble after the steps so far."""
         server = self.members.get(member.server.id) or member.server
+        part = MemberPart.VOTER if server.votes else MemberPart.OBSERVER
         if server.id == self.leader:
             part = MemberPart.LEADER
-        else:
-            part = MemberPart.VOTER if server.votes else MemberPart.OBSERVER
         was_started = any(moved.server.id == server.id for moved in self.moved)
         return NamedServer(member.host.name, id=server.id, part=part, up=member.serves or was_started)
 

@@ -18,8 +18,9 @@ import msgspec
 from zkprov.checks.changes.stop_or_remove import configuration_unknown
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.configuration import dynamic
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import Verdict
+from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.cluster.server import Role
 from zkprov.model.exit_codes import ExitCode
@@ -138,8 +139,8 @@ def refuse_unmanageable(health: Health) -> Refusal | None:
     """Refuse an ensemble that is unsafe, has no leader, or needs `adopt`. That holds even if nothing differs."""
     if refusal := refuse_for_state(health, COMMAND, unneeded=frozenset(Gate)):
         return refusal
-    dynamic = health.gate(Gate.DYNAMIC)
-    return refuse_static(dynamic, COMMAND) if dynamic.verdict is Verdict.FAIL else None
+    gate = dynamic(health.topology, Purpose.LOOK)
+    return refuse_static(gate, COMMAND) if gate.verdict is Verdict.FAIL else None
 
 
 def refuse_downgrade(health: Health, inventory: Inventory, target: Release) -> Refusal:

@@ -43,10 +43,8 @@ def new_files(drift: Drift, comparison: Comparison, *, with_leavers: bool) -> Ne
     gets new files only if it would otherwise not fit to the others.
     """
     leaving = {member.host.name for member in comparison.leaving}
-    hosts = []
-    for host in drift.hosts:
-        if host.host not in leaving or (with_leavers and _must_be_equal(host)):
-            hosts.append(_to_correct(host, keeps_release=comparison.release is None))
+    needed = [host for host in drift.hosts if host.host not in leaving or (with_leavers and _must_be_equal(host))]
+    hosts = [_to_correct(host, keeps_release=comparison.release is None) for host in needed]
     drift = msgspec.structs.replace(drift, hosts=tuple(hosts))
 
     files = files_to_write(drift, again=COMMAND)

@@ -40,6 +40,7 @@ nav:
       - Restart, patch and upgrade: restarting.md
       - Large and busy ensembles: large-ensembles.md
       - Back up and restore: backup.md
+      - Review a plan: plans.md
       - Change through CI: automation.md
       - Patch in a maintenance window: runbooks.md
       - Resume, abort or pause a run: runs.md

@@ -86,6 +86,7 @@ def test_a_name_after_an_at_sign_notifies_no_user() -> None:
     assert "ask \\@&#8203;team" in shown and "you\\@here" in shown
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("text", ["x" * 40, "`" * 190, "*" * 600, " @a" * 200], ids=["x", "`", "*", "@"])
 def test_a_huge_plan_fits_into_a_comment_and_says_what_is_left_out(text: str) -> None:
     shown = plan_markdown(plan_with(text, times=400))

@@ -6,6 +6,7 @@ import pytest
 
 from tests.simulation.scene import Scene
 from zkprov.plan.difference import Difference
+from zkprov.reports import text
 
 MARKDOWN = "--output markdown"
 
@@ -41,6 +42,7 @@ def test_the_duration_comes_from_earlier_runs() -> None:
         ("add-node zk4 --dry-run", 0, "### Plan for main: add zk4"),
         ("plan restart --config", 0, "### main: nothing to do"),
         ("plan heal", 0, "### main: nothing to do"),
+        ("plan sync --detailed-exitcode", 10, "### Plan for main: add zk4"),
         ("plan remove-node zk1", 3, "### Refused (R4): "),
         ("plan add-node zk9", 2, "### No plan: hosts.yml: no host 'zk9'"),
     ],
@@ -57,3 +59,42 @@ def test_a_run_has_no_markdown() -> None:
     outcome = scene.play(f"restart {MARKDOWN}")
     assert outcome.exit_code == 2 and "add --dry-run" in outcome.text
     assert scene.acts == []
+
+
+@pytest.fixture
+def narrow(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(text, "LOG_WIDTH", 80)
+
+
+@pytest.mark.usefixtures("narrow")
+def test_a_sync_names_each_change_and_fits_80_columns() -> None:
+    scene = Scene(
+        "healthy 5",
+        "release 3.8.6",
+        "spare zk6",
+        "absent zk1",
+        "edit all release=3.9.5 settings.tickTime=3000",
+    )
+    lines = scene.play("zkprov plan sync").text.splitlines()
+    assert max(map(len, lines)) <= 80
+    assert "on main: upgrade 5 servers; add zk6; remove zk1 (leader" in lines[0]
+    assert "~ release: 3.8.6 → 3.9.5 (on zk1, zk2, zk3, zk4, zk5)" in lines
+    # the column would say "2 failures" for a restart, during which there is 1
+    assert sum("tolerates" in line for line in lines) == 1
+    assert any(line.startswith("weakest  the ensemble tolerates 1 failure during step 3 ") for line in lines)
+
+
+def test_a_new_ensemble_shows_what_its_first_server_gets() -> None:
+    outcome = Scene("empty 3", "edit all settings.vendor.password=c4nary").play("zkprov plan sync")
+    assert outcome.text.splitlines()[0].endswith("on main: create the ensemble with zk1, zk2, zk3")
+    assert "+ release: 3.9.5 (on zk1, zk2, zk3)" in outcome.text
+    assert "+ zoo.cfg vendor.password: (hidden) (on zk1, zk2, zk3)" in outcome.text
+    assert "the ensemble tolerates no failure until step 7 is done" in outcome.text
+    assert "cannot elect" not in outcome.text
+    assert outcome.plan is not None and "c4nary" not in repr(outcome.plan)
+    assert {change.hosts for change in outcome.plan.on_hosts} == {("zk1", "zk2", "zk3")}
+
+
+def test_in_sync_is_markdown_too() -> None:
+    outcome = Scene("healthy 3").play(f"zkprov sync --detailed-exitcode {MARKDOWN}")
+    assert (outcome.exit_code, outcome.text.strip()) == (0, "### main: in sync")

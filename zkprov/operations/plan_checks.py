@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from pathlib import Path
 
+import msgspec
+
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.ensemble import Ensemble
@@ -13,6 +15,7 @@ from zkprov.ensemble.surveys.brokers import check_brokers
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.clients import check_clients
+from zkprov.operations.configure.differences import differences_of_new
 from zkprov.operations.hook_checks import check_hooks
 from zkprov.operations.local_archives import check_archives
 from zkprov.operations.registry import traits_of
@@ -54,6 +57,9 @@ def annotate_plan(
     without_unit = _joiners_without_unit(ensemble, plan)
     plan = with_host_changes(plan, ensemble.inventory, ensemble.surveys.last, without_unit)
     plan = with_release_notes(plan)
+    if not plan.base.servers:
+        new_hosts = [host for host in ensemble.inventory.hosts if host.name in plan.hosts]
+        plan = msgspec.structs.replace(plan, differences=(*plan.differences, *differences_of_new(new_hosts)))
     over_ssh = not all(host.is_local for host in ensemble.inventory.hosts)
     plan = with_summary(plan, _present_in(ensemble.surveys.last, plan), Experience(measured or {}, over_ssh=over_ssh))
     return check_hooks(playbooks, plan) if playbooks else plan

@@ -15,7 +15,7 @@ from zkprov.plan.plan import HostChange, Plan
 from zkprov.plan.step import FORMER, Step, StepKind
 
 UNITS = "/etc/systemd/system"
-STARTING = frozenset({StepKind.START, StepKind.RETURN, StepKind.SEED})
+STARTING = frozenset({StepKind.FOUND, StepKind.START, StepKind.RETURN, StepKind.SEED})
 RETIRING = frozenset({StepKind.RETIRE, StepKind.FENCE})
 _OF_ALL_MEMBERS = frozenset({StepKind.BACKUP, StepKind.FREEZE})
 
@@ -78,7 +78,7 @@ def _changes_by_own_step(host: InventoryHost, step: Step, *, without_unit: bool)
     elif step.kind is StepKind.REVIVE:
         yield _starter(host), "is started"
     elif step.kind in STARTING:
-        if step.kind is not StepKind.START:
+        if step.kind not in (StepKind.START, StepKind.FOUND):
             yield from _moved_aside(host)
             yield from _files_of_drop_in(host, "is removed if the host was adopted")
         yield from _changes_for_new_server(host, without_unit=without_unit)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import groupby, pairwise
 from typing import TYPE_CHECKING
 
@@ -13,7 +13,7 @@ from zkprov.model.repair.split_brain import SideSeen
 from zkprov.model.text.durations import short_duration, utc
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
-from zkprov.plan.step import Step, StepKind
+from zkprov.plan.step import RECONFIGURING, Step, StepKind
 from zkprov.reports.heal import show_split
 from zkprov.reports.plan_summary import difference_lines, forecast_rows
 from zkprov.reports.text import console, labelled, paragraph, table
@@ -30,6 +30,9 @@ CHANGES: dict[str, str] = {
     PlanKind.SET_ADDRESS: "change the address of",
 }
 """What a plan does, if the name of its kind is not enough."""
+CHANGING_STEPS = RECONFIGURING | {StepKind.START, StepKind.RESTART, StepKind.RETIRE}
+"""The steps whose servers the headline of a sync names."""
+MOST_NAMES = 3
 NOTICEABLE_S = 0.5
 SIGN_STYLES = {"+": "green", "-": "red", "~": "yellow"}
 LATEST_S = 1e11
@@ -103,6 +106,8 @@ def _starting_point(plan: Plan) -> str:
     """The end of a plan's first line."""
     if plan.kind == PlanKind.CONVERT:
         return " from a standalone server into an ensemble of one"
+    if not plan.base.servers:
+        return ""  # a new ensemble
     if plan.split is not None:
         return ""  # a split has several leaders, and each side is named with its own
     return f" ({leader_text(plan)}, config {plan.base.version_hex})"
@@ -115,12 +120,26 @@ def _step_columns(plan: Plan) -> dict[str, Callable[[Step], str]]:
         "step": plan.title_of,
         "members after": lambda step: str(step.after),
     }
-    # restarts change no membership, so nothing is proved for them
-    if any(step.proof_summary for step in plan.steps):
+    if plan.parts:
+        columns["members after"] = _changed_members
+    if _has_proof_column(plan):
         columns["proof"] = lambda step: step.proof_summary
     if has_tolerance(plan):
         columns["tolerates"] = lambda step: tolerated(step.spare_after)
     return columns
+
+
+def _changed_members(step: Step) -> str:
+    """Empty if the step keeps the members, so that the changes stand out in a long plan."""
+    return "" if step.number > 1 and str(step.after) == str(step.before) else str(step.after)
+
+
+def _has_proof_column(plan: Plan) -> bool:
+    """Restarts need no proof. A sync needs the width for its titles, and the sentence below its table has the result."""
+    proofs = [proof for step in plan.steps for proof in step.proofs]
+    if plan.parts:
+        return not all(proof.is_safe for proof in proofs)
+    return bool(proofs)
 
 
 def host_changes_text(plan: Plan) -> Iterator[str]:
@@ -153,7 +172,8 @@ def has_tolerance(plan: Plan) -> bool:
     If voters restart, fewer are tolerated during the steps, and the plan's forecast says how many.
     """
     has_running_voter = any(member.server.votes and member.up for member in plan.restarted)
-    restarts_voters = plan.kind in ROLLING_KINDS and has_running_voter
+    kinds = {plan.kind, *(part.kind for part in plan.parts)}
+    restarts_voters = has_running_voter and not kinds.isdisjoint(ROLLING_KINDS)
     return plan.kind != PlanKind.REPAIR and not restarts_voters
 
 
@@ -166,6 +186,8 @@ def headline(plan: Plan) -> str:
     """What a plan does, and to which servers: `add zk4, zk5`."""
     if plan.split is not None:
         return f"keep {_side(plan.split.kept)}, fence {', '.join(map(_side, plan.split.lost))}"
+    if plan.parts:
+        return _headline_of_parts(plan)
     new = ", ".join(joiner.host or str(joiner.server.id) for joiner in plan.joiners)
     old = ", ".join(leaver.host or str(leaver.server.id) for leaver in plan.leavers)
     if new and old and plan.kind != PlanKind.SET_ROLE:
@@ -174,6 +196,25 @@ def headline(plan: Plan) -> str:
     others += [member.host or str(member.server.id) for member in plan.moved]
     names = ", ".join(filter(None, (new, old, *others)))
     return f"{CHANGES.get(plan.kind, plan.kind)} {names}".strip()
+
+
+def _headline_of_parts(plan: Plan) -> str:
+    """Each kind of change once, in their order: `upgrade 5 servers; add zk6; remove zk1`."""
+    if not plan.base.servers:
+        names = [plan.name_of(server.id) for server in plan.final.servers]
+        return f"create the ensemble with {_named_or_counted(names)}"
+
+    names_by_kind: dict[str, dict[str, None]] = {}
+    for part in plan.parts:
+        steps = [step for step in plan.steps if part.first <= step.number <= part.last and step.kind in CHANGING_STEPS]
+        for step in steps:
+            names_by_kind.setdefault(part.kind, {})[plan.name_of(step.server)] = None
+    changes = [f"{CHANGES.get(kind, kind)} {_named_or_counted(list(names))}" for kind, names in names_by_kind.items()]
+    return "; ".join(changes) or "complete the new ensemble"
+
+
+def _named_or_counted(names: Sequence[str]) -> str:
+    return ", ".join(names) if len(names) <= MOST_NAMES else f"{len(names)} servers"
 
 
 def _grouped(plan: Plan) -> list[tuple[str, str]]:
@@ -196,15 +237,7 @@ def _row_key(step: Step) -> str | int:
 
 def proof_sentences(plan: Plan) -> Iterator[str]:
     """Why the plan is safe."""
-    joiners = {j.server.id: j.host for j in plan.joiners if j.server.votes}
-    if joiners:
-        new = sorted(joiners.keys() | set(plan.unseasoned))
-        names = ", ".join(plan.name_of(i) for i in new)
-        if any(s.kind is StepKind.SEASON for s in plan.steps):
-            yield f"The plan waits between steps, so that newcomers ({names}) are never a quorum."
-        else:
-            own = "its own" if len(new) == 1 else "their own"
-            yield f"{names} cannot elect a leader on {own}: {plan.final.quorums.describe()}."
+    yield from _newcomer_sentences(plan)
     if plan.split is not None:
         yield "Nothing is deleted: every disk is copied first."
         yield "Afterwards, zkprov salvage finds the writes that only another side accepted."
@@ -213,8 +246,27 @@ def proof_sentences(plan: Plan) -> Iterator[str]:
         yield "All data remains, and so do sessions whose timeout is longer than the outage."
     elif plan.states_proved:
         yield f"If a step is interrupted, there is still only one quorum ({counted(plan.states_proved, 'state')} checked)."
-    else:
+    elif plan.base.servers:
         yield "The members stay the same, so there is still only one quorum."
+
+
+def _newcomer_sentences(plan: Plan) -> Iterator[str]:
+    """Why the servers that get a vote are no danger (R2)."""
+    voters = {joiner.server.id for joiner in plan.joiners if joiner.server.votes}
+    if not voters:
+        return
+    kinds = {step.kind for step in plan.steps}
+    if StepKind.COMPLETE in kinds:
+        yield "The first members of a new ensemble need no newcomer period."
+        return
+
+    newcomers = sorted(voters | set(plan.unseasoned))
+    names = ", ".join(map(plan.name_of, newcomers))
+    if StepKind.SEASON in kinds:
+        yield f"The plan waits between steps, so that newcomers ({names}) are never a quorum."
+    else:
+        own = "its own" if len(newcomers) == 1 else "their own"
+        yield f"{names} cannot elect a leader on {own}: {plan.final.quorums.describe()}."
 
 
 def brokers_know(plan: Plan) -> Iterator[str]:

@@ -103,7 +103,11 @@ def _weakest_text(plan: Plan, forecast: Forecast) -> str:
     if not steps:
         return state
 
-    is_as_weak_now = forecast.tolerates_before is not None and forecast.tolerates_before <= forecast.tolerates
+    if forecast.tolerates_before is None:
+        is_lasting = steps[-1].number == plan.last_number
+        return f"{state}, also when it is complete" if is_lasting else f"{state} until step {steps[-1].number} is done"
+
+    is_as_weak_now = forecast.tolerates_before <= forecast.tolerates
     if is_as_weak_now and not has_quorum:
         return f"{state} now, and still has none during step {steps[-1].number}"
     if is_as_weak_now:

@@ -26,6 +26,7 @@ VERBS: dict[str, str] = {
     StepKind.SEASON: "wait",
     StepKind.HAND_OVER: "hand over",
     StepKind.REVIVE: "start",
+    StepKind.FOUND: "start",
     StepKind.RETURN: "bring back",
     StepKind.LAY_OUT: "install",
     StepKind.BACKUP: "back up",

@@ -9,7 +9,9 @@ import click
 from zkprov.cli.common.options import duration_option, with_options
 from zkprov.cli.common.step_options import drain_option, no_backup_option, no_handover_option, season_option
 from zkprov.cli.running.change_command import ChangeDefinition
+from zkprov.cli.running.plan_output import exit_nothing_to_do
 from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
+from zkprov.cli.running.unfinished_run import check_no_unfinished_run
 from zkprov.reports.terminal import say
 
 _options = with_options(
@@ -47,6 +49,10 @@ def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
         return outcome
     for note in outcome.notes:
         say(f"note: {note}", err=True)
+    if change.output == "markdown":
+        # a comment on a pull request has only stdout, so the notes belong into it
+        check_no_unfinished_run(change.ensemble, plan=None, needs_lock_now=False)
+        exit_nothing_to_do(change.ensemble, change.output, change.unchanged, remarks=outcome.notes)
     return None
 
 

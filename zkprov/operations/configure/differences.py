@@ -1,12 +1,15 @@
-"""Turns the drift of hosts into the differences that a plan shows. A drift has no secret, so they have none."""
+"""Turns the drift of hosts into the differences that a plan shows. They have no secret."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
 import msgspec
 
 from zkprov.model.config.secrets import ANOTHER
+from zkprov.model.disclosure import public_value
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.operations.configure.assumed import listed_release
 from zkprov.operations.configure.diff import CUT, RELEASE, RESTART_RUNS_IT, ZOO_CFG, FileDrift, Kind, SettingDrift
 from zkprov.operations.configure.plan import Drift, HostDrift
 from zkprov.plan.difference import Difference, merged
@@ -28,6 +31,16 @@ def differences_in(drift: Drift, files: Mapping[str, tuple[str, ...]]) -> tuple[
     ]
     # the mode explains the settings that follow from it
     return merged(sorted(found, key=lambda difference: difference.what != TLS_MODE))
+
+
+def differences_of_new(hosts: Iterable[InventoryHost]) -> tuple[Difference, ...]:
+    """What the inventory says about the servers of a new ensemble: their release, their TLS mode and their own settings."""
+    found = []
+    for host in hosts:
+        values = {RELEASE: listed_release(host), TLS_MODE: host.posture.value}
+        values |= {f"{ZOO_CFG} {key}": public_value(key, value) for key, value in host.settings.items()}
+        found += [Difference("+", what, new=value, hosts=(host.name,)) for what, value in values.items() if value]
+    return merged(found)
 
 
 def _of_host(host: HostDrift, written: tuple[str, ...]) -> Iterator[Difference]:

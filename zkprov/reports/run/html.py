@@ -19,8 +19,8 @@ MOST_ROWS = 400
 """Rows of one table: the first and the last ones. The journal and `--output json` have all."""
 MOST_TEXT = 1000
 """Characters of one text, because a server may send anything."""
-KINDS_WITH_JOINERS = ("add", "replace", "renew", "set-role")
-KINDS_WITH_LEAVERS = ("remove", "replace", "set-role")
+KINDS_WITH_JOINERS = ("add", "replace", "renew", "set-role", "sync", "create")
+KINDS_WITH_LEAVERS = ("remove", "replace", "set-role", "sync")
 
 
 def page(report: RunReport) -> str:
@@ -94,7 +94,7 @@ def options(report: RunReport) -> list[tuple[str, str]]:
         shown.append(("newcomer period", short_duration(chosen.season_s)))
     if report.kind in KINDS_WITH_LEAVERS:
         shown.append(("time for clients to disconnect", short_duration(chosen.drain_s)))
-    if report.kind in (PlanKind.UPGRADE, PlanKind.DOWNGRADE, PlanKind.REVERT):
+    if report.kind in (PlanKind.UPGRADE, PlanKind.DOWNGRADE, PlanKind.REVERT, PlanKind.SYNC):
         shown.append(("test time of the first server", short_duration(chosen.soak_s)))
     shown.append(("hand over leadership", "yes" if chosen.handover else "no"))
     shown.append(("backup first", "yes" if chosen.backup else "no"))

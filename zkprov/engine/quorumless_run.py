@@ -59,12 +59,12 @@ class QuorumlessRun(PlanRun):
         """Ends the run, in an attempt of its own."""
         self.runner.take_process_lock(record.id, record.attempt)
         self.attempt = record.attempt + 1
-        self.runner.begin(self.plan, record.head, self.attempt)
+        self.runner.begin(self.whole_plan, record.head, self.attempt)
         return self.record_abort(record)
 
     def _run_from(self, first: int) -> Result:
-        self.runner.begin(self.plan, first, self.attempt)
-        self.current_step = self.plan.steps[first - 1]
+        self.runner.begin(self.whole_plan, first, self.attempt)
+        self.current_step = self.whole_plan.step_numbered(first)
         return self.carry_out(first)
 
     # What a capability implements

@@ -155,7 +155,7 @@ def refuse_downgrade(health: Health, inventory: Inventory, target: Release) -> R
             manual_step(f"to keep {newest}, set zkprov_release: {newest} in {inventory.path}"),
             Suggestion(f"{COMMAND} {ALLOW_DOWNGRADE} --reason …", f"returns to {target}, if that can read the data"),
         ),
-        exit_code=ExitCode.UNSAFE,
+        exit_code=ExitCode.WRONG_USAGE,
     )
 
 

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, Any
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.config.java_properties import entry
+from zkprov.model.config.role_defaults import OF_VOTERS
 from zkprov.model.config.zoo_cfg import RULES, why_not_settable
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
@@ -51,13 +52,6 @@ DEFAULTS = {
     "autopurge.purgeInterval": "1",
 }
 """Settings that `zkprov_settings` in the inventory can replace. Without the whitelist, a survey gets only `srvr`."""
-
-OF_VOTERS = {"observer.election.DelayMs": "0"}
-"""The same, for voters. Since 3.6, an observer that leaves its leader waits up to 200 ms, so that many observers do not return at once.
-
-A voter is an observer for a moment before its promotion, and when it hands over leadership. Its vote would be missing for that time
-(`QuorumPeer.run`, case OBSERVING; a promotion with 3.9.5 takes 0.03 s, and up to 0.23 s with the delay).
-"""
 
 
 def render_host(  # noqa: PLR0913 - optional inputs, by keyword

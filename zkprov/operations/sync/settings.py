@@ -7,9 +7,11 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.model.config.role_defaults import OF_VOTERS
 from zkprov.model.host.jvm import MAX_BUFFER
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.add_node.member_defaults import EQUAL
-from zkprov.operations.configure.diff import JAAS, RELEASE, FileDrift
+from zkprov.operations.configure.diff import JAAS, RELEASE, ZOO_CFG, FileDrift
 from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import Drift, HostDrift, files_to_write, remaining_differences
 from zkprov.operations.restart.tls_rounds import Round, rounds_of
@@ -44,7 +46,8 @@ def new_files(drift: Drift, comparison: Comparison, *, with_leavers: bool) -> Ne
     """
     leaving = {member.host.name for member in comparison.leaving}
     needed = [host for host in drift.hosts if host.host not in leaving or (with_leavers and _must_be_equal(host))]
-    hosts = [_to_correct(host, keeps_release=comparison.release is None) for host in needed]
+    listed = {member.host.name: member.host for member in comparison.members}
+    hosts = [_to_correct(host, listed[host.host], keeps_release=comparison.release is None) for host in needed]
     drift = msgspec.structs.replace(drift, hosts=tuple(hosts))
 
     files = files_to_write(drift, again=COMMAND)
@@ -60,11 +63,19 @@ def new_files(drift: Drift, comparison: Comparison, *, with_leavers: bool) -> Ne
     )
 
 
-def _to_correct(host: HostDrift, *, keeps_release: bool) -> HostDrift:
+def _to_correct(host: HostDrift, listed: InventoryHost, *, keeps_release: bool) -> HostDrift:
     """The host with the differences that its files must correct. Each needs a restart, because only a restart writes files."""
     files = tuple(file for file in host.files if file.file != RELEASE or keeps_release)
+    if all(_only_follows_role(file, listed) for file in files):
+        files = ()
     order = (host.order or 1) if files else None
     return msgspec.structs.replace(host, files=files, order=order)
+
+
+def _only_follows_role(file: FileDrift, listed: InventoryHost) -> bool:
+    """Whether the file differs only in the defaults that depend on the role. They are not worth a restart of their own."""
+    keys = {setting.key for setting in file.settings}
+    return file.file == ZOO_CFG and bool(keys) and keys <= OF_VOTERS.keys() - listed.settings.keys()
 
 
 def _must_be_equal(host: HostDrift) -> bool:

@@ -68,6 +68,15 @@ CHANGES = (
         "zkprov heal --keep zk1",
         "zk1 zk3 zk4 zk7",
     ),
+    _change("sync-create", "empty 3", "sync", "zk1 zk2 zk3"),
+    _change("sync-replace", "healthy 3; spare zk4; absent zk1; new port zk2; new setting", "sync", "zk1 zk2 zk3 zk4"),
+    _change("sync-dead", "healthy 3; spare zk4; absent zk1; power off zk1; wait 15s", "sync", "zk2 zk3 zk4"),
+    _change(
+        "sync-release",
+        "healthy 3 observers 1; release 3.8.6; edit all release=3.9.5 heap=2g; edit zk4 role=participant; edit zk1 role=observer",
+        "sync --soak 1s",
+        "zk1 zk3 zk4",
+    ),
     _change("bootstrap", "empty 3", "zkprov bootstrap", "zk1 zk2 zk3"),
     _change(
         "recover",

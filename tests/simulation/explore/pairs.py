@@ -16,7 +16,7 @@ CONFIGS = ("settings.maxClientCnxns=500", "settings.snapCount=50000", "heap=2g")
 OTHER_CONFIGS = (*CONFIGS, "settings.maxClientCnxns=900", "settings.maxClientCnxns=", "settings.snapCount=", "heap=1g")
 MOVES = (
     "new port {}",
-    "new address {}",
+    "renumber {}",
     "edit {} election_port=3889",
     "edit {} client_port=2182",
 )
@@ -117,6 +117,7 @@ class _Drawing:
     def _addresses(self, staying: list[str]) -> Iterator[str]:
         for name in self._some(staying, weights=(7, 2, 1)):
             yield self._random.choice(MOVES).format(name)
+            yield "wait 20s"
 
     def _configs(self, release: str) -> Iterator[str]:
         if release != self._release:

@@ -181,7 +181,7 @@ class CheckedStage(SimulatedStage):
 
     def note_purpose(self, words: Sequence[str]) -> None:
         if words[0] not in ("resume", "abort"):
-            is_founding_sync = words[0] in ("sync", "apply") and self._is_founding and not truth.has_ledger(self.world)
+            is_founding_sync = words[0] in ("sync", "apply") and self._is_founding and not truth.is_founded(self.world)
             self._purpose = ("bootstrap", *words[1:]) if is_founding_sync else words
         self._may_lose_writes |= words[0] in REPAIRS - {"bootstrap"}
 
@@ -308,7 +308,8 @@ def _check_no_false_alarm(outcome: CommandOutcome) -> None:
     """For a command on a healthy ensemble, without any fault."""
     if outcome.status is not None and outcome.verdict != Condition.SAFE:
         raise Violation(Promise.NO_FALSE_ALARM, f"a healthy ensemble is called {outcome.verdict}")
-    if outcome.result is not None and outcome.exit_code:
+    has_paused = "--until" in outcome.words and outcome.exit_code == 7
+    if outcome.result is not None and outcome.exit_code and not has_paused:
         raise Violation(Promise.NO_FALSE_ALARM, f"a change without a fault ends with {outcome.exit_code}")
     if outcome.exit_code in (3, 4) and not (outcome.refusal and outcome.refusal.rule):
         raise Violation(Promise.NO_FALSE_ALARM, "a change of a healthy ensemble is refused without a rule")

@@ -104,6 +104,9 @@ class _Sync:
     def sync_with_kill(self, point: str, command: str) -> None:
         self._play(self._pair.command, f"at {point}: kill")
         outcome = self._play("wait 15s", command)
+        if outcome.exit_code == ExitCode.WRONG_USAGE and command.startswith("elsewhere"):
+            # no ACL protects the simulated ledger, so the operator must name its run
+            outcome = self._play(f"{command} {truth.open_run(self._stage.world)}")
         if outcome.exit_code and outcome.result is None and command.startswith("elsewhere"):
             # until the ledger has the run, only the first machine knows of it
             outcome = self._play(command.removeprefix("elsewhere "))

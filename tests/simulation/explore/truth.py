@@ -30,6 +30,12 @@ def has_ledger(world: World) -> bool:
     return entries is not None and bool(entries.uuid)
 
 
+def is_founded(world: World) -> bool:
+    """Whether the ledger says that the ensemble has got all its first members."""
+    entries = ledger(world)
+    return entries is not None and bool(entries.uuid) and not entries.founding
+
+
 def open_run(world: World) -> str:
     """The id of the unfinished run in the ledger; empty if there is none."""
     entries = ledger(world)

@@ -7,9 +7,9 @@ from functools import partial
 
 import msgspec
 
-from zkprov.operations.add_node.members_release import inherit_release_from_members
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.cluster.newcomers import (
+    SEASON_S,
     NewMajority,
     ledger_of,
     newcomers_in,
@@ -43,6 +43,7 @@ from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
 from zkprov.model.survey.facts import Mode
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.add_node.from_members import inherit_settings_from_members
+from zkprov.operations.add_node.members_release import inherit_release_from_members
 from zkprov.operations.add_node.undo import undo_joiner
 from zkprov.operations.stale_members import members_changed
 from zkprov.plan.admission import refuse_unless_empty
@@ -252,7 +253,8 @@ def _failed_joiner_gate(step: Step, health: Health) -> GateResult | None:
 
 def _check_promotion(run: ActiveRun, health: Health, after: Members, server: Server, now_ms: int) -> None:
     """Raises `GateFailed` unless the survey in `health` allows the promotion. `now_ms`: the ensemble's time."""
-    if ledger_of(health.topology.survey) is None:
+    ledger = ledger_of(health.topology.survey)
+    if ledger is None:
         summary = "no server shows the record that this run wrote under /zkprov"
         raise GateFailed(unknown_gate(Gate.NEWCOMERS, summary, rule=Rule.NEWCOMERS, remedy=STATUS))
 
@@ -265,6 +267,9 @@ def _check_promotion(run: ActiveRun, health: Health, after: Members, server: Ser
         newcomers={newcomer.id for newcomer in recorded} | promoted_recently(run),
     )
     policy = PromotionPolicy.of(run.plan.options, run.ensemble.inventory)
+    if ledger.founding:
+        # the first members of an ensemble are no newcomers, so a shorter period has no effect and needs no digests
+        policy = msgspec.structs.replace(policy, season_s=max(policy.season_s, SEASON_S))
     if blocker := promotion_blocker(health, promotion, policy):
         raise GateFailed(_as_failed_gate(blocker))
 

@@ -15,7 +15,8 @@ from typing import Any
 import pytest
 
 from tests.pace import paced
-from tests.real.driver import Load, Zkprov, epoch, mode, wait_for, word
+from tests.real.driver import Load, Zkprov, client, edited_inventory, epoch, mode, wait_for, word
+from tests.real.test_restart import settings
 from zkprov.engine.journal.store import Journal
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("runbook")]
@@ -251,3 +252,56 @@ def restarts_begun(journal: Path) -> bool:
     )
     known.close()
     return found
+
+
+def waiting_request(zkprov: Zkprov, *, other_than: str = "") -> str:
+    """The id of the request that the ledger has, as soon as there is one."""
+
+    def shown() -> str:
+        words = zkprov("runbook", "approve", "--dry-run", "--timeout", "10").said.split()
+        request = words[words.index("--request") + 1] if "--request" in words else ""
+        return "" if request == other_than else request
+
+    return str(wait_for(shown, 90, "the request"))
+
+
+def test_another_user_approves_what_the_request_shows(make_lab: Any, tmp_path: Path) -> None:
+    lab = make_lab(3)
+    inventory = edited_inventory(
+        lab, tmp_path / "hosts.yml", everywhere={"zkprov_settings": settings(lab, maxClientCnxns="71")}
+    )
+    runner = Zkprov(lab, tmp_path / "runner", inventory)
+    approver = Zkprov(lab, tmp_path / "approver")
+    stranger = approver.with_inventory(edited_inventory(lab, tmp_path / "i.yml", everywhere={"zkprov_auth_file": None}))
+    approver("restart", "--only", "zk1", *QUICK, "--settle", "0").expect(0)
+    book = tmp_path / "book.yml"
+    book.write_text(f"""
+runbook: settings
+steps:
+  - {{name: go, approve: {{within: 1h}}}}
+  - name: new settings
+    restart: {{config: true, settle: 0s, samples: 1, sample-interval: 0.1s, step-timeout: {STEP_S * 3}s}}
+""")
+    approve = ("runbook", "approve", "--timeout", "10")
+
+    running = runner.start("runbook", "run", str(book))
+    try:
+        first = waiting_request(approver)
+        approver(*approve).expect(2, "run new settings?", "maxClientCnxns", "71", "weakest", f"--request {first}")
+        runner("runbook", "status").expect(0, "new settings: restart", "maxClientCnxns", f"--request {first}")
+        stranger(*approve, "--request", first).expect(4, "no permission")
+
+        edited_inventory(lab, inventory, everywhere={"zkprov_settings": settings(lab, maxClientCnxns="72")})
+        approver(*approve, "--request", first, "--as", "ann").expect(0, "go approved")
+        second = waiting_request(approver, other_than=first)
+        assert restarts(runner.journal) == []
+        approver(*approve, "--request", first).expect(2, "does not wait")
+        approver(*approve, "--request", second, "--as", "bob").expect(0, "not the one that ann approved", "72")
+        running.wait(240).expect(0, "by bob")
+    finally:
+        running.process.kill()
+
+    assert len(restarts(runner.journal)) == 3 and not approver.journal.parent.joinpath("runbooks").exists()
+    runner("runbook", "status").expect(0, "go: approved by bob")
+    with client(*lab.founders) as session:
+        assert not [name for name in session.get_children("/zkprov") if name.startswith("approval")]

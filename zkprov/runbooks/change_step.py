@@ -17,12 +17,13 @@ from zkprov.engine.journal.store import Run
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.survey.clients import client_lines
+from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES
 from zkprov.plan.run_state import State as RunState
 from zkprov.plan.time_window import leaves_server_unfinished, too_late
 from zkprov.runbooks.commands import LONGEST_MESSAGE, change_output, last_line
 from zkprov.runbooks.document import RunbookStep
-from zkprov.runbooks.record import Outcome, Records, RunbookRecord, StepResult, WaitForWindow
+from zkprov.runbooks.record import Outcome, PlanNotApproved, Records, RunbookRecord, StepResult, WaitForWindow
 from zkprov.runbooks.verbs import Verb, without_kind
 from zkprov.runbooks.windows import OpenWindow
 from zkprov.system.clock import Clock
@@ -54,6 +55,8 @@ class RunbookRun(Protocol):
 
     def note_plan(self, number: int, plan_id: str) -> None: ...
 
+    def is_approved(self, number: int, plan: Plan) -> bool: ...
+
 
 class Changes:
     """The changes in one run of a runbook. Their plans are in `folder`, each under its id."""
@@ -64,32 +67,68 @@ class Changes:
 
     def plan(self, step: RunbookStep, number: int) -> StepResult:
         """Make the plan, store it, and add it to the record."""
+        plan = self._plan_into_draft(step)
+        if isinstance(plan, StepResult):
+            return plan
+        self._keep_draft(plan, number)
+        return StepResult.done(f"plan {plan.id}: {len(plan.steps)} steps, {plan.base} to {plan.final}")
+
+    def preview(self, step: RunbookStep) -> Plan | StepResult:
+        """The plan that the step would make now, which is not stored. Without one, the result of the planning."""
+        plan = self._plan_into_draft(step)
+        self._draft.unlink(missing_ok=True)
+        return plan
+
+    def stored_plan(self, plan_id: str) -> Plan | StepResult:
+        """The plan that an earlier step has made, or why it cannot be read."""
+        try:
+            return load_plan(self._plan_file(plan_id))
+        except ZkprovError as error:
+            return StepResult.failed(error.exit_code, str(error))
+
+    @property
+    def _draft(self) -> Path:
+        return self._folder / f".{os.getpid()}.plan.json"
+
+    def _plan_into_draft(self, step: RunbookStep) -> Plan | StepResult:
         runner = self._runner
         verb = runner.verbs[step.planned_verb]
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-        draft = self._folder / f".{os.getpid()}.plan.json"
-        options = ["--as", runner.who, "--out", str(draft), "--output", "json", "--detailed-exitcode"]
+        options = ["--as", runner.who, "--out", str(self._draft), "--output", "json", "--detailed-exitcode"]
         ended = runner.run_zkprov([*verb.command, *runner.target, *options, *verb.words(without_kind(step.values))])
         runner.checkpoint()
 
-        if ended.exit_code != PENDING:
-            draft.unlink(missing_ok=True)
-            if ended.exit_code == 0:
-                return StepResult(Outcome.NOTHING, exit_code=0, message="nothing to do")
-            return StepResult.failed(ended.exit_code, _headline(ended))
+        if ended.exit_code == PENDING:
+            return load_plan(self._draft)
+        self._draft.unlink(missing_ok=True)
+        if ended.exit_code == 0:
+            return StepResult(Outcome.NOTHING, exit_code=0, message="nothing to do")
+        return StepResult.failed(ended.exit_code, _headline(ended))
 
-        plan = load_plan(draft)
-        draft.replace(self._plan_file(plan.id))
-        runner.note_plan(number, plan.id)
-        return StepResult.done(f"plan {plan.id}: {len(plan.steps)} steps, {plan.base} to {plan.final}")
+    def _keep_draft(self, plan: Plan, number: int) -> None:
+        self._draft.replace(self._plan_file(plan.id))
+        self._runner.note_plan(number, plan.id)
 
-    def plan_and_apply(self, step: RunbookStep, number: int, window: OpenWindow | None) -> StepResult | WaitForWindow:
+    def plan_and_apply(
+        self, step: RunbookStep, number: int, window: OpenWindow | None
+    ) -> StepResult | WaitForWindow | PlanNotApproved:
         """Apply the step's plan. If no run of it is known, make a new plan first."""
         if self._run_of(self._recorded_plan_id(number)) is None:
-            planning = self.plan(step, number)
-            if planning.outcome is not Outcome.DONE:
-                return planning
+            plan = self._plan_into_draft(step)
+            if isinstance(plan, StepResult):
+                return plan
+            if not self._runner.is_approved(number, plan):
+                self._draft.unlink()
+                return PlanNotApproved()
+            self._keep_draft(plan, number)
         return self.apply(step, self._recorded_plan_id(number), window)
+
+    def lacks_approval(self, number: int, plan_id: str) -> bool:
+        """Whether step `number` would begin a stored plan that was not approved. `apply` reports an unreadable plan."""
+        if self._run_of(plan_id) is not None:
+            return False
+        plan = self.stored_plan(plan_id)
+        return isinstance(plan, Plan) and not self._runner.is_approved(number, plan)
 
     def apply(
         self, step: RunbookStep, plan_id: str, window: OpenWindow | None, *, since: float = 0.0

@@ -8,10 +8,12 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.model.text.printable import printable
+from zkprov.runbooks.approval_request import request_lines
 from zkprov.runbooks.record import RunbookRecord, State
 from zkprov.system.notify.message import Level, Message, Summary
 
 LONGEST_TITLE = 200
+MOST_REQUEST_LINES = 60
 
 
 class Occasion(StrEnum):
@@ -87,7 +89,17 @@ def _details(notification: RunbookNotification) -> list[str]:
         lines += [f"{step.name}: {step.said}" for step in record.steps if step.verb == "plan" and step.said]
     if notification.next:
         lines += ["next:", *notification.next]
+    # after the commands, because a service cuts a long text off
+    if notification.why == Occasion.APPROVAL and record.open_request is not None:
+        lines += _shortened(request_lines(record.open_request))
     return lines
+
+
+def _shortened(lines: list[str]) -> list[str]:
+    if len(lines) <= MOST_REQUEST_LINES:
+        return lines
+    left_out = len(lines) - MOST_REQUEST_LINES
+    return [*lines[:MOST_REQUEST_LINES], f"… and {left_out} more; add --dry-run to the command to see all lines"]
 
 
 def _urgency(notification: RunbookNotification) -> _Urgency:

@@ -10,6 +10,7 @@ from enum import StrEnum
 import msgspec
 
 from zkprov.engine.journal.store import Journal
+from zkprov.model.approval import Approval, ApprovalRequest
 from zkprov.model.errors import BadInput
 
 FORMAT = 1
@@ -39,12 +40,12 @@ class Outcome(StrEnum):
     SKIPPED = "skipped"  # its condition did not hold
 
 
-_UNFINISHED = (Outcome.PENDING, Outcome.BEGUN)
+UNFINISHED = (Outcome.PENDING, Outcome.BEGUN)
 
 
 class StepRecord(msgspec.Struct, frozen=True):
     """A step of a run. Times are seconds since 1970. `worked_s`: its duration without waiting for windows. `plan`: the
-    id of the plan that it runs.
+    id of the plan that it runs. `request`: what an `approve` step has shown last.
     """
 
     name: str
@@ -57,6 +58,7 @@ class StepRecord(msgspec.Struct, frozen=True):
     plan: str = ""
     said: str = ""
     approved_by: str = ""
+    request: ApprovalRequest | None = None
 
 
 class RunbookRecord(msgspec.Struct, frozen=True):
@@ -88,26 +90,36 @@ class RunbookRecord(msgspec.Struct, frozen=True):
     def position(self) -> int:
         """The number (from 0) of the present step, or of the next one."""
         for number, step in enumerate(self.steps):
-            if step.outcome in _UNFINISHED:
+            if step.outcome in UNFINISHED:
                 return number
         return len(self.steps)
 
     @property
     def shown_position(self) -> int:
         """The number (from 1) of the present step, or of the step that failed. At the end, that of the last step."""
-        if self._was_ended_by_step():
-            return self.position
-        return min(self.position + 1, len(self.steps))
+        return self._number_of_failure() or min(self.position + 1, len(self.steps))
 
-    def _was_ended_by_step(self) -> bool:
-        """Whether the last finished step made the run fail. The stored record says that only in `why`."""
-        if self.state is not State.FAILED or self.position == 0:
-            return False
-        return self.why.startswith(f"{self.steps[self.position - 1].name}: ")
+    def _number_of_failure(self) -> int | None:
+        """The number (from 1) of the step that made the run fail. The stored record says that only in `why`."""
+        if self.state is not State.FAILED:
+            return None
+        # an approval that was asked for again fails before steps that are done
+        for number in range(self.position, 0, -1):
+            step = self.steps[number - 1]
+            if step.outcome is Outcome.FAILED and self.why.startswith(f"{step.name}: "):
+                return number
+        return None
+
+    @property
+    def open_request(self) -> ApprovalRequest | None:
+        """The request for approval that the run waits for."""
+        if self.state not in OPEN or self.position == len(self.steps):
+            return None
+        return self.steps[self.position].request
 
     def awaits_approval(self, name: str) -> bool:
         """Whether the step `name` waits for approval, or will."""
-        unanswered = [step.name for step in self.steps if step.verb == "approve" and step.outcome in _UNFINISHED]
+        unanswered = [step.name for step in self.steps if step.verb == "approve" and step.outcome in UNFINISHED]
         return self.state in OPEN and name in unanswered
 
     def step(self, name: str) -> StepRecord:
@@ -147,18 +159,8 @@ class WaitForWindow(msgspec.Struct, frozen=True):
     why: str
 
 
-class Approval(msgspec.Struct, frozen=True):
-    """An operator's answer to a step that waits for approval.
-
-    `yes`: false if the operator refused.
-    """
-
-    run: str
-    step: str
-    who: str
-    at: float
-    yes: bool
-    reason: str = ""
+class PlanNotApproved(msgspec.Struct, frozen=True):
+    """The step's plan is not the one that was approved, so it has not begun."""
 
 
 class Records:

@@ -9,8 +9,8 @@ import os
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import KW_ONLY, dataclass
 from datetime import UTC, datetime
 from itertools import islice
@@ -23,36 +23,44 @@ from zkprov.engine.journal.event_file import EventFile
 from zkprov.engine.journal.events import Event, rfc3339
 from zkprov.live.activity import Activity
 from zkprov.live.line import LiveLine, working
+from zkprov.model.approval import ApprovalRequest
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.durations import duration_text
+from zkprov.plan.plan import Plan
+from zkprov.runbooks.approval_request import PlanSource, approval_before, covers
+from zkprov.runbooks.approval_step import Approvals
 from zkprov.runbooks.change_step import Changes
-from zkprov.runbooks.commands import command_to_type, last_line, zkprov_command_line
+from zkprov.runbooks.commands import last_line, zkprov_command_line
 from zkprov.runbooks.document import Runbook, RunbookStep
 from zkprov.runbooks.notification import Occasion
 from zkprov.runbooks.notify import Notifications
 from zkprov.runbooks.receivers import receiver_in
 from zkprov.runbooks.record import (
-    Approval,
     Outcome,
+    PlanNotApproved,
     Records,
     RunbookRecord,
     State,
+    StepRecord,
     StepResult,
     WaitForWindow,
     measured_s,
 )
-from zkprov.runbooks.verbs import DEFAULT_APPROVAL_S, DEFAULT_PROBE_S, Verb, VerbKind, as_list, seconds_of
+from zkprov.runbooks.shared_request import OpenLedger
+from zkprov.runbooks.verbs import DEFAULT_PROBE_S, Verb, VerbKind, as_list, seconds_of
 from zkprov.runbooks.windows import OpenWindow, open_from
 from zkprov.system.clock import Clock
 from zkprov.system.environment import for_others, for_zkprov
 from zkprov.system.subprocesses import ProgramResult
 from zkprov.system.subprocesses import run as run_child
 
-POLL_S = 0.5
 COMMANDS_WITH_EVENTS = ("apply", "resume")
 JUST_OPENED = 0.1
 """A window has just opened during this part of its length. A step that does not fit then will never fit."""
+
+Attempt = StepResult | WaitForWindow | PlanNotApproved
+"""What came of an attempt to run a step."""
 
 
 @dataclass(eq=False)
@@ -78,6 +86,10 @@ class RunbookRunner:
     """Prints a message for the operator."""
     folder: Path
     """Where the plans are stored."""
+    describe: Callable[[Plan], Sequence[str]]
+    """Returns the lines that show a plan to an approver."""
+    open_ledger: OpenLedger | None = None
+    """Opens the ensemble's ledger. Without it, approvals come only from this machine."""
     locks: tuple[int, ...] = ()
     """Descriptors that child processes inherit."""
     waits: bool = False
@@ -91,6 +103,7 @@ class RunbookRunner:
 
     def __post_init__(self) -> None:
         self._changes = Changes(self, self.folder)
+        self.approvals = Approvals(self, PlanSource(self._changes.preview, self._changes.stored_plan, self.describe))
         self.notifications = Notifications(self.records.journal, self.clock, self.stop, self.say)
         self.record: RunbookRecord
 
@@ -121,11 +134,14 @@ class RunbookRunner:
             self._wait_for_next_window("no window is open", closing=None)
             return
 
-        result = self._take_step(self.record.position, window)
+        number = self.record.position
+        result = self._take_step(number, window)
         if isinstance(result, WaitForWindow):
             self._wait_for_next_window(result.why, closing=window)
             return
-        number = self.record.position - 1
+        if isinstance(result, PlanNotApproved):
+            self._ask_again(number)
+            return
         if result.outcome is Outcome.FAILED and not self.continues_after_failure(self.record, number):
             # the negative exit code of a killed command means nothing for the runbook
             exit_code = max(result.runbook_exit_code, ExitCode.FAILED)
@@ -227,9 +243,10 @@ class RunbookRunner:
             while (left_s := instant - self.clock.now()) > 0:
                 waited_s = self.clock.now() - began
                 line.show(Activity("", phase, time.monotonic() - waited_s, instant - began, timed=True))
-                self._pause(min(left_s, 5.0))
+                self.pause(min(left_s, 5.0))
 
-    def _pause(self, wait_s: float) -> None:
+    def pause(self, wait_s: float) -> None:
+        """Raises `InterruptedRun` at a signal."""
         if self.clock.wait(self.stop, wait_s):
             raise _stopped_by_signal()
 
@@ -240,7 +257,7 @@ class RunbookRunner:
 
     # -- steps
 
-    def _take_step(self, number: int, window: OpenWindow | None) -> StepResult | WaitForWindow:
+    def _take_step(self, number: int, window: OpenWindow | None) -> Attempt:
         self._count_window(window)
         step = self.book.steps[number]
         recorded = self.record.steps[number]
@@ -257,10 +274,10 @@ class RunbookRunner:
         self._save_step(number, outcome=Outcome.BEGUN, began=recorded.began or self.clock.now())
         result = self._carry_out(step, number, window)
         worked_s = recorded.worked_s + self.clock.monotonic() - started
-        if isinstance(result, WaitForWindow):
-            self._save_step(number, worked_s=worked_s)
-        else:
+        if isinstance(result, StepResult):
             self._end_step(number, result, worked_s)
+        else:
+            self._save_step(number, worked_s=worked_s)
         return result
 
     def _count_window(self, window: OpenWindow | None) -> None:
@@ -299,16 +316,16 @@ class RunbookRunner:
         """Record the plan that was made for the step. From now on, the step applies this plan."""
         self._save_step(number, plan=plan_id)
 
-    def _carry_out(self, step: RunbookStep, number: int, window: OpenWindow | None) -> StepResult | WaitForWindow:
+    def _carry_out(self, step: RunbookStep, number: int, window: OpenWindow | None) -> Attempt:
         verb = self.verbs[step.verb]
         began = self.record.steps[number].began or 0.0
-        result: StepResult | WaitForWindow
+        result: Attempt
         match step.verb:
             case "wait":
                 self._sleep_until(began + verb.takes_s(step.values), f"{step.name}: waiting")
                 result = StepResult(Outcome.DONE)
             case "approve":
-                result = self._get_approval(step, began, window)
+                result = self.approvals.get(number, window)
             case "probe":
                 result = self._run_probe(step)
             case "notify":
@@ -316,7 +333,7 @@ class RunbookRunner:
             case "plan":
                 result = self._changes.plan(step, number)
             case "apply":
-                result = self._apply_earlier_plan(step, began, window)
+                result = self._apply_earlier_plan(number, began, window)
             case _ if verb.kind is VerbKind.CHANGE:
                 result = self._changes.plan_and_apply(step, number, window)
             case _:
@@ -327,12 +344,12 @@ class RunbookRunner:
         notification = self.notifications.notify_from_step(receiver_in(step.values), self.record)
         return StepResult(Outcome.DONE, message=self.notifications.send_now(notification))
 
-    def _apply_earlier_plan(
-        self, step: RunbookStep, began: float, window: OpenWindow | None
-    ) -> StepResult | WaitForWindow:
-        planning = self.record.step(str(step.values["plan"]))
+    def _apply_earlier_plan(self, number: int, began: float, window: OpenWindow | None) -> Attempt:
+        planning = self.record.step(str(self.book.steps[number].values["plan"]))
         if planning.outcome is not Outcome.DONE:
             return StepResult(Outcome.NOTHING, message=f"{planning.name}: {planning.outcome}")
+        if self._changes.lacks_approval(number, planning.plan):
+            return PlanNotApproved()
         return self._changes.apply(self.book.step(planning.name), planning.plan, window, since=began)
 
     # -- commands
@@ -415,76 +432,33 @@ class RunbookRunner:
 
     # -- approvals
 
-    def _get_approval(self, step: RunbookStep, began: float, window: OpenWindow | None) -> StepResult | WaitForWindow:
-        within_s = seconds_of(step.values.get("within"), default=DEFAULT_APPROVAL_S)
-        until = (began or self.clock.now()) + within_s
-        self._request_approval(step, left_s=max(0.0, until - self.clock.now()))
+    def note_request(self, number: int, request: ApprovalRequest) -> None:
+        """Record what the `approve` step shows. Its answer is valid only for that."""
+        self._save_step(number, request=request)
 
-        # a live line would overwrite the answer while it is typed
-        left_s = max(0.0, until - self.clock.now())
-        with nullcontext() if self.ask else working(f"{step.name}: waiting for approval", left_s):
-            result = self._await_answer(step, until, window)
-        return result or StepResult.failed(ExitCode.NOT_HEALTHY, f"not approved within {duration_text(within_s)}")
+    def is_approved(self, number: int, plan: Plan) -> bool:
+        """Whether step `number` may begin this plan: it needs no approval, or the approver has seen the same change."""
+        approving = approval_before(self.book, number)
+        if approving is None:
+            return True
+        approval = self.record.steps[approving]
+        # an older zkprov has recorded no request
+        if approval.outcome is not Outcome.DONE or approval.request is None:
+            return True
+        return covers(approval.request, self.book.steps[number].name, plan)
 
-    def _request_approval(self, step: RunbookStep, left_s: float) -> None:
-        """Print the question and the command that answers it, and send both to the runbook's receiver."""
-        record = self.record
-        question = str(step.values.get("message", "")) or f"{self.book.name}: continue after {step.name}?"
-        approve = self._approval_command(step)
-        at_terminal = "type y or n, or " if self.ask is not None else ""
-        self.say(f"   waits up to {duration_text(left_s)} for approval: {question}")
-        self.say(f"   {at_terminal}run this (--refuse rejects the step):")
-        self.say(f"   {approve}")
+    def _ask_again(self, number: int) -> None:
+        """Return to the approval of step `number`. The steps between them are done, and are not repeated."""
+        approving = approval_before(self.book, number)
+        assert approving is not None  # noqa: S101 — only an approval can reject a plan
+        approval = self.record.steps[approving]
+        why = f"the plan of {self.book.steps[number].name} is not the one that {approval.approved_by} approved"
+        self.say(f"   not begun: {why}")
 
-        if self.book.notify is not None and self.records.approval(record.id, step.name) is None:
-            self.notifications.notify(
-                self.book.notify,
-                record,
-                Occasion.APPROVAL,
-                headline=f"runbook {self.book.name} on {record.ensemble}: {step.name} waits for approval: {question}",
-                following=(approve, self._approval_command(step, "--refuse")),
-            )
-
-    def _approval_command(self, step: RunbookStep, *options: str) -> str:
-        file = os.path.abspath(self.book.place)  # noqa: PTH100 — Path does not take `..` out
-        # `--` keeps a name that begins with a dash from becoming an option
-        names = ["--", file, step.name] if step.name.startswith("-") else [file, step.name]
-        return command_to_type(
-            ["runbook", "approve", *options, "--run", self.record.id, *names], self.records.journal.path
-        )
-
-    def _await_answer(
-        self, step: RunbookStep, until: float, window: OpenWindow | None
-    ) -> StepResult | WaitForWindow | None:
-        """None if there is no answer by `until`. That is a time of the wall clock, because it outlasts the process."""
-        is_first = True
-        while True:
-            approval = self._read_answer(step, is_first=is_first)
-            is_first = False
-            # an answer after the time limit does not count
-            if approval is not None and approval.at <= until:
-                return _result_of(approval)
-            left_s = until - self.clock.now()
-            if left_s <= 0:
-                return None
-            if window is not None and self.now() >= window.closes:
-                return WaitForWindow(f"{step.name} still waits for approval")
-            self._pause(min(left_s, POLL_S))
-
-    def _read_answer(self, step: RunbookStep, *, is_first: bool) -> Approval | None:
-        """The answer in the journal, otherwise the one that was typed at the terminal."""
-        stored = self.records.approval(self.record.id, step.name)
-        typed_yes = self.ask(is_first) if self.ask is not None else None
-        if stored is not None or typed_yes is None:
-            return stored
-        return Approval(
-            run=self.record.id,
-            step=step.name,
-            who=self.who,
-            at=self.clock.now(),
-            yes=typed_yes,
-            reason="at the terminal",
-        )
+        record = self.record.with_step(number, outcome=Outcome.PENDING, began=None, plan="")
+        steps = list(record.steps)
+        steps[approving] = StepRecord(approval.name, approval.verb, said=why)
+        self._save(steps=tuple(steps))
 
     # -- the record
 
@@ -500,15 +474,6 @@ class RunbookRunner:
     def _save(self, **changed: object) -> None:
         self.record = msgspec.structs.replace(self.record, **changed)
         self.records.keep(self.record)
-
-
-def _result_of(approval: Approval) -> StepResult:
-    message = f"by {approval.who}"
-    if approval.reason:
-        message += f": {approval.reason}"
-    if approval.yes:
-        return StepResult(Outcome.DONE, exit_code=0, message=message, approved_by=approval.who)
-    return StepResult.failed(ExitCode.UNSAFE, f"refused {message}")
 
 
 def _stopped_by_signal() -> InterruptedRun:

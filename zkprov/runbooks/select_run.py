@@ -94,6 +94,7 @@ def _has_run_in(window: OpenWindow | None, last: RunbookRecord | None) -> bool:
 def _give_up(runner: RunbookRunner, run: RunbookRecord, *, is_closed: bool) -> None:
     why = "given up by --anew; an unfinished change remains: zkprov history"
     runner.records.keep(msgspec.structs.replace(run, state=State.FAILED, ended=runner.clock.now(), why=why))
+    runner.approvals.withdraw_requests(run)
     message = f"gave up run {run.id}"
     if is_closed:
         message += "; the next window starts with the first step"
@@ -143,7 +144,9 @@ def _with_step_pending(records: Records, run: RunbookRecord, number: int) -> Run
     unfinished_or_done = records.journal.runs(run.ensemble, (*OPEN_STATES, RunState.DONE))
     keeps_plan = any(change.id == step.plan for change in unfinished_or_done)
     plan_id = step.plan if keeps_plan else ""
-    return run.with_step(number, outcome=Outcome.PENDING, exit_code=None, said="", began=None, plan=plan_id)
+    return run.with_step(
+        number, outcome=Outcome.PENDING, exit_code=None, said="", began=None, plan=plan_id, request=None
+    )
 
 
 def _check_no_unfinished_change(runner: RunbookRunner, file: Path, last: RunbookRecord | None) -> None:

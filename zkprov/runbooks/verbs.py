@@ -35,6 +35,14 @@ class VerbKind(StrEnum):
     OWN = "own"  # only in runbooks
 
 
+class Approvers(StrEnum):
+    """The values of `from` in an `approve` step."""
+
+    THIS_MACHINE = "this-machine"  # the request does not go into the ledger
+    OPERATORS = "operators"  # also through the ledger, if only identities with rights can write it
+    ANY_CLIENT = "any-client"  # also through a ledger that any client can write
+
+
 class Option(msgspec.Struct, frozen=True):
     """An option of a verb.
 
@@ -218,9 +226,15 @@ OWN = {
         _own("wait", "Wait.", Option("for", "Duration, such as 10m.", required=True)),
         _own(
             "approve",
-            "Wait until an operator runs `zkprov runbook approve`.",
+            "Show the steps that follow with their plans, and wait for `zkprov runbook approve`.",
             Option("message", "Question to the operator."),
             Option("within", "Time limit, such as 8h. [default: 24h]"),
+            Option(
+                "from",
+                "Who can answer: this-machine, operators on any machine, or any-client of an ensemble "
+                "without credentials. [default: operators]",
+                choices=tuple(approvers.value for approvers in Approvers),
+            ),
         ),
         _own(
             "probe",

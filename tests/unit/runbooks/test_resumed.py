@@ -12,11 +12,12 @@ import pytest
 from tests.unit.plan.test_time_window import ADD, ROLL
 from tests.unit.runbooks.test_runs import FAIL, PASS, START, WINDOW, Scene, outcomes, steps
 from zkprov.engine.journal.events import Event
+from zkprov.model.approval import Approval
 from zkprov.model.errors import BusyError, StaleError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State as RunState
-from zkprov.runbooks.record import Approval, Outcome, RunbookRecord, State
+from zkprov.runbooks.record import Outcome, RunbookRecord, State
 from zkprov.runbooks.runner import RunbookRunner
 from zkprov.runbooks.select_run import Call, choose_run, digest_of
 from zkprov.system.subprocesses import ProgramResult

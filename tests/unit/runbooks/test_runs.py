@@ -21,10 +21,12 @@ import pytest
 from tests.pace import in_time, paced, patient
 from zkprov.cli.runbook.verbs import verbs
 from zkprov.engine.journal.store import Journal
+from zkprov.model.approval import Approval
 from zkprov.model.errors import BusyError
+from zkprov.reports.runbook_plan import plan_lines
 from zkprov.runbooks.document import Runbook, runbook
 from zkprov.runbooks.lock import locked
-from zkprov.runbooks.record import Approval, Outcome, Records, RunbookRecord, State, StepRecord
+from zkprov.runbooks.record import Outcome, Records, RunbookRecord, State, StepRecord
 from zkprov.runbooks.runner import RunbookRunner
 from zkprov.runbooks.yaml_reader import parse
 from zkprov.system.subprocesses import run
@@ -70,7 +72,7 @@ class Scene:
     def runner(self, text: str, **more: bool) -> RunbookRunner:
         return RunbookRunner(
             self.book(text), verbs(), self.records, target=("-i", "hosts", "-E", "kafka"), who="me", clock=self.clock,
-            stop=self.stop, say=self.said.append, folder=self.folder / "plans", **more,  # type: ignore[arg-type]
+            stop=self.stop, say=self.said.append, folder=self.folder / "plans", describe=plan_lines, **more,  # type: ignore[arg-type]
         )  # fmt: skip
 
     def took(self, book: Runbook, seconds: float) -> None:

@@ -22,7 +22,9 @@ all:
       hosts:
         zk1: {ansible_connection: local}
 """
-BOOK = "runbook: r\nsteps:\n  - {name: go, approve: {within: 30s}}\n  - {probe: {command: ['true']}}\n"
+BOOK = (
+    "runbook: r\nsteps:\n  - {name: go, approve: {within: 30s, from: this-machine}}\n  - {probe: {command: ['true']}}\n"
+)
 OWN_TERMINAL = (
     "import fcntl, os, sys, termios; fcntl.ioctl(0, termios.TIOCSCTTY, 0); os.execv(sys.argv[1], sys.argv[1:])"
 )

@@ -242,7 +242,8 @@ def test_a_step_that_waits_for_approval_is_notified(stand, hook):
     assert (asked["why"], ended["why"]) == ("approval", "ended") and "go waits for approval: sure?" in asked["headline"]
     journal = stand.records.journal.path
     file = Path("r.yml").absolute()
-    assert asked["next"][0] == f"zkprov --journal {journal} runbook approve --run {asked['runbook']['id']} {file} go"
+    ids = f"--run {asked['runbook']['id']} --request {asked['runbook']['steps'][0]['request']['id']}"
+    assert asked["next"][0] == f"zkprov --journal {journal} runbook approve {ids} {file} go"
     summaries = [message_of(request.body).summary for request in hook.requests]
     assert [(s.level, s.opens) for s in summaries] == [(Level.WARNING, "approval"), (Level.FAILURE, "failed")]
     assert asked["next"][0] in summaries[0].lines and "approval" in summaries[1].closes

@@ -355,6 +355,10 @@ EXAMPLES = {
             "zkprov runbook approve upgrade.yml 'go ahead' -i hosts.yml",
         "Reject it.":
             "zkprov runbook approve upgrade.yml 'go ahead' -i hosts.yml --refuse",
+        "On another machine: show the request that waits, and ask.":
+            "zkprov runbook approve -i hosts.yml",
+        "Approve the request that a notification names.":
+            "zkprov runbook approve -i hosts.yml --request 5f0c2a9be417",
     },
     "zkprov runbook schedule": {
         "Print a systemd service and its timer.":

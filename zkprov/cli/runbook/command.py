@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import getpass
 import os
-import time
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
@@ -17,15 +16,17 @@ from zkprov.cli.common.output import exit_with, print_json
 from zkprov.cli.common.selected_ensemble import NoEnsemble, inventory_of
 from zkprov.cli.common.sudo_option import sudo_option
 from zkprov.cli.common.suggested import target_option
-from zkprov.cli.common.target_options import InventoryOptions, inventory_option
+from zkprov.cli.common.surroundings import surroundings
+from zkprov.cli.common.target_options import InventoryOptions, inventory_option, timeout_option
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.sources import joined_sources, sources_of
 
 if TYPE_CHECKING:
+    from zkprov.cli.runbook.approve import Wanted
     from zkprov.model.inventory.hosts import Inventory
     from zkprov.runbooks.document import Runbook
-    from zkprov.runbooks.record import RunbookRecord
+    from zkprov.runbooks.record import Records, RunbookRecord
     from zkprov.runbooks.select_run import Call
 
 file_argument = click.argument("file", metavar="FILE", type=click.Path(dir_okay=False, path_type=Path))
@@ -197,59 +198,83 @@ def validate(files: tuple[Path, ...], values: tuple[str, ...]) -> None:
 
 
 class RunbookApproveArguments(NamedTuple):
-    runbook: RunbookOptions
-    step: str
+    file: Path | None
+    step: str | None
+    values: tuple[str, ...]
+    selection: InventoryOptions
+    timeout_s: float
     run_id: str | None
+    request_id: str | None
     refuse: bool
+    dry_run: bool
     reason: str
     made_by: str | None
 
 
 @runbook.command()
-@file_argument
-@click.argument("step")
+@click.argument("file", metavar="[FILE", required=False, type=click.Path(dir_okay=False, path_type=Path))
+@click.argument("step", metavar="STEP]", required=False)
 @runbook_target_options
-@click.option("--run", "run_id", metavar="ID", help="Answer only for this run. FILE and the inventory are not read.")
+@timeout_option
+@click.option("--request", "request_id", metavar="ID", help="Answer only this request, without a question.")
+@click.option(
+    "--run",
+    "run_id",
+    metavar="ID",
+    help="Answer only for this run. On its machine, FILE and the inventory are not read.",
+)
 @click.option("--refuse", is_flag=True, help="Reject the step, which then fails.")
+@click.option("--dry-run", is_flag=True, help="Show the request; answer nothing.")
 @reason_option
 @operator_option
 @pass_arguments(RunbookApproveArguments)
 def approve(args: RunbookApproveArguments) -> None:
     """Approve the step for which a runbook waits.
 
-    FILE is the runbook, and STEP is the name of its `approve` step.
+    On the machine of the runbook, name its FILE and its `approve` STEP.
+
+    On another machine, or as another user, you need only the inventory and credentials for the ensemble. zkprov reads the
+    request from the ledger, shows what it would let run, and asks.
     """
-    from zkprov.cli.runbook.run import open_records
+    from zkprov.cli.runbook.approve import Answer, Wanted, answer_in_journal, answer_in_ledger
+    from zkprov.cli.running.journal import open_journal
     from zkprov.ensemble.operator import operator_name
-    from zkprov.runbooks.commands import command_to_type
-    from zkprov.runbooks.record import Approval
+    from zkprov.runbooks.record import Records
 
-    step = args.step
-    if not args.run_id:
-        book = book_of(args.runbook.file, args.runbook.values)
-        inventory = inventory_for(book, args.runbook.selection)
-        _check_is_approval(step, book, args.runbook.file)
+    if args.file is not None and args.step is None:
+        raise click.UsageError("name the approve step after FILE, or leave FILE out")
+    answer = Answer(operator_name(args.made_by), yes=not args.refuse, reason=args.reason, dry_run=args.dry_run)
+    wanted = Wanted(request=args.request_id or "", run=args.run_id or "", step=args.step or "")
+    inventory = None
+    if args.file is not None and not args.run_id:
+        book = book_of(args.file, args.values)
+        inventory = inventory_for(book, args.selection)
+        _check_is_approval(wanted.step, book, args.file)
+        wanted = wanted._replace(runbook=book.name)
 
-    with open_records() as records:
-        if args.run_id:
-            runs = tuple(record for record in records.all() if record.id == args.run_id)
-            which = args.run_id
-        else:
-            runs = records.of(book.name, inventory.ensemble, inventory.path)
-            which = f"of {book.name} on {inventory.ensemble}"
-        if not runs or not runs[0].awaits_approval(step):
-            remedy = command_to_type(["runbook", "status"], records.journal.path)
-            raise BadInput(f"no run {which} waits for {step!r}", place=str(records.journal.path), remedy=remedy)
+    with open_journal() as journal:
+        records = Records(journal)
+        if (record := _run_here(records, wanted, inventory)) is not None:
+            answer_in_journal(records, record, wanted, answer)
+            return
 
-        newest = runs[0]
-        operator = operator_name(args.made_by)
-        records.approve(
-            Approval(run=newest.id, step=step, who=operator, at=time.time(), yes=not args.refuse, reason=args.reason)
-        )
+    inventory = inventory or inventory_of(args.selection)
+    with surroundings().ensemble(inventory, args.timeout_s) as ensemble:
+        answer_in_ledger(ensemble, wanted, answer)
 
-    answer = "refused" if args.refuse else "approved"
-    plans = "".join(f", {one.name}: {one.said}" for one in newest.steps if one.plan and one.verb == "plan")
-    click.echo(f"{newest.runbook}: {step} {answer} (run {newest.id}{plans})")
+
+def _run_here(records: Records, wanted: Wanted, inventory: Inventory | None) -> RunbookRecord | None:
+    """The run in this machine's journal that the operator has named. `inventory`: that of FILE, if it was read."""
+    if inventory is not None:
+        newest = records.newest(wanted.runbook, inventory.ensemble, inventory.path)
+        # a run that has ended here says nothing about one on another machine
+        return newest if newest is not None and newest.awaits_approval(wanted.step) else None
+    if wanted.run:
+        return next((record for record in records.all() if record.id == wanted.run), None)
+    for record in records.all():
+        if record.open_request is not None and record.open_request.id == wanted.request:
+            return record
+    return None
 
 
 def _check_is_approval(step: str, book: Runbook, file: Path) -> None:
@@ -274,7 +299,10 @@ def _check_is_approval(step: str, book: Runbook, file: Path) -> None:
 )
 @output_option
 def status(ensemble: str | None, limit: int, output: str) -> None:
-    """List the runbooks that ran on this machine, and their state."""
+    """List the runbooks that ran on this machine, and their state.
+
+    For a runbook that waits for approval, it also shows what the approval would let run.
+    """
     from zkprov.cli.runbook.run import open_records, with_killed_runs_stopped
     from zkprov.cli.runbook.show import print_runs, reboots_in
     from zkprov.runbooks.outbox import unsent
@@ -288,7 +316,7 @@ def status(ensemble: str | None, limit: int, output: str) -> None:
     if output == "json":
         print_json(runs)
     else:
-        print_runs(runs, reboots)
+        print_runs(runs, reboots, records.journal.path)
     if undelivered:
         click.echo(
             f"notifications not delivered yet: {undelivered}; the next `zkprov runbook run` sends them", err=True

@@ -18,6 +18,7 @@ import click
 import msgspec
 
 from zkprov.cli.common.signal_handler import SignalHandler
+from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.runbook.verbs import verbs
 from zkprov.cli.running.journal import open_journal
 from zkprov.cli.running.notified_commands import from_any_folder
@@ -26,6 +27,7 @@ from zkprov.live.area import can_redraw
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.reports import terminal
+from zkprov.reports.runbook_plan import plan_lines
 from zkprov.reports.runbook_progress import following_change
 from zkprov.reports.text import show_error
 from zkprov.runbooks import timeline as timelines
@@ -37,12 +39,15 @@ from zkprov.runbooks.preview import planned_changes
 from zkprov.runbooks.record import Records, RunbookRecord, State
 from zkprov.runbooks.runner import RunbookRunner
 from zkprov.runbooks.select_run import Call, UnfinishedChange, choose_run
+from zkprov.runbooks.shared_request import ledger_access
 from zkprov.system.clock import SystemClock
 from zkprov.system.environment import for_zkprov
 from zkprov.system.subprocesses import ProgramResult
 from zkprov.system.subprocesses import run as run_child
 
 say = partial(terminal.say, err=True)
+SURVEY_S = 10.0
+"""How long the servers may take to answer, before zkprov connects to the ledger."""
 _ANSWERS = {"y": True, "yes": True, "n": False, "no": False}
 
 
@@ -59,6 +64,7 @@ def run_runbook(book: Runbook, file: Path, inventory: Inventory, call: RunbookCa
     options = call.options
     operator = operator_name(call.made_by)
     stop_signal = SignalHandler(give_up=False)
+    new_ensemble = partial(surroundings().ensemble, inventory, SURVEY_S)
     with open_records() as records:
         folder = _runbooks_folder(records)
         try:
@@ -73,6 +79,8 @@ def run_runbook(book: Runbook, file: Path, inventory: Inventory, call: RunbookCa
                     stop=stop_signal.stop,
                     say=say,
                     folder=folder,
+                    describe=plan_lines,
+                    open_ledger=partial(ledger_access, new_ensemble, stop_signal.stop),
                     locks=(lock,),
                     waits=options.wait,
                     ignores_windows=bool(options.reason),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -14,12 +14,16 @@ import click
 from zkprov.cli.common.suggested import typed_target
 from zkprov.model.errors import StaleError
 from zkprov.model.text.durations import duration_text
+from zkprov.reports.terminal import say
 from zkprov.reports.text import console, table, table_of_names
 from zkprov.reports.words import counted
+from zkprov.runbooks.approval_request import request_heading, request_lines
+from zkprov.runbooks.commands import command_to_type
 from zkprov.runbooks.record import State
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.store import Journal
+    from zkprov.model.approval import ApprovalRequest
     from zkprov.runbooks.document import Runbook
     from zkprov.runbooks.preview import PlannedChange
     from zkprov.runbooks.record import RunbookRecord
@@ -79,8 +83,8 @@ def reboots_in(record: RunbookRecord, journal: Journal) -> str:
     return reboots_text([reboot for plan in plans for reboot in reboots_of(journal.events(plan))])
 
 
-def print_runs(runs: Sequence[RunbookRecord], reboots: Mapping[str, str]) -> None:
-    """`reboots`: id of a run → the hosts that it rebooted."""
+def print_runs(runs: Sequence[RunbookRecord], reboots: Mapping[str, str], journal: Path) -> None:
+    """Print the runs, and the requests for approval that they wait for. `reboots`: id of a run → the hosts that it rebooted."""
     if not runs:
         click.echo("no runbook runs")
         return
@@ -94,12 +98,31 @@ def print_runs(runs: Sequence[RunbookRecord], reboots: Mapping[str, str]) -> Non
 
     # sentences are too long for the table
     for run in runs:
-        if rebooted := reboots.get(run.id):
-            click.echo(f"{run.id}  rebooted: {rebooted}")
-        if run.why:
-            click.echo(f"{run.id}  {run.why}")
-        if run.outside:
-            click.echo(f"{run.id}  run outside its window: {run.outside}")
+        for remark in _remarks(run, reboots.get(run.id, "")):
+            say(f"{run.id}  {remark}")
+    for run in runs:
+        if run.open_request is not None:
+            _print_request(run.open_request, journal)
+
+
+def _remarks(run: RunbookRecord, rebooted: str) -> Iterator[str]:
+    if rebooted:
+        yield f"rebooted: {rebooted}"
+    if run.why:
+        yield run.why
+    if run.outside:
+        yield f"run outside its window: {run.outside}"
+    for step in run.steps:
+        if step.approved_by:
+            yield f"{step.name}: approved {step.said}"
+
+
+def _print_request(request: ApprovalRequest, journal: Path) -> None:
+    click.echo()
+    for line in (*request_heading(request), *request_lines(request)):
+        say(line)
+    approve = command_to_type(["runbook", "approve", "--request", request.id], journal)
+    say(f"next   {approve}")
 
 
 def timeline(schedule: Timeline, book: Runbook) -> None:

@@ -15,6 +15,7 @@ import msgspec
 
 from zkprov import __version__
 from zkprov.ensemble import lock
+from zkprov.ensemble.ledger.approvals import LedgerApprovals
 from zkprov.ensemble.ledger.protection import close_ledger, protected_since
 from zkprov.ensemble.ledger.requests import LedgerRequests
 from zkprov.model.cluster.members import Members
@@ -152,6 +153,7 @@ class Ledger:
         """`fixed`: the configuration of an ensemble before 3.5, which can neither be read from memory nor changed."""
         self._client = client
         self._requests = LedgerRequests(client, has_identity, stop, system.clock)
+        self.approvals = LedgerApprovals(client, self._requests)
         self._static_config = fixed
         self._system = system
         self._writer_token = system.ids.token(8)
@@ -199,9 +201,12 @@ class Ledger:
 
     # The ensemble -----------------------------------------------------------------------------------------------------
 
+    def exists(self) -> bool:
+        return self._requests.exists(ENSEMBLE)
+
     def ensure_created(self, first: FirstEntries) -> str:
         """Write the first entries, unless the ledger exists. Returns the ensemble's UUID."""
-        if not self._requests.exists(ENSEMBLE):
+        if not self.exists():
             self._create(first)
 
         document = self._read_ensemble()

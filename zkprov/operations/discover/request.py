@@ -9,11 +9,12 @@ import msgspec
 
 from zkprov.checks.cluster.topology import ServerStanding, Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.hosts.templates import DEFAULTS, OF_VOTERS
+from zkprov.hosts.templates import DEFAULTS
 from zkprov.inventory.ansible import OPENINGS
 from zkprov.inventory.validators import READERS
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
+from zkprov.model.config.role_defaults import OF_VOTERS
 from zkprov.model.errors import NotHealthyError, Remedy
 from zkprov.model.host.server_setup import HostSetup
 from zkprov.model.inventory.hosts import InventoryHost

@@ -33,6 +33,10 @@ _REGISTER_BILLING = (
     "import sys, time; from kazoo.client import KazooClient; zk = KazooClient(sys.argv[1]); zk.start(); "
     "[zk.create('/billing/nodes/' + n, ephemeral=True, makepath=True) for n in ('n1', 'n2')]; time.sleep(60)"
 )
+_GROW_TO_FIVE = (
+    "import sys, yaml; inventory = yaml.safe_load(open(sys.argv[1])); group = inventory['all']['children']['kafka_zk']; "
+    "group['hosts'] = dict(list(group['hosts'].items())[:5]); yaml.safe_dump(inventory, open(sys.argv[1], 'w'))"
+)
 SCENES = {
     "tour": ":",  # the page itself starts the lab
     "three": "zkprov lab up --name kafka_zk",
@@ -41,6 +45,9 @@ SCENES = {
     + _EDIT_INVENTORY.format("/ zk3:$/,/_client_port/s/_client_port: .*/_client_port: 2182/"),
     "new-setting": "zkprov lab up --name kafka_zk"
     + _EDIT_INVENTORY.format("s/maxClientCnxns: .*/maxClientCnxns: 200/"),
+    "new-inventory": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.5"
+    + _EDIT_INVENTORY.format("s/maxClientCnxns: .*/maxClientCnxns: 200/; s/zkprov_release: .*/zkprov_release: 3.9.5/")
+    + f' && python -c "{_GROW_TO_FIVE}" .local/state/zkprov/labs/kafka_zk/inventory.yml',
     "billing": "zkprov lab up --name kafka_zk"
     + _EDIT_INVENTORY.format(
         "/zkprov_lab:/{p;s|zkprov_lab.*|zkprov_dependents: "

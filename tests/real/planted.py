@@ -156,14 +156,17 @@ class Planted:
             "zkprov_quorum_sasl_password": self.marked[QUORUM_FILE],
         }
 
-    def write_inventory(self, name: str, source: str = "files", **more: Any) -> None:
+    def write_inventory(self, name: str, source: str = "files", *, only_founders: bool = False, **more: Any) -> None:
         """Write the lab's inventory with secrets. `more`: variables of the group; a dictionary is added to."""
 
         def value(secret: str) -> str:
             return _Vaulted(self._vault.encrypt(secret).decode()) if source == "inline" else secret
 
         document = yaml.safe_load(self.lab.inventory_path.read_text())
-        shared = document["all"]["children"][self.lab.name]["vars"]
+        group = document["all"]["children"][self.lab.name]
+        if only_founders:
+            group["hosts"] = {host.name: group["hosts"][host.name] for host in self.lab.founders}
+        shared = group["vars"]
         if source != "files":
             for variable in ("zkprov_auth_file", "zkprov_sasl_password_file", "zkprov_quorum_sasl_password_file"):
                 del shared[variable]

@@ -268,6 +268,16 @@ def replaces_a_disk(zkprov: Planted) -> None:
         zkprov(line)
 
 
+@scenario("plan sync, sync")
+def syncs(zkprov: Planted) -> None:
+    """A secret setting changes, and changes back."""
+    rotated = {"vendor.license": zkprov.mark("a changed setting")}
+    for name, variables in (("rotated", {"zkprov_settings": rotated}), ("former", {})):
+        zkprov.write_inventory(name, only_founders=True, **variables)
+        zkprov(f"plan sync {PLAN} --out {name}.plan --output markdown", inventory=name)
+        assert "vendor.license" in zkprov(f"sync {RUN} {RECORDED}", inventory=name).out
+
+
 @scenario("plan downgrade, downgrade, plan upgrade, upgrade")
 def changes_the_release(zkprov: Planted) -> None:
     for command, release in (("downgrade", FORMER), ("upgrade", zkprov.lab.release)):

@@ -14,6 +14,7 @@ from zkprov.reports.plan import ROLLING_KINDS
 def test_steps_without_a_quorum_need_a_run_of_their_own(kind: str) -> None:
     without_quorum = bool(HANDLERS[kind].steps.keys() & SPLIT_STEPS) or kind in (
         PlanKind.CONVERT,
+        PlanKind.CREATE,
         PlanKind.REPAIR,
         PlanKind.START,
     )

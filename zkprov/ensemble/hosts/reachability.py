@@ -48,7 +48,9 @@ def members_on_hosts(
     here.
     """
     hosts = [host for host in ensemble.inventory.hosts if host.name != except_host]
-    pairs = [(host, server) for host in hosts for server in live.servers if host.is_server(server)]
+    pairs = [
+        (host, server) for host in hosts for server in live.servers if ensemble.hosts.located(host).is_server(server)
+    ]
     other_hosts = [host for host in hosts if all(host is not paired for paired, _ in pairs)]
     other_servers = [server for server in live.servers if all(server is not paired for _, paired in pairs)]
     if other_hosts and other_servers:

@@ -67,7 +67,8 @@ def plan_growth(draft: Draft, new_hosts: Sequence[InventoryHost], promoted: Sequ
 
     draft.newcomers = planner.newcomers
     draft.notes += group_notes(draft.joiners, draft.steps)
-    draft.notes += joiner_notes(draft.health, voters)
+    if makes_newcomers:
+        draft.notes += joiner_notes(draft.health, voters)
     if observers.hosts:
         return refuse_observers_without_follower(draft.health.topology, draft.members, observers.hosts)
     return None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.traits import Permit, Traits
@@ -15,7 +16,14 @@ def _downgrades(plan: Plan) -> bool:
 
 
 def _sync(plan: Plan) -> list[str]:
-    return ["sync", ALLOW_DOWNGRADE] if _downgrades(plan) else ["sync"]
+    words = ["sync"]
+    if _downgrades(plan):
+        words.append(ALLOW_DOWNGRADE)
+    if plan.options.season_s != SEASON_S:
+        words += ["--season", f"{plan.options.season_s:g}s"]
+    for risk in sorted(plan.options.accepted):
+        words += ["--accept", risk]
+    return words
 
 
 def _plan_sync(plan: Plan) -> str:

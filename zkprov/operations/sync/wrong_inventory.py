@@ -156,7 +156,7 @@ def refuse_tls_too_early(topology: Topology, inventory: Inventory) -> Refusal | 
         disk = topology.survey.disk(host.name)
         runs_without_port = disk is not None and disk.active and "secureClientPort" not in disk.settings
         facts = topology.survey.by_name(host.name)
-        if host.posture.clients and runs_without_port and facts is not None and not facts.up:
+        if host.posture.clients and runs_without_port and facts is not None and facts.srvr.value is None:
             without_port.append(host.name)
     if not without_port:
         return None

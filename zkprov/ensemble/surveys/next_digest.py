@@ -16,12 +16,15 @@ WITHIN_S = 5.0
 
 
 def trigger_new_digest(ensemble: Ensemble, health: Health) -> bool:
-    """Opens and closes sessions until the leader has logged another digest, if the gate waits for one.
+    """Causes the next digest if the gate waits for one. Returns whether there is a new digest."""
+    return awaits_digest(health.gates) and cause_next_digest(ensemble, health)
 
-    This needs no rights and changes no znode. Returns whether there is a new digest.
+
+def cause_next_digest(ensemble: Ensemble, health: Health) -> bool:
+    """Opens and closes sessions until the leader has logged another digest. Returns whether it has.
+
+    This needs no rights and changes no znode.
     """
-    if not awaits_digest(health.gates):
-        return False
     leaders = [facts for facts in health.topology.survey.servers if leads(facts)]
     with_digests = [facts for facts in health.topology.members if facts.hash.value is not None]
     if len(leaders) != 1 or len(with_digests) < 2:

@@ -16,6 +16,7 @@ from zkprov.checks.cluster.newcomers import (
 )
 from zkprov.checks.cluster.topology import release_of
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.digests import NOT_COMPARED
 from zkprov.checks.gates.joiner import joiner_follows
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Health
@@ -33,6 +34,7 @@ from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_follower, s
 from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.hosts.server_files import render_joiner
+from zkprov.ensemble.surveys.next_digest import cause_next_digest
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
@@ -56,6 +58,7 @@ from zkprov.plan.promotion import (
     PromotionPolicy,
     TooFewInSync,
     promotion_blocker,
+    short_period_without_digests,
 )
 from zkprov.plan.step import Step, StepKind
 from zkprov.system.waiting import Deadline
@@ -215,6 +218,7 @@ def _await_clearance_for_reconfig(run: ActiveRun, step: Step, wanted: Server) ->
     is_promotion = wanted.votes
     healthy_checks = run.plan.options.samples if is_promotion else 1
     deadline = time_limit(run).deadline
+    may_cause_digest = is_promotion
     while True:
         # Only a promotion needs the time. It is read before the survey, so a newcomer can seem too young, but never too old.
         now_ms = run.ledger.now_ms() if is_promotion else 0
@@ -226,6 +230,10 @@ def _await_clearance_for_reconfig(run: ActiveRun, step: Step, wanted: Server) ->
             return None
         if not live.same_list(step.before):
             raise members_changed(step, live)
+        if may_cause_digest and _lacks_first_digest(run, health):
+            may_cause_digest = False
+            cause_next_digest(run.ensemble, health)
+            continue
 
         after = step.after.at_version(live.version)
         check_one_quorum(health.topology, live, after, wanted)
@@ -253,8 +261,7 @@ def _failed_joiner_gate(step: Step, health: Health) -> GateResult | None:
 
 def _check_promotion(run: ActiveRun, health: Health, after: Members, server: Server, now_ms: int) -> None:
     """Raises `GateFailed` unless the survey in `health` allows the promotion. `now_ms`: the ensemble's time."""
-    ledger = ledger_of(health.topology.survey)
-    if ledger is None:
+    if ledger_of(health.topology.survey) is None:
         summary = "no server shows the record that this run wrote under /zkprov"
         raise GateFailed(unknown_gate(Gate.NEWCOMERS, summary, rule=Rule.NEWCOMERS, remedy=STATUS))
 
@@ -266,12 +273,23 @@ def _check_promotion(run: ActiveRun, health: Health, after: Members, server: Ser
         in_sync=serving_voters(health.topology),
         newcomers={newcomer.id for newcomer in recorded} | promoted_recently(run),
     )
-    policy = PromotionPolicy.of(run.plan.options, run.ensemble.inventory)
-    if ledger.founding:
-        # the first members of an ensemble are no newcomers, so a shorter period has no effect and needs no digests
-        policy = msgspec.structs.replace(policy, season_s=max(policy.season_s, SEASON_S))
-    if blocker := promotion_blocker(health, promotion, policy):
+    if blocker := promotion_blocker(health, promotion, _promotion_policy(run, health)):
         raise GateFailed(_as_failed_gate(blocker))
+
+
+def _promotion_policy(run: ActiveRun, health: Health) -> PromotionPolicy:
+    policy = PromotionPolicy.of(run.plan.options, run.ensemble.inventory)
+    ledger = ledger_of(health.topology.survey)
+    if ledger is None or not ledger.founding:
+        return policy
+    # the first members of an ensemble are no newcomers, so a shorter period has no effect and needs no digests
+    return msgspec.structs.replace(policy, season_s=max(policy.season_s, SEASON_S))
+
+
+def _lacks_first_digest(run: ActiveRun, health: Health) -> bool:
+    """Whether a short newcomer period needs digests that the members have not made yet. A restart drops a server's digests."""
+    not_equal = short_period_without_digests(health, _promotion_policy(run, health))
+    return not_equal is not None and not_equal.digests.evidence == (NOT_COMPARED,)
 
 
 def _as_failed_gate(blocker: PromotionBlocker) -> GateResult:

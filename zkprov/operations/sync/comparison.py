@@ -14,6 +14,7 @@ from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
+from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.operations.configure.plan import member_on
@@ -84,7 +85,8 @@ def compare(
 ) -> Comparison:
     """`members`: host → its member. `release`: the one that the inventory names, if it names one."""
     hosted = tuple(_hosted(topology, host, members[host.name]) for host in inventory.hosts if host.name in members)
-    moves = (move_of(topology, member) for member in hosted if not member.host.is_absent)
+    staying = [member for member in hosted if not member.host.is_absent]
+    moves = (wanted_move(member, topology.survey.disk(member.host.name)) for member in staying)
     keeps_release = set(running_releases(topology).values()) <= {release}
     return Comparison(
         members=hosted,
@@ -108,13 +110,13 @@ def _never_stopped(topology: Topology, inventory: Inventory) -> Iterator[str]:
             yield host.name
 
 
-def move_of(topology: Topology, member: HostedMember) -> Moved | None:
+def wanted_move(member: HostedMember, disk: Disk | None) -> Moved | None:
     """The change of the member's line that the inventory asks for; None if there is none."""
     server = member.server
     host = member.host
     if _line_names_address(member):
         host = msgspec.structs.replace(host, address=server.address.host)
-    wanted = wanted_line(server, host, topology.survey.disk(host.name))
+    wanted = wanted_line(server, host, disk)
     if keeps_plain_port(member):
         wanted = msgspec.structs.replace(wanted, client=server.client)
     if wanted.canonical == server.canonical:

@@ -51,7 +51,7 @@ def _observers_that_need_follower(topology: Topology, after: Members, joiners: S
     with_port = {topology.member_id(facts): facts.name for facts in members if has_observer_masters(facts.disk.value)}
     names = [name for server_id, name in with_port.items() if server_id in after.observers]
 
-    joiners_inherit_port = len(with_port) == len(members)
+    joiners_inherit_port = bool(members) and len(with_port) == len(members)
     for host in joiners:
         own_port = host.settings.get(PORT_SETTING)
         has_port = joiners_inherit_port if own_port is None else own_port != "0"

@@ -29,6 +29,7 @@ test-all: $(STAMP)
 # Simulates every failure of every kind of change. For a sample: SCENARIOS=2000 SEED=7 make explore.
 explore: $(STAMP)
 	@$(PY) -m tests.simulation.explore $(if $(SCENARIOS),--scenarios $(SCENARIOS)) $(if $(SEED),--seed $(SEED))
+	@$(PY) -m tests.simulation.explore --pairs $(or $(PAIRS),1000) $(if $(SEED),--seed $(SEED))
 
 # Mutation testing: counts the defects in the safety core that the fast tests catch.
 # For a part: FILES=zkprov/engine/run/gates.py SAMPLE=25 make mutants.

@@ -15,6 +15,7 @@ from tests.simulation.explore.findings import play_all
 from tests.simulation.explore.rules import REPLACEMENTS
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import counterexample, short_scenarios
+from tests.simulation.explore.syncs import IN_SYNC, play_pairs
 
 ROOT = Path(__file__).parents[2]
 RULE_CASES = [case for case in read((Path(__file__).parent / "scenarios/rules.txt").read_text()) if case.command]
@@ -52,6 +53,14 @@ def test_a_random_sequence_breaks_no_promise(pytestconfig):
     findings = play_sequences(500 if pytestconfig.option.whole else 20, pytestconfig.option.seed)
     assert findings.changes
     assert not findings.counts, findings.as_scenarios()
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(3600)
+def test_a_random_pair_of_inventories_ends_in_sync_or_in_a_refusal(draw):
+    findings = play_pairs(draw(range(1 << 32), 12), kills=1)
+    assert not findings.counts, findings.as_scenarios()
+    assert any(ending.startswith("killed") and ending.endswith(IN_SYNC) for ending in findings.endings)
 
 
 def counterexample_in_file(rule):

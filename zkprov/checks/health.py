@@ -34,8 +34,9 @@ from zkprov.checks.gates.membership import (
 )
 from zkprov.checks.gates.next_start import next_start
 from zkprov.checks.gates.one_quorum import one_quorum
+from zkprov.checks.incidents.incident import Incident, Observations
 from zkprov.checks.incidents.lost_history import LastHealthy
-from zkprov.checks.incidents.recognize import Incident, Observations, find_incidents, incidents_gate
+from zkprov.checks.incidents.recognize import find_incidents, incidents_gate
 from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.overall import Condition as Condition  # noqa: PLC0414 — most callers need both names
 from zkprov.checks.overall import Overall

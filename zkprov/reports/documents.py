@@ -12,7 +12,7 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.incidents.recognize import Incident, Shape
+from zkprov.checks.incidents.incident import Incident, Shape
 from zkprov.checks.incidents.sides import Side
 from zkprov.checks.overall import Overall, Severity
 from zkprov.checks.verdict import GateResult, Verdict

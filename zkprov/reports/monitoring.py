@@ -9,7 +9,7 @@ import math
 import msgspec
 
 from zkprov.checks.cluster.quorum_state import QuorumState
-from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.overall import Condition, Overall, Severity
 from zkprov.model.text.printable import printable

@@ -11,7 +11,7 @@ from zkprov.checks.cluster.standalone import lone_standalone, stopped_standalone
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.incidents.recognize import ADVICE_DURING_SPLIT
+from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict
 from zkprov.model.inventory.hosts import ABSENT, STATE
 from zkprov.model.suggestion import Suggestion

@@ -17,7 +17,7 @@ from tests.simulation.explore.properties import RISKS, CheckedStage, Promise, Vi
 from tests.simulation.language.script import Fault
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.oracle import is_healthy, live_config
-from zkprov.checks.incidents.recognize import ADVICE_DURING_SPLIT, NAME_DIFFERENCES
+from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT, NAME_DIFFERENCES
 from zkprov.cli import LOOKING, SECTIONS
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import Suggestion, parse_suggestion

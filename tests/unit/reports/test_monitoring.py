@@ -13,7 +13,7 @@ from prometheus_client.parser import text_string_to_metric_families
 from tests.alerts import RULES, firing
 from tests.support.surveys import FakeSurvey, healthy, outage, woken
 from zkprov.checks.cluster.quorum_state import QuorumState
-from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.incident import Shape
 from zkprov.cli import zkprov
 from zkprov.cli.running.monitoring_options import Outlets
 from zkprov.model.errors import BadInput

@@ -9,8 +9,8 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import Leader, deposed_limit_s
 from zkprov.checks.health import Condition, Health, check_health
+from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.incidents.lost_history import LastHealthy
-from zkprov.checks.incidents.recognize import Shape
 from zkprov.checks.incidents.stuck_leader import SHUT_S
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble.ensemble import Ensemble

@@ -15,7 +15,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.incidents.sides import LETTERS, Side, by_data, sides_of
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.store import Journal

@@ -18,7 +18,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_start
 from zkprov.checks.health import Health
-from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.verdict import GateResult, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode

@@ -9,7 +9,7 @@ from tests.support.surveys import SESSION, SETTINGS, WORDS, ZXID, FakeSurvey, di
 from tests.unit.checks.gates.test_data_consistency import CHANGE, CLIENT_PORT_ONLY, FAIL, LOOK, PASS, UNKNOWN, of, told
 from zkprov.checks.gates.digests import awaits_digest, digests_equal
 from zkprov.checks.health import Condition
-from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.incidents.sides import by_data
 from zkprov.checks.verdict import Verdict
 from zkprov.model.config.jvm_flags import Flags

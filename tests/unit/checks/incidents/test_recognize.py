@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from tests.support.surveys import ZXID, FakeSurvey, ensemble, healthy, members, outage, woken
 from zkprov.checks.health import Condition
 from zkprov.checks.incidents import stuck_leader
-from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys import watch

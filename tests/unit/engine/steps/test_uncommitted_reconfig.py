@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from tests.support.surveys import VERSION, FakeSurvey, disk_of, ensemble, members
 from zkprov.checks.incidents import stuck_leader
-from zkprov.checks.incidents.recognize import Shape
+from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig, suggest_ending_wait
 from zkprov.model.cluster.members import Members
 from zkprov.model.suggestion import suggestion_lines

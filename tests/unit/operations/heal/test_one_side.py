@@ -7,7 +7,8 @@ import pytest
 
 from tests.support.surveys import healthy
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.incidents.recognize import Incident, IncidentFindings, Shape, incidents_gate
+from zkprov.checks.incidents.incident import Incident, IncidentFindings, Shape
+from zkprov.checks.incidents.recognize import incidents_gate
 from zkprov.checks.verdict import Evidence, Purpose
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.suggestion import manual_step

@@ -1,0 +1,194 @@
+"""Recognizes the incidents of an ensemble that has only one leader: lost or different data, and a leader that cannot lead."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.disk_space import (
+    stop_command,
+)
+from zkprov.checks.gates.leaders import Leader
+from zkprov.checks.incidents.incident import (
+    HEAL,
+    MOST_EVIDENCE,
+    NAME_DIFFERENCES,
+    Dangers,
+    Incident,
+    Observations,
+    Shape,
+    make_incident,
+)
+from zkprov.checks.incidents.lost_history import (
+    captured_by,
+    history_started_over,
+    lost_transactions,
+    wiped_history,
+)
+from zkprov.checks.incidents.sides import Side, by_data, by_groups, left_over
+from zkprov.checks.incidents.stuck_leader import stuck_leader_evidence
+from zkprov.checks.incidents.uncommitted_reconfig import pending_reconfig, suggest_ending_wait
+from zkprov.checks.incidents.unjoinable import members_that_cannot_join, origin, voters_left_alone
+from zkprov.checks.verdict import Evidence, Signs, listed, names_in
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.survey.znode_stats import Compared
+from zkprov.model.text.shell import shell_command
+
+
+class UnderOneLeader:
+    """Looks for what may be wrong under one established leader.
+
+    `suspected`: the signs that the next survey may confirm; complete only if there is no incident
+    """
+
+    def __init__(self, topology: Topology, leader: Leader, sides: Sequence[Side], observations: Observations) -> None:
+        self._topology = topology
+        self._leader = leader
+        self._sides = sides
+        self._observations = observations
+        self.suspected: list[Evidence] = []
+
+    def first_incident(self) -> Incident | None:
+        return self._epoch_loop() or self._takeover() or self._left_alone() or self._lost_data() or self._stuck_leader()
+
+    def _proved(self, signs: Signs) -> tuple[Evidence, ...]:
+        """What the signs prove. The rest is kept as suspected."""
+        self.suspected += signs.suspected
+        return signs.proved
+
+    def _epoch_loop(self) -> Incident | None:
+        evidence = self._proved(members_that_cannot_join(self._topology, self._leader, self._observations.earlier))
+        if not evidence:
+            return None
+        name = self._leader.name
+        what = (
+            f"{names_in(evidence)} cannot join leader {name}: the epoch in acceptedEpoch is later than that of {name}"
+        )
+        return make_incident(Shape.EPOCH_LOOP, what, self._sides, evidence)
+
+    def _takeover(self) -> Incident | None:
+        evidence = captured_by(self._topology, self._leader, self._observations.confirmed)
+        if not evidence:
+            return None
+        taken = names_in(evidence)
+        what = f"leader {self._leader.name} has taken over {taken}, and serves other data than this ensemble had"
+        return make_incident(Shape.CAPTURED, what, self._sides, evidence)
+
+    def _left_alone(self) -> Incident | None:
+        evidence = self._proved(voters_left_alone(self._topology, self._leader, self._observations.earlier))
+        if not evidence:
+            return None
+        alone = names_in(evidence)
+        name = self._leader.name
+        what = (
+            f"{alone} has lost its quorum: other voters in its configuration follow leader {name}, which is not in it"
+        )
+        steps = [HEAL]
+        leaders_origin = origin(self._topology, self._leader, evidence)
+        if not leaders_origin.own:
+            what += f"; either they were taken over, or a manual change of the configuration stopped before {alone}"
+            steps += _tell_change_from_takeover(alone, name)
+        return make_incident(Shape.CAPTURED, what, self._sides, (*evidence, leaders_origin.evidence), steps)
+
+    def _lost_data(self) -> Incident | None:
+        topology = self._topology
+        leader = self._leader
+        signs = lost_transactions(topology, leader, self._observations.earlier, self._observations.confirmed)
+        evidence = self._proved(signs) or wiped_history(topology, leader) or history_started_over(topology, leader)
+        if not evidence:
+            return None
+
+        what = f"data was lost: leader {leader.name} does not have all that the ensemble had"
+        sides = list(self._sides)
+        named = {sign.server for sign in evidence}
+        keepers = [facts for facts in topology.members if not facts.serving and facts.name in named]
+        if keepers:
+            what += f"; {listed(facts.name for facts in keepers)} may still have it"
+            if not any(facts.name in side.servers for facts in keepers for side in sides):
+                sides.append(left_over(len(sides), keepers))
+        return make_incident(Shape.WIPED, what, sides, evidence)
+
+    def _stuck_leader(self) -> Incident | None:
+        topology = self._topology
+        leader = self._leader
+        known = self._observations
+        evidence = self._proved(stuck_leader_evidence(topology, leader, known.earlier, known.commits, known.shut_s))
+        if not evidence:
+            return None
+
+        pending = pending_reconfig(topology, leader.name)
+        if pending is None:
+            what = f"leader {leader.name} has a quorum, but commits nothing: it opens no session, and no write succeeds"
+            return make_incident(Shape.CANNOT_COMMIT, what, self._sides, evidence, _replace_leader(topology, leader))
+        about_leader, *about_followers = evidence
+        evidence = (about_leader, *pending.evidence, *about_followers)
+        what = f"leader {leader.name} cannot commit anything: {pending}"
+        return make_incident(Shape.CANNOT_COMMIT, what, self._sides, evidence, suggest_ending_wait(topology, pending))
+
+
+def different_data(
+    topology: Topology, leaders: Sequence[Leader], dangers: Dangers, observations: Observations
+) -> Incident | None:
+    """Servers of one ensemble whose data differs: by a comparison of their trees, or by their digests or histories."""
+    trees = observations.trees
+    if trees is not None and trees.differences:
+        sides = by_groups(topology, trees.alike)
+        what = f"{_versions_text(sides)} at {len(trees.differences)} of {trees.znodes} znodes"
+        return make_incident(Shape.MERGED, what, sides, _differing_znodes(trees))
+
+    danger = dangers.get(Gate.DIGESTS) or dangers.get(Gate.SAME_HISTORY)
+    if danger is None:
+        return None
+    sides = by_data(topology, observations.earlier)
+    led_by = f"one leader ({leaders[0].name})" if len(leaders) == 1 else "one ensemble"
+    what = f"{led_by}, but {_versions_text(sides)}"
+    return make_incident(Shape.MERGED, what, sides, danger.evidence, steps=(NAME_DIFFERENCES, HEAL))
+
+
+def _versions_text(sides: Iterable[Side]) -> str:
+    """Which servers have equal data: `2 versions of the data (zk1, zk3 | zk2)`."""
+    groups = [", ".join(side.servers) for side in sides]
+    if len(groups) < 2:
+        return "different data on its servers"
+    return f"{len(groups)} versions of the data ({' | '.join(groups)})"
+
+
+def _differing_znodes(trees: Compared) -> Iterable[Evidence]:
+    for difference in trees.differences[:MOST_EVIDENCE]:
+        by_value: dict[str, list[str]] = {}
+        for name, znode in difference.on.items():
+            by_value.setdefault("none" if znode is None else str(znode), []).append(name)
+        yield Evidence(difference.path, "; ".join(f"{', '.join(names)}: {value}" for value, names in by_value.items()))
+
+
+def _tell_change_from_takeover(alone: str, leader: str) -> Suggestions:
+    """What an operator must check if the leader's files do not show where its data comes from."""
+    return (
+        manual_step(
+            f"it was a manual change if both sides have the same identity, and if {alone} has nothing beyond "
+            f"the newest snapshot of its epoch in version-2 of {leader} and its followers"
+        ),
+        manual_step(
+            f"after a manual change: write the server lines of {leader} into the zoo.cfg of {alone}, "
+            f"and restart {alone} manually"
+        ),
+        manual_step("after a takeover: keep the side that has the data: zkprov heal --keep SIDE"),
+    )
+
+
+def _replace_leader(topology: Topology, leader: Leader) -> Suggestions:
+    """How to replace a leader that commits nothing.
+
+    It may be unable to resolve its own name (ZOOKEEPER-4708), or to write to its disk.
+    zkprov's own restart writes to the ledger first, which is impossible now.
+    """
+    line = topology.live_server(leader.id)
+    diagnose = shell_command("getent hosts {}; df -h", line.address.host) if line else "getent hosts …; df -h"
+    stop = stop_command(topology.survey.disk(leader.name))
+    return (
+        Suggestion(diagnose, f"on {leader.name}: its own name must resolve, and its disk must have space"),
+        Suggestion(stop, f"on {leader.name}; the others then elect a new leader"),
+        Suggestion(f"zkprov restart --only {leader.name}", "start it again"),
+        Suggestion("zkprov check"),
+    )

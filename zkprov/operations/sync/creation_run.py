@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.health import check_health
 from zkprov.engine.journal.event_kinds import Acting, StepFailed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Run
@@ -15,9 +16,9 @@ from zkprov.engine.run.texts import describe_stop
 from zkprov.engine.steps.closing_events import emit_run_ended
 from zkprov.model.errors import NotHealthyError, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.suggestion import ABORT, RESUME, Suggestion, suggestion_lines
+from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, suggestion_lines
 from zkprov.operations.bootstrap.first_server import refusal_text
-from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage
+from zkprov.operations.bootstrap.plan import FENCE, BootstrapPlan, Stage, plan_bootstrap
 from zkprov.operations.bootstrap.request import request_bootstrap
 from zkprov.operations.bootstrap.steps import BootstrapRun
 from zkprov.operations.sync.traits import COMMAND
@@ -61,11 +62,23 @@ class CreationRun(QuorumlessRun):
         return bootstrap
 
     def act(self, step: Step) -> StepReport:
-        bootstrap = self._checked(request_bootstrap(self.ensemble))
+        planned = request_bootstrap(self.ensemble)
+        if isinstance(planned, Refusal) and self.is_retry:
+            planned = self._start_again(step.host) or planned
+        bootstrap = self._checked(planned)
         first_server = BootstrapRun(self.runner, bootstrap, say=lambda line: self.events.emit(Acting(what=line)))
         first_server.again = RESUME
         first_server.create_first_server(self.plan.options)
         return StepReport(f"{step.host} leads")
+
+    def _start_again(self, host: str) -> BootstrapPlan | None:
+        """The plan to start the first server, if it is down and all other hosts are still empty.
+
+        An earlier attempt releases its fences before the ledger has the run, so the server may lack the fence that marks it.
+        """
+        health = check_health(self.ensemble.surveys.recent())
+        planned = plan_bootstrap(health, self.ensemble.inventory, holder=f"{FENCE}{host}")
+        return planned if isinstance(planned, BootstrapPlan) and planned.stage is Stage.LAID else None
 
     def carry_out(self, first: int) -> Result:
         try:
@@ -82,16 +95,13 @@ class CreationRun(QuorumlessRun):
         self.events.try_emit(StepFailed(step=step.name, host=step.host, why=str(error), gate=""))
         self.try_record_end(State.STOPPED)
 
-        # the first step is that of `bootstrap`, but that command would leave this run unfinished
-        advice = [advice for advice in suggestions_for(error) if advice.command != BootstrapRun.again.command]
-        suggestions = (ABORT, Suggestion(COMMAND)) if isinstance(error, StaleError) else (*advice, RESUME, ABORT)
         result = Result(
             run=self.plan.id,
             state=State.STOPPED,
             exit_code=ExitCode.INTERRUPTED,
             headline=describe_stop(self.whole_plan, step, error).headline,
             stands=f"{step.host} may run as the first server; no other host has a server",
-            next=suggestion_lines(each_once(*suggestions)),
+            next=suggestion_lines(each_once(*_advice_after(error))),
         )
         return emit_run_ended(self, result, step=step.number)
 
@@ -107,6 +117,17 @@ class CreationRun(QuorumlessRun):
             stands=f"{host} may run as the first server of an unfinished ensemble",
             next=suggestion_lines([Suggestion(COMMAND, "completes the ensemble")]),
         )
+
+
+def _advice_after(error: ZkprovError) -> Suggestions:
+    """What to do about a run that has stopped at its first step. No other sync begins until it has ended."""
+    if isinstance(error, StaleError):
+        return ABORT, Suggestion(COMMAND)
+    # the first step is that of `bootstrap`, but that command would leave this run unfinished
+    advice = [advice for advice in suggestions_for(error) if advice.command != BootstrapRun.again.command]
+    if any(suggestion.command == COMMAND for suggestion in advice):
+        return ABORT, *advice, Suggestion(RESUME.command, "instead of both, if you have corrected the cause")
+    return *advice, RESUME, ABORT
 
 
 def _unchanged(result: Result) -> Result:

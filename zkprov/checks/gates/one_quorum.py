@@ -136,7 +136,7 @@ def prove_step(topology: Topology, before: Members, after: Members, server: Serv
     if within.safe:
         # the crash covers every state, from the one before the step to the one after it
         return _stages(before=within, within=within, after=within)
-    new_members = filter(None, (_find(started, topology, member) for member in new.servers))
+    new_members = filter(None, (_find(started, topology, _as_surveyed(m, topology, old)) for m in new.servers))
     done = state_after_step(started, old, new, serving | {member.name for member in new_members})
     return _stages(before=prove.prove(started), within=within, after=prove.prove(done))
 
@@ -227,7 +227,7 @@ def _with_added_servers(servers: Servers, topology: Topology, members: Members) 
     configs = (ObservedConfig(members, "after the previous steps"),)
     result = list(servers)
     for member in members.servers:
-        existing = _find(result, topology, member)
+        existing = _find(result, topology, _as_surveyed(member, topology, members))
         if existing is None:
             name = _new_name(result, topology, member)
             result.append(ServerUnderProof(name, member.id, configs, reconfig_enabled=True))
@@ -240,7 +240,7 @@ def _with_started_servers(servers: Servers, topology: Topology, before: Members,
     """The servers, with one for each of `lines`: as it is, or with the files that are rendered for it."""
     result = list(servers)
     for line in lines:
-        existing = _find(result, topology, line)
+        existing = _find(result, topology, _as_surveyed(line, topology, before))
         if existing is not None and (existing.lists or not existing.seen):
             continue
         rendered = ObservedConfig(joiner_config(before, line), f"the files for server {line.id}")
@@ -248,6 +248,12 @@ def _with_started_servers(servers: Servers, topology: Topology, before: Members,
         name = _new_name(result, topology, line)
         result.append(ServerUnderProof(name, line.id, (rendered,), reconfig_enabled=True))
     return with_unseen_voters(result, ledger=None)
+
+
+def _as_surveyed(line: Server, topology: Topology, before: Members) -> Server:
+    """The live line of a member that is still one in `before`. An earlier step may have moved it, with its disk."""
+    surveyed = topology.live_server(line.id) if line.id in before.ids else None
+    return surveyed or line
 
 
 def _find(servers: Sequence[ServerUnderProof], topology: Topology, line: Server) -> ServerUnderProof | None:

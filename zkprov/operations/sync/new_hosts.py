@@ -73,6 +73,8 @@ class _Checker:
     def _gates(self, name: str, server: Server) -> tuple[GateResult, ...]:
         ensemble = self._ensemble
         gone = {leaver.server.id for leaver in self._plan.leavers if not leaver.up}
+        # a member that is down at its former address answers only after its move; the run tests the path to it then
+        gone |= {moved.server.id for moved in self._plan.moved if not moved.up and moved.host != name}
         live = self._plan.base
         for server_id in gone & live.ids:
             live = live.without(server_id)

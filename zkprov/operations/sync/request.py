@@ -199,7 +199,7 @@ def _switch_request(
     """The request for the release in the inventory; None if the members run it."""
     if comparison.release is None:
         return None
-    names = tuple(member.host.name for member in comparison.members if member.server.id not in comparison.excused)
+    names = tuple(member.host.name for member in comparison.members if member.serves or not member.host.is_absent)
     installed = installed_releases(ensemble, names)
     kind = SyncDowngradeRequest if _is_downgrade(health, comparison) else SyncUpgradeRequest
     switch = kind(

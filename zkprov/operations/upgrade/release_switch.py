@@ -330,7 +330,8 @@ def _refuse_without_rollback(
         host = inventory.host(member.name)
         if host is None or member.id is None:
             continue
-        release = running[member.id]
+        # a sync starts a member that is down before it changes the release, and only while all run the same one
+        release = running.get(member.id) or min(running.values())
         if request.is_installed(str(release), host.name):
             continue
         evidence.append(f"{host.name} runs {release}, but has no separate installation of it")

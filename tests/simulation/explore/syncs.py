@@ -20,6 +20,7 @@ from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.build import RELEASES
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import is_healthy
+from zkprov.model.cluster.server import Role
 from zkprov.model.exit_codes import ExitCode
 from zkprov.plan.run_state import State
 
@@ -127,18 +128,25 @@ class _Sync:
         mistake = self._pair.mistake
         if mistake or outcome.exit_code:
             _require(not acts(self._stage), f"it ends with {outcome.exit_code} after a change")
-        if mistake:
+        lacks_quorum = not self._stage.world.leaders
+        if mistake and not lacks_quorum:
             _require(outcome.exit_code == ExitCode.WRONG_USAGE, f"{mistake}, but it ends with {outcome.exit_code}")
             self.ending = f"wrong inventory: {mistake}"
         elif outcome.exit_code:
             refusal = outcome.refusal
             _require(refusal is not None and bool(refusal.rule), f"it ends with {outcome.exit_code} and names no rule")
-            self.ending = f"{refusal.rule}: {_without_servers(refusal.headline)}"
+            self.ending = f"{refusal.rule}: {_without_servers(refusal.headline)} ({self._voters_wanted()})"
         else:
             self._require_in_sync()
             again = self._play(SYNC)
             _require(again.exit_code == 0 and again.plan is None, "a second sync has something to do")
             self.ending = IN_SYNC
+
+    def _voters_wanted(self) -> str:
+        """R4 refuses most changes of fewer than three voters, under any command."""
+        hosts = (machine.host for machine in self._stage.world.machines.values())
+        voters = sum(host.role is Role.PARTICIPANT and not host.is_absent for host in hosts)
+        return "3 or more voters wanted" if voters >= 3 else "1 or 2 voters wanted"
 
     def _require_in_sync(self) -> None:
         world = self._stage.world

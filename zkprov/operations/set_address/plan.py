@@ -11,6 +11,7 @@ the `reconfig`. Its files need the new address first, or it would try to listen 
 from __future__ import annotations
 
 import posixpath
+from collections.abc import Set
 
 import msgspec
 
@@ -98,7 +99,9 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
     if moved.up and not _changes_line(moved):
         return plan_of(health, live, inventory, request, kind=PlanKind.SET_ADDRESS, steps=())
 
-    step = refuse_for_state(health, request.command) or plan_move(health, live, moved, inventory, request)
+    step = refuse_for_state(health, request.command) or plan_move(
+        health, live, moved, inventory, request, in_sync=voters_in_sync(health)
+    )
     if isinstance(step, Refusal):
         return step
     steps = with_wait(step, request.options.settle_s)
@@ -106,14 +109,17 @@ def plan_address(health: Health, inventory: Inventory, request: SetAddressReques
     return msgspec.structs.replace(plan, moved=(moved,), notes=move_notes(moved, request.options))
 
 
-def plan_move(
-    health: Health, live: Members, moved: Moved, inventory: Inventory, request: SetAddressRequest
+def plan_move(  # noqa: PLR0913 - a sync plans it from a later state than that of `health`
+    health: Health, live: Members, moved: Moved, inventory: Inventory, request: SetAddressRequest, *, in_sync: Set[int]
 ) -> Step | Refusal:
-    """The step that moves a member, or why it is refused. `live`: the configuration before that step."""
+    """The step that moves a member, or why it is refused.
+
+    `live`, `in_sync`: the configuration before that step, and its voters that are in sync
+    """
     host = inventory.host(moved.host)
     refusal = (
         _refuse_new_line(health.topology, live, moved, host, request.command)
-        or _refuse_for_now(health, live, moved, request)
+        or _refuse_for_now(health, live, moved, request, in_sync)
         or _refuse_start(health.topology, moved, host, request.command)
     )
     if refusal:
@@ -126,7 +132,7 @@ def plan_move(
         host=moved.host,
         before=live,
         after=live.with_server(moved.to),
-        in_sync_after=voters_in_sync(health),
+        in_sync_after=in_sync,
         proofs=prove_move(health.topology, live, moved.to),
         undo=f"{moved.host} gets its former address back" if moved.up else "",
     )
@@ -304,11 +310,12 @@ def _refuse_taken_address(moved: Moved, live: Members) -> Refusal | None:
 # The leader and the quorum
 
 
-def why_not_now(health: Health, live: Members, server: Server, to: Server, options: Options) -> Reason | None:
+def why_not_now(health: Health, live: Members, moved: Moved, options: Options, in_sync: Set[int]) -> Reason | None:
     """Why a member cannot move now: it leads, or the others are no quorum without it, unless R4 is overridden."""
+    server = moved.server
     names = names_in(health.topology)
     name = listed([server.id], names)
-    changes_quorum_address = set(server.canonical.addresses) != set(to.canonical.addresses)
+    changes_quorum_address = set(server.canonical.addresses) != set(moved.to.canonical.addresses)
     if leader_in(health) == server.id and changes_quorum_address:
         return Reason(
             rule=Rule.ASK_EVERY_SERVER,
@@ -316,7 +323,7 @@ def why_not_now(health: Health, live: Members, server: Server, to: Server, optio
             evidence=("the others would need an election (measured: 0.3 to 0.6 s without a leader)",),
         )
 
-    others = voters_in_sync(health) - {server.id}
+    others = frozenset(in_sync) - {server.id}
     if server.votes and Rule.SPARE_VOTER not in options.overrides and not live.quorums.contains_quorum(others):
         return Reason(
             rule=Rule.SPARE_VOTER,
@@ -326,14 +333,16 @@ def why_not_now(health: Health, live: Members, server: Server, to: Server, optio
     return None
 
 
-def _refuse_for_now(health: Health, live: Members, moved: Moved, request: SetAddressRequest) -> Refusal | None:
+def _refuse_for_now(
+    health: Health, live: Members, moved: Moved, request: SetAddressRequest, in_sync: Set[int]
+) -> Refusal | None:
     """The refusal for what `why_not_now` finds."""
-    reason = why_not_now(health, live, moved.server, moved.to, request.options)
+    reason = why_not_now(health, live, moved, request.options, in_sync)
     if reason is None:
         return None
 
     if reason.rule == Rule.SPARE_VOTER:
-        missing = live.voters - voters_in_sync(health)
+        missing = live.voters - in_sync
         override = Suggestion(
             f"{request.command} --override R4 --reason …", "if it cannot be reached there, writes stop"
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable
 
+from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.one_quorum import prove_move
@@ -101,7 +102,7 @@ def _has_new_line(live: Members, step: Step, moved: Moved) -> bool:
 
 def _check_may_move(run: ActiveRun, health: Health, live: Members, step: Step, moved: Moved) -> None:
     """Check the plan's rules again by the latest survey. Raises `GateFailed`."""
-    reason = why_not_now(health, live, moved.server, moved.to, run.plan.options)
+    reason = why_not_now(health, live, moved, run.plan.options, voters_in_sync(health))
     if reason is None:
         return
     remedy = STATUS if reason.rule == Rule.SPARE_VOTER else _suggest_hand_over(step, moved)

@@ -23,8 +23,9 @@ class _SetAddressRequest(SetAddressRequest, frozen=True):
 
 
 def plan_moves(draft: Draft, comparison: Comparison, restart: RestartRequest) -> Refusal | None:
-    """Moves the members that are down, then the others, the leader last."""
-    in_order = sorted(comparison.moved, key=lambda moved: (moved.up, moved.server.id == draft.leader, moved.server.id))
+    """Moves the members that are down, then the others, the leader last. Those that have moved already are left out."""
+    waiting = [moved for moved in comparison.moved if moved not in draft.moved]
+    in_order = sorted(waiting, key=lambda moved: (moved.up, moved.server.id == draft.leader, moved.server.id))
     for moved in in_order:
         if _must_hand_over(draft, moved):
             draft.notes.append(f"{moved.host} leads, so it restarts to hand over leadership before it moves")
@@ -46,7 +47,7 @@ def _move(draft: Draft, moved: Moved) -> Refusal | None:
     if draft.leader is None:
         health = msgspec.structs.replace(health, leaders=())
     request = _SetAddressRequest(draft.request.provenance, draft.options, host=moved.host, to=moved.to)
-    step = plan_move(health, draft.members, moved, draft.inventory, request)
+    step = plan_move(health, draft.members, moved, draft.inventory, request, in_sync=draft.in_sync)
     if isinstance(step, Refusal):
         return step
 

@@ -7,6 +7,7 @@
 5. When the newcomer periods are over, absent members leave, and voters become observers.
 
 If no server joins, the restarts come last, so that a member which leaves is not restarted.
+If the ensemble tolerates no failure until it has its new voters, the moves come after step 4.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.options import override_notes
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.provenance import Request
-from zkprov.plan.refusals import refusal_for, refuse_for_state, refuse_static
+from zkprov.plan.refusals import AFTER_THAT, refusal_for, refuse_for_state, refuse_static
 
 MIN_VOTERS_TO_RESTART = 3
 """With fewer voters, the restart of one ends the quorum."""
@@ -71,7 +72,9 @@ def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Pla
 
     draft = Draft(health, live, inventory, request)
     comparison = request.comparison
-    if refusal := plan_removal_of_stopped(draft, comparison) or plan_moves(draft, comparison, request.restart):
+    if refusal := plan_removal_of_stopped(draft, comparison):
+        return refusal
+    if not _moves_need_new_voters(draft, comparison) and (refusal := plan_moves(draft, comparison, request.restart)):
         return refusal
     files = _plan_members_and_restarts(draft, request)
     if isinstance(files, Refusal):
@@ -89,26 +92,46 @@ def _plan_members_and_restarts(draft: Draft, request: SyncRequest) -> NewFiles |
     if isinstance(files, Refusal):
         return files
     if _restarts_come_first(draft, comparison, files):
-        refusal = plan_restarts(draft, comparison, files, request.restart, request.switch) or _plan_members(
-            draft, comparison
-        )
-        return refusal or files
+        lacks_spare = _lacks_spare_until_growth(draft, comparison)
+        if refusal := plan_restarts(draft, comparison, files, request.restart, request.switch):
+            return _in_two_syncs(refusal) if lacks_spare and refusal.rule == Rule.SPARE_VOTER else refusal
+        return _plan_members(draft, request) or files
 
     files = new_files(request.drift, comparison, with_leavers=False)
     if isinstance(files, Refusal):
         return files
-    refusal = _plan_members(draft, comparison) or plan_restarts(
-        draft, comparison, files, request.restart, request.switch
-    )
+    refusal = _plan_members(draft, request) or plan_restarts(draft, comparison, files, request.restart, request.switch)
     return refusal or files
 
 
-def _plan_members(draft: Draft, comparison: Comparison) -> Refusal | None:
+def _plan_members(draft: Draft, request: SyncRequest) -> Refusal | None:
     """Adds before it removes."""
+    comparison = request.comparison
     if refusal := plan_growth(draft, comparison.new_hosts, comparison.becoming(Role.PARTICIPANT)):
         return refusal
     plan_completion(draft)
-    return plan_shrinking(draft, comparison)
+    return plan_moves(draft, comparison, request.restart) or plan_shrinking(draft, comparison)
+
+
+def _lacks_spare_until_growth(draft: Draft, comparison: Comparison) -> bool:
+    """Whether R4 lets no voter stop now, and the sync adds voters."""
+    if tolerated_failures(draft.members.quorums, draft.in_sync) >= 1 or Rule.SPARE_VOTER in draft.options.overrides:
+        return False
+    has_new_voter = any(host.role is Role.PARTICIPANT for host in comparison.new_hosts)
+    return has_new_voter or bool(comparison.becoming(Role.PARTICIPANT))
+
+
+def _moves_need_new_voters(draft: Draft, comparison: Comparison) -> bool:
+    """A member that is down cannot wait, because no server joins until it is back."""
+    return _lacks_spare_until_growth(draft, comparison) and all(moved.up for moved in comparison.moved)
+
+
+def _in_two_syncs(refusal: Refusal) -> Refusal:
+    """The refusal of restarts that a joiner depends on, while they depend on that joiner."""
+    first = manual_step("a new server must match the members, so first change only the hosts in the inventory")
+    afterwards = manual_step("then change the release, TLS or SASL, and sync again")
+    override = Suggestion(f"{COMMAND} --override R4 --reason …", "does both, but stops all writes during each restart")
+    return msgspec.structs.replace(refusal, next=(first, Suggestion(COMMAND, AFTER_THAT), afterwards, override))
 
 
 def _restarts_come_first(draft: Draft, comparison: Comparison, files: NewFiles) -> bool:

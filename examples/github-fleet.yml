@@ -1,4 +1,5 @@
 # GitHub Actions: upgrade many ensembles, one job for each: the canary first, then four at a time, none after a failure.
+# It needs github-action.yml. Afterwards, set `zkprov_release` in the inventory.
 name: zookeeper-fleet
 on:
   workflow_dispatch:
@@ -12,6 +13,9 @@ env:
   ZKPROV_INVENTORY: inventory/
   RELEASE: ${{ inputs.release }}
   CANARY: ${{ inputs.canary }}
+  ZKPROV_SUPER_PASSWORD: ${{ secrets.ZKPROV_SUPER_PASSWORD }}
+  VAULT_PASSWORD: ${{ secrets.VAULT_PASSWORD }}
+  SSH_KEY: ${{ secrets.SSH_KEY }}
 
 jobs:
   canary:
@@ -21,7 +25,8 @@ jobs:
       others: ${{ steps.others.outputs.groups }}
     steps:
       - uses: actions/checkout@v4
-      - run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/zkprov
       # with exec, zkprov gets the signal if the job is cancelled
       - run: exec zkprov upgrade --to "$RELEASE" -E "$CANARY" --yes
       - id: others
@@ -44,5 +49,6 @@ jobs:
       ZKPROV_ENSEMBLE: ${{ matrix.ensemble }}
     steps:
       - uses: actions/checkout@v4
-      - run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/zkprov
       - run: exec timeout --signal=TERM 110m zkprov upgrade --to "$RELEASE" --yes --lock-timeout 5m --junit upgrade.xml

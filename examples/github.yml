@@ -1,134 +1,136 @@
-# GitHub Actions: plan a change, wait for approval, apply it. Copy it to .github/workflows/zookeeper.yml.
-# The reviewers of the environment `zookeeper` give the approval.
+# GitHub Actions: make the ensemble match the inventory. Copy it to .github/workflows/zookeeper.yml.
+# It needs github-action.yml, and an environment `zookeeper` with required reviewers.
 name: zookeeper
-run-name: ${{ inputs.change }}
 on:
+  # Never use pull_request_target here: it would give the secrets to a fork's inventory, which can run code.
+  pull_request:
+    branches: [main]
+    paths: [inventory/**]
+  push:
+    branches: [main]
+    paths: [inventory/**]
+  schedule:
+    - cron: "17 3 * * *"
   workflow_dispatch:
     inputs:
-      change:
-        description: "What follows zkprov plan: upgrade --to 3.9.5, add-node zk4, … For an unfinished run: resume or abort"
-        required: true
+      abort: {description: Abort the unfinished run instead of making a new plan, type: boolean}
 
-# one change at a time; a running change is never cancelled for a newer one
-concurrency:
-  group: zookeeper
-  cancel-in-progress: false
-
-permissions:
-  contents: read
+permissions: {contents: read}
 
 env:
   ZKPROV_INVENTORY: inventory/
   ZKPROV_ENSEMBLE: kafka_zk
-  # zkprov is asked to stop after this time; keep it below timeout-minutes
-  LIMIT: 50m
+  ZKPROV_JOURNAL: run/journal.db
+  SYNC_OPTIONS: "" # for `zkprov plan sync`, such as --soak 10m
+  ZKPROV_SUPER_PASSWORD: ${{ secrets.ZKPROV_SUPER_PASSWORD }}
+  VAULT_PASSWORD: ${{ secrets.VAULT_PASSWORD }}
+  SSH_KEY: ${{ secrets.SSH_KEY }}
 
 jobs:
   plan:
-    if: ${{ !startsWith(inputs.change, 'resume') && !startsWith(inputs.change, 'abort') }}
+    if: >-
+      github.event_name != 'schedule' && !inputs.abort &&
+      (github.event_name != 'pull_request' || github.event.pull_request.head.repo.full_name == github.repository)
     runs-on: [self-hosted, zookeeper]
-    timeout-minutes: 10
+    permissions: {contents: read, actions: read, pull-requests: write}
     outputs:
-      pending: ${{ steps.plan.outputs.pending }}
+      artifact: ${{ steps.artifact.outputs.name }}
+      pending: ${{ steps.pending.outputs.pending }}
     steps:
       - uses: actions/checkout@v4
-      - name: install
-        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
-      - name: plan
-        id: plan
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/zkprov
+      - name: Name the plan after the content of the inventory
+        id: artifact
+        run: echo "name=plan-$(git rev-parse HEAD:inventory)" >>"$GITHUB_OUTPUT"
+      - name: After the merge, take the plan of the pull request, but none from a fork
+        if: github.event_name == 'push'
         env:
-          CHANGE: ${{ inputs.change }}
+          GH_TOKEN: ${{ github.token }}
+          NAME: ${{ steps.artifact.outputs.name }}
         run: |
-          code=0
-          zkprov plan $CHANGE --out plan.json --detailed-exitcode --junit plan.xml || code=$?
-          case $code in
-            0) echo "pending=false" >>"$GITHUB_OUTPUT" ;;
-            10) echo "pending=true" >>"$GITHUB_OUTPUT" ;;
-            *) exit $code ;;
-          esac
+          run=$(gh api "repos/$GITHUB_REPOSITORY/actions/artifacts?name=$NAME" --jq '.artifacts
+            | map(select(.workflow_run.head_repository_id == .workflow_run.repository_id and (.expired | not)))
+            | max_by(.created_at).workflow_run.id // empty')
+          if [ -n "$run" ]; then gh run download "$run" --name "$NAME"; fi
+          if [ -e plan.json ]; then zkprov show plan.json --output markdown >>"$GITHUB_STEP_SUMMARY"; fi
+      - name: Make a plan
+        if: hashFiles('plan.json') == ''
+        run: |
+          # shellcheck disable=SC2086
+          zkprov plan sync $SYNC_OPTIONS --out plan.json --output markdown >plan.md
+      - name: Comment with the plan or the refusal
+        if: ${{ !cancelled() && github.event_name == 'pull_request' }}
+        env:
+          GH_TOKEN: ${{ github.token }}
+          NUMBER: ${{ github.event.number }}
+        run: if [ -s plan.md ]; then gh pr comment "$NUMBER" --body-file plan.md; fi
       - uses: actions/upload-artifact@v4
-        if: steps.plan.outputs.pending == 'true'
         with:
-          name: plan
-          path: plan.json
+          name: ${{ steps.artifact.outputs.name }}
+          path: plan.*
+          overwrite: true
+      - id: pending
+        if: hashFiles('plan.json') != ''
+        run: echo pending=true >>"$GITHUB_OUTPUT"
 
+  # If this job was cancelled or ended with exit 7, re-run it: it then resumes the run.
   apply:
     needs: plan
-    if: needs.plan.outputs.pending == 'true'
+    if: github.ref == 'refs/heads/main' && needs.plan.outputs.pending == 'true'
     runs-on: [self-hosted, zookeeper]
     environment: zookeeper
-    timeout-minutes: 60
-    outputs:
-      code: ${{ steps.apply.outputs.code }}
     steps:
       - uses: actions/checkout@v4
-      - name: install
-        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/zkprov
       - uses: actions/download-artifact@v4
         with:
-          name: plan
-      - name: apply
-        id: apply
-        run: |
-          timeout --preserve-status --kill-after=30s "$LIMIT" \
-            zkprov apply plan.json --yes --lock-timeout 10m --junit apply.xml &
-          pid=$!
-          # if the job is cancelled, only this shell gets the signal
-          trap 'kill -TERM $pid || true' INT TERM
-          code=0
-          wait $pid || code=$?
-          if [ $code -gt 128 ]; then
-            # the signal ended the wait, but zkprov is still stopping
-            code=0
-            wait $pid || code=$?
-          fi
-          echo "code=$code" >>"$GITHUB_OUTPUT"
-          exit $code
-      - uses: actions/upload-artifact@v4
-        if: always()
+          name: ${{ needs.plan.outputs.artifact }}
+      # With exec, zkprov gets the signal if the job is cancelled. GitHub cancels a job after 6 hours.
+      - name: Resume
+        if: github.run_attempt != '1'
+        run: exec zkprov resume "$(jq -r .plan.id plan.json)" --until 5h --lock-timeout 10m
+      - name: Take the newest inventory, so that a later merge makes the plan stale
+        uses: actions/checkout@v4
+        with: {ref: main, clean: false, persist-credentials: false}
+      - name: Apply
+        run: exec zkprov apply plan.json --yes --until 5h --lock-timeout 10m
+      - if: always()
+        continue-on-error: true # there is no report if no run began
+        run: zkprov report last --html run/report.html
+      - if: always()
+        uses: actions/upload-artifact@v4
         with:
-          name: apply-junit
-          path: apply.xml
+          name: run-${{ github.run_attempt }}
+          path: run/
 
-  resume:
-    needs: apply
-    # an operator checks the state first: the environment asks for approval again
-    if: ${{ !cancelled() && needs.apply.outputs.code == '7' }}
+  abort:
+    if: github.ref == 'refs/heads/main' && inputs.abort
     runs-on: [self-hosted, zookeeper]
     environment: zookeeper
-    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - name: install
-        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
-      - name: resume
-        run: |
-          exec timeout --preserve-status --kill-after=30s "$LIMIT" \
-            zkprov resume --lock-timeout 10m --junit resume.xml
-      - uses: actions/upload-artifact@v4
-        if: always()
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/zkprov
+      - run: exec zkprov abort --yes --lock-timeout 10m
+      - if: always()
+        continue-on-error: true
+        run: zkprov report last --html run/report.html
+      - if: always()
+        uses: actions/upload-artifact@v4
         with:
-          name: resume-junit
-          path: resume.xml
+          name: run-${{ github.run_attempt }}
+          path: run/
 
-  # for a run that an earlier workflow run left unfinished, for example because it was cancelled
-  unfinished:
-    if: startsWith(inputs.change, 'resume') || startsWith(inputs.change, 'abort')
+  # Fails with exit 10 if the ensemble differs from the inventory.
+  drift:
+    if: github.event_name == 'schedule'
     runs-on: [self-hosted, zookeeper]
-    environment: zookeeper
-    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - name: install
-        run: pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
-      - name: resume or abort
-        env:
-          CHANGE: ${{ inputs.change }}
-        run: |
-          exec timeout --preserve-status --kill-after=30s "$LIMIT" \
-            zkprov $CHANGE --yes --lock-timeout 10m --junit unfinished.xml
-      - uses: actions/upload-artifact@v4
-        if: always()
-        with:
-          name: unfinished-junit
-          path: unfinished.xml
+        with: {persist-credentials: false}
+      - uses: ./.github/actions/zkprov
+      - run: |
+          # shellcheck disable=SC2086
+          zkprov plan sync $SYNC_OPTIONS --detailed-exitcode

@@ -1,89 +1,101 @@
-# GitLab: plan a change, wait for approval, apply it. Copy it to .gitlab-ci.yml.
-# Set CHANGE when you start the pipeline. Protect the environment: users who may start its manual jobs can approve.
-stages: [plan, apply, resume]
-
-workflow:
-  rules:
-    - if: $CHANGE
-
+# GitLab: make the ensemble match the inventory. Copy it to .gitlab-ci.yml, and protect the environment `zookeeper`.
+# It needs these protected variables, which a fork never gets:
+#   masked:        ZKPROV_SUPER_PASSWORD, COMMENT_TOKEN
+#   of type File:  ANSIBLE_PRIVATE_KEY_FILE, ANSIBLE_VAULT_PASSWORD_FILE
 variables:
   ZKPROV_INVENTORY: inventory/
   ZKPROV_ENSEMBLE: kafka_zk
-  LIMIT: 50m
+  ZKPROV_JOURNAL: run/journal.db
+  SYNC_OPTIONS: "" # for `zkprov plan sync`, such as --soak 10m
+  ANSIBLE_SSH_COMMON_ARGS: -o UserKnownHostsFile=$CI_PROJECT_DIR/known_hosts
+  PIPX_HOME: $CI_PROJECT_DIR/.pipx
+  PIPX_BIN_DIR: $CI_PROJECT_DIR/.pipx/bin
+  API: $CI_API_V4_URL/projects/$CI_PROJECT_ID
 
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install --force 'zkprov @ git+https://git.example.com/zkprov.git@v1.0.1'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@v1.1.0'
+    - export PATH="$PIPX_BIN_DIR:$PATH"
+    - chmod 600 "$ANSIBLE_PRIVATE_KEY_FILE"
+    # The package registry keeps a plan until the merge, under a name made from the content of the inventory.
+    - STORED_PLAN=$API/packages/generic/zookeeper-plan/$(git rev-parse HEAD:inventory)/plan.json
 
+comment:
+  rules:
+    - if: $CI_MERGE_REQUEST_SOURCE_PROJECT_ID == $CI_PROJECT_ID && $CI_MERGE_REQUEST_TARGET_BRANCH_NAME == $CI_DEFAULT_BRANCH
+      changes: [inventory/**/*]
+  script:
+    - touch plan.json # it remains empty if there is no plan
+    - zkprov plan sync $SYNC_OPTIONS --out plan.json --output markdown >plan.md
+    - 'curl -fsS --header "JOB-TOKEN: $CI_JOB_TOKEN" --upload-file plan.json "$STORED_PLAN"'
+  after_script:
+    - test -s plan.md
+    - 'curl -fsS --header "PRIVATE-TOKEN: $COMMENT_TOKEN" --data-urlencode body@plan.md "$API/merge_requests/$CI_MERGE_REQUEST_IID/notes"'
+
+.on-main:
+  rules:
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_PIPELINE_SOURCE == "push"
+      changes: [inventory/**/*]
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_PIPELINE_SOURCE == "web"
+
+# After a merge, this job shows the plan of the merge request. If there is none, and after "New pipeline", it makes one.
 plan:
-  stage: plan
-  timeout: 10 minutes
+  extends: .on-main
   script:
     - |
-      code=0
-      zkprov plan $CHANGE --out plan.json --detailed-exitcode --junit plan.xml || code=$?
-      test $code -eq 0 -o $code -eq 10 || exit $code
+      if [ "$CI_PIPELINE_SOURCE" = push ] &&
+        curl -fsSL --header "JOB-TOKEN: $CI_JOB_TOKEN" --output plan.json "$STORED_PLAN" && [ -s plan.json ]; then
+        zkprov show plan.json
+      else
+        rm -f plan.json
+        zkprov plan sync $SYNC_OPTIONS --out plan.json
+      fi
+  artifacts:
+    paths: [plan.json]
+
+.change:
+  extends: .on-main
+  stage: deploy
+  when: manual
+  environment: zookeeper
+  timeout: 6 hours
+  after_script:
+    - $PIPX_BIN_DIR/zkprov report last --html run/report.html
   artifacts:
     when: always
-    paths: [plan.json]
-    reports:
-      junit: plan.xml
+    paths: [run/]
+    reports: {junit: junit.xml}
 
 apply:
-  stage: apply
+  extends: .change
   needs: [plan]
-  when: manual
-  # by default, a manual job may fail, and the pipeline would pass
   allow_failure: false
-  environment: zookeeper
-  # one change at a time
-  resource_group: zookeeper
-  timeout: 1 hour
   script:
     - test -e plan.json || { echo "nothing to do"; exit 0; }
-    - >-
-      timeout --preserve-status --kill-after=30s "$LIMIT"
-      zkprov apply plan.json --yes --lock-timeout 10m --junit apply.xml
-  artifacts:
-    when: always
-    reports:
-      junit: apply.xml
+    # Take the newest inventory, so that a later merge makes the plan stale.
+    - git fetch --quiet origin "$CI_DEFAULT_BRANCH"
+    - git checkout --quiet FETCH_HEAD
+    - zkprov apply plan.json --yes --until 5h --lock-timeout 10m --junit junit.xml
 
+# If apply was cancelled or ended with exit 7, start one of these jobs. The pipeline does not wait for them.
 resume:
-  stage: resume
-  # a job that needs a failed apply would be skipped
+  extends: .change
   needs: []
-  # after exit 7 of apply: an operator checks the state, starts this job, and then retries apply
-  when: manual
-  # otherwise every pipeline would wait for this job; apply decides whether it passes
   allow_failure: true
-  environment: zookeeper
-  resource_group: zookeeper
-  timeout: 1 hour
   script:
-    - >-
-      timeout --preserve-status --kill-after=30s "$LIMIT"
-      zkprov resume --lock-timeout 10m --junit resume.xml
-  artifacts:
-    when: always
-    reports:
-      junit: resume.xml
+    - zkprov resume --until 5h --lock-timeout 10m --junit junit.xml
 
-# instead of resume: ends the unfinished run, and undoes what is safe to undo
 abort:
-  stage: resume
+  extends: .change
   needs: []
-  when: manual
   allow_failure: true
-  environment: zookeeper
-  resource_group: zookeeper
-  timeout: 1 hour
   script:
-    - >-
-      timeout --preserve-status --kill-after=30s "$LIMIT"
-      zkprov abort --yes --lock-timeout 10m --junit abort.xml
-  artifacts:
-    when: always
-    reports:
-      junit: abort.xml
+    - zkprov abort --yes --lock-timeout 10m --junit junit.xml
+
+# Fails with exit 10 if the ensemble differs from the inventory.
+drift:
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "schedule"
+  script:
+    - zkprov plan sync $SYNC_OPTIONS --detailed-exitcode

@@ -62,7 +62,6 @@ SCENES = {
     "lost": "zkprov lab up --name kafka_zk && zkprov lab break kill 2 && zkprov lab break kill 3"
     " && rm -r $(find ~ -path '*/zk[23]/*' -name version-2) && sleep 5",
     "outage": "zkprov lab break outage",
-    "old-release": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.5",
     # the runbook is made by the page's own commands
     "window": "zkprov lab up --name kafka_zk && sed -n '/^cat >.*<<EOF/,/^EOF/p' $PYTHONPATH/docs/runbooks.md | sh",
 }

@@ -26,7 +26,7 @@ jobs:
       - name: install what .ci/run needs
         run: |
           apt-get update -q
-          apt-get install -qy --no-install-recommends ca-certificates git make procps python3 python3-venv sudo
+          apt-get install -qy --no-install-recommends ca-certificates curl git jq make procps python3 python3-venv sudo
         env:
           DEBIAN_FRONTEND: noninteractive
       - uses: actions/checkout@v4

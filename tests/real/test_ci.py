@@ -1,12 +1,8 @@
-"""Runs the CI files in examples/ step by step, and checks JUnit files, summaries and the wait for another run's lock."""
+"""Runs the pipelines of examples/ in a lab, and checks JUnit files, summaries and the wait for another run's lock."""
 
 from __future__ import annotations
 
-import os
-import shlex
 import signal
-import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,97 +13,17 @@ import pytest
 import yaml
 from kazoo.client import KazooClient
 
-from tests.pace import in_time, paced, patient
-from tests.real.driver import QUICK, Done, Running, Touched, Zkprov, client, events_in, live_config, wait_for
+from tests.pace import in_time, patient
+from tests.real.driver import QUICK, Running, Touched, Zkprov, client, events_in, live_config, mode, wait_for
+from tests.support.pipelines.github import Github
+from tests.support.pipelines.gitlab import Gitlab
+from tests.support.pipelines.gitlab_api import serving_api
+from tests.support.pipelines.repository import Repository
+from tests.support.pipelines.service import Team
 from zkprov.lab.lab import Lab
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("ci")]
-ROOT = Path(__file__).resolve().parents[2]
-GITHUB, GITLAB = (yaml.safe_load((ROOT / "examples" / name).read_text()) for name in ("github.yml", "gitlab.yml"))
 FAST = "--settle 0 --samples 1"
-
-
-class Runner:
-    """A machine that runs the jobs: one checkout, one journal; `zkprov` on its PATH is this one, and asks on no terminal."""
-
-    def __init__(self, lab: Lab, folder: Path) -> None:
-        self.lab = lab
-        self.folder = folder
-        self.artifacts = folder / "artifacts"
-        self.work = folder / "work"
-        for made in (self.artifacts, self.work, folder / "bin"):
-            made.mkdir(parents=True)
-        shim = folder / "bin" / "zkprov"
-        shim.write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} -m zkprov "$@"\n')
-        shim.chmod(0o755)
-        self.summary = folder / "summary.md"
-        self.output = folder / "output"
-        self.env = {
-            **os.environ,
-            "PATH": f"{folder / 'bin'}:{os.environ['PATH']}",
-            "PYTHONPATH": str(ROOT),
-            "XDG_STATE_HOME": str(folder / "state"),
-        }
-
-    def shell(self, script: str, env: dict[str, str], *, options: tuple[str, ...] = ("-e",)) -> Done:
-        """As a runner does it: bash that ends with the first command that fails."""
-        began = time.monotonic()
-        done = subprocess.run(
-            ["bash", *options, "-c", script],
-            cwd=self.work,
-            env={**self.env, **env},
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            timeout=patient(120),
-            check=False,
-        )
-        return Done((script,), done.returncode, done.stdout, done.stderr, time.monotonic() - began)
-
-    def named(self, env: dict[str, Any], **more: str) -> dict[str, str]:
-        """The environment of the file, with the lab for the ensemble that it names."""
-        here = {"ZKPROV_INVENTORY": str(self.lab.inventory_path), "ZKPROV_ENSEMBLE": self.lab.name}
-        assert set(here) < set(env)
-        return {**{k: str(v) for k, v in env.items()}, **here, **more}
-
-    def junit(self, name: str) -> ET.Element:
-        return ET.parse(self.work / name).getroot()
-
-
-class Github(Runner):
-    def job(self, name: str, plan: str = "plan", **env: str) -> tuple[Done, dict[str, str]]:
-        """The end of the job's last command and its outputs, in a fresh checkout. `plan`: what that artifact is called here."""
-        for left in self.work.iterdir():
-            left.unlink()
-        self.output.write_text("")
-        self.summary.write_text("")
-        done = None
-        given = self.named(GITHUB["env"], **env, GITHUB_ACTIONS="true", GITHUB_OUTPUT=str(self.output))
-        given["GITHUB_STEP_SUMMARY"] = str(self.summary)
-        for step in GITHUB["jobs"][name]["steps"]:
-            uses = step.get("uses", "")
-            if step.get("name") == "install" or uses.startswith("actions/checkout"):
-                continue
-            assert done is None or not done.code or step.get("if") == "always()"
-            if uses.startswith("actions/download-artifact"):
-                (self.work / "plan.json").write_bytes((self.artifacts / plan).read_bytes())
-            elif uses.startswith("actions/upload-artifact"):
-                path = self.work / step["with"]["path"]
-                if step.get("if", "").endswith("pending == 'true'") and "pending=true" not in self.output.read_text():
-                    continue
-                (self.artifacts / (plan if path.name == "plan.json" else path.name)).write_bytes(path.read_bytes())
-            else:
-                assert "${{" not in step["run"], "what is given from outside is no text of a script"
-                done = self.shell(step["run"], given)
-        assert done is not None
-        pairs = (line.partition("=") for line in self.output.read_text().splitlines())
-        return done, {key: value for key, _, value in pairs}
-
-
-class Gitlab(Runner):
-    def job(self, name: str, **env: str) -> Done:
-        lines = GITLAB[name]["script"]
-        return self.shell("\n".join(lines), self.named(GITLAB["variables"], **env, GITLAB_CI="true"))
 
 
 @pytest.fixture(scope="module")
@@ -219,66 +135,65 @@ def held(session: KazooClient) -> Any:
     return lock
 
 
-def test_the_github_example_works_step_by_step(lab: Lab, tmp_path: Path) -> None:
-    runner = Github(lab, tmp_path)
-    jobs = GITHUB["jobs"]
-    assert list(jobs) == ["plan", "apply", "resume", "unfinished"] and jobs["apply"]["environment"]
-    assert "needs.apply.outputs.code == '7'" in jobs["resume"]["if"]
+@pytest.mark.parametrize("name", ["github", "gitlab"])
+def test_a_pipeline_handles_drift_a_stale_plan_and_an_abort(name: str, make_lab: Any, tmp_path: Path) -> None:
+    """`tests/hosts/test_pipelines.py` has the changes that succeed."""
+    lab = make_lab(3)
+    variables = {"ZKPROV_ENSEMBLE": lab.name, "SYNC_OPTIONS": f"--samples 1 --settle {patient(600):.0f}"}
+    team = Team(tmp_path / "jobs", Repository(tmp_path / "repository"), variables)
 
-    # planned, and a second change planned for the same state
-    done, outputs = runner.job("plan", CHANGE=f"add zk5 {FAST}")
-    assert done.expect(0, "make zk5 a voter") and outputs == {"pending": "true"}
-    assert "| 3 | make zk5 a voter | {1,2,3,5} +4o | one quorum |" in runner.summary.read_text()
-    assert set(outcomes(runner.junit("plan.xml")).values()) == {"skipped"}
-    runner.job("plan", plan="other", CHANGE=f"add zk6 {FAST}")[0].expect(0)
+    def propose(*joiners: str) -> str:
+        document = yaml.safe_load(lab.inventory_path.read_text())
+        group = document["all"]["children"][lab.name]
+        group["hosts"] = {host: group["hosts"][host] for host in ("zk1", "zk2", "zk3", *joiners)}
+        return team.repository.propose({"inventory/hosts.yml": yaml.safe_dump(document)})
 
-    # approved, carried out; once more: nothing to do
-    done, outputs = runner.job("apply")
-    assert done.expect(0, "has the members {1,2,3,5} +4o", "::notice title=zkprov apply ci::Done") and outputs == {
-        "code": "0"
-    }
-    assert list(outcomes(runner.junit("apply.xml")).values()) == ["passed"] * 3
-    assert "servers agree on config" in runner.summary.read_text()
-    assert "longest write pause" in runner.summary.read_text()
-    before = live_config(*lab.founders)
-    done, outputs = runner.job("apply")
-    assert done.expect(0, "nothing to do") and outputs == {"code": "0"} and live_config(*lab.founders) == before
+    with serving_api() as api:
+        service = Github(team) if name == "github" else Gitlab(team, api)
+        service.merge(propose()).plan.expect(0, "in sync")
 
-    # stale
-    done, outputs = runner.job("apply", plan="other")
-    done.expect(6, "the plan was made for {1,2,3} +4o", "::error title=zkprov apply ci%3A stale (exit 6)")
-    assert outputs == {"code": "6"} and outcomes(runner.junit("apply.xml"))["zkprov apply"] == "failure"
-    assert "**stale** (exit 6)" in runner.summary.read_text() and "make a new plan" in runner.summary.read_text()
+        commit = propose("zk4")
+        service.open_request(commit)[0].expect(0)
+        outdated = service.merge(commit)
+        service.run_nightly().expect(10, "zk4")
 
-    # cut off by the limit; the same job again is told so; resumed, on another machine
-    runner.job("plan", CHANGE=f"add zk6 --settle {paced(12):g}s --samples 1")[0].expect(0)
-    done, outputs = runner.job("apply", LIMIT=f"{paced(8):g}s")
-    assert in_time(done.expect(7, "zkprov resume").took_s, paced(8) + 5 + 1) and outputs == {"code": "7"}
-    assert "failure" in outcomes(runner.junit("apply.xml")).values()
-    assert "**interrupted** (exit 7)" in runner.summary.read_text()
-    runner.job("apply")[0].expect(5, "is unfinished", "zkprov resume")
-    elsewhere = Github(lab, tmp_path / "elsewhere")
-    done, _ = elsewhere.job("resume")
-    done.expect(0, "has the members {1,2,3,5,6} +4o")
-    assert set(outcomes(elsewhere.junit("resume.xml")).values()) <= {"passed", "skipped"}
-    assert "has the members {1,2,3,5,6} +4o" in elsewhere.summary.read_text()
-    runner.job("apply")[0].expect(0, "nothing to do")
+        touched = Touched(lab, "zk4")
+        team.repository.merge(propose("zk4", "zk5"))
+        service.apply(outdated).expect(6, "the inventory has changed")
+        touched.nothing()
+
+        # the run then waits until the ensemble is stable, for longer than the test takes
+        pipeline = service.plan_again()
+        zk4 = lab.host(4)
+        service.apply(pipeline, cancel=lambda: mode(zk4) == "follower").expect(7, "zkprov resume")
+        service.run_nightly().expect(5, "is unfinished")
+        aborted = service.abort(pipeline).expect(0)
+        assert b"aborted" in aborted.artifacts["run/report.html"]
+        service.run_nightly().expect(10, "zk5")
 
 
-def test_the_gitlab_example_works_step_by_step(lab: Lab, tmp_path: Path) -> None:
-    runner = Gitlab(lab, tmp_path)
-    runner.job("apply").expect(0, "nothing to do")
-    runner.job("plan", CHANGE="set-role zk1 observer " + FAST).expect(0, "make zk1 an observer")
-    assert (runner.work / GITLAB["plan"]["artifacts"]["paths"][0]).exists()
-    runner.job("apply").expect(0, "Done: ")
-    assert "passed" in outcomes(runner.junit(GITLAB["apply"]["artifacts"]["reports"]["junit"])).values()
-    runner.job("apply").expect(0, "nothing to do")
-    runner.job("plan", CHANGE="set-role zk1 observer " + FAST).expect(0, "nothing to do")
-    runner.job("resume").expect(0, "nothing to resume")
+def test_github_gets_annotations_and_a_summary(zkprov: Zkprov, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    summary, junit, plan, other = (tmp_path / name for name in ("summary.md", "junit.xml", "plan.json", "other.json"))
+    monkeypatch.setenv("GITHUB_ACTIONS", "true")
+    monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(summary))
+    zkprov("plan", "add", "zk5", *FAST.split(), "--out", str(plan), "--junit", str(junit)).expect(0)
+    assert "make zk5 a voter" in summary.read_text()
+    assert set(outcomes(ET.parse(junit).getroot()).values()) == {"skipped"}
+    zkprov("plan", "add", "zk6", *FAST.split(), "--out", str(other)).expect(0)
+
+    zkprov("apply", str(plan), "--yes", "--junit", str(junit)).expect(0, "::notice title=zkprov apply ci::Done")
+    assert list(outcomes(ET.parse(junit).getroot()).values()) == ["passed"] * 3
+    assert "servers agree on config" in summary.read_text() and "longest write pause" in summary.read_text()
+    zkprov("apply", str(plan), "--yes").expect(0, "nothing to do")
+
+    stale = zkprov("apply", str(other), "--yes", "--junit", str(junit))
+    stale.expect(6, "the plan was made for {1,2,3}", "::error title=zkprov apply ci%3A stale (exit 6)")
+    assert outcomes(ET.parse(junit).getroot())["zkprov apply"] == "failure"
+    assert "**stale** (exit 6)" in summary.read_text() and "make a new plan" in summary.read_text()
 
 
-def test_a_summary_that_cannot_be_written_is_a_warning(lab: Lab, tmp_path: Path) -> None:
-    runner = Runner(lab, tmp_path)
-    here = {"ZKPROV_INVENTORY": str(lab.inventory_path), "GITHUB_ACTIONS": "true", "GITHUB_STEP_SUMMARY": "/nowhere/s"}
-    done = runner.shell("zkprov check --output json", here).expect(0, "::warning", "cannot write")
+def test_a_summary_that_cannot_be_written_is_a_warning(zkprov: Zkprov, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("GITHUB_ACTIONS", "true")
+    monkeypatch.setenv("GITHUB_STEP_SUMMARY", "/nowhere/s")
+    done = zkprov("check", "--output", "json").expect(0, "::warning", "cannot write")
     assert done.json["ensemble"]["verdict"] == "safe"

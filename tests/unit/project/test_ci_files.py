@@ -5,10 +5,8 @@ from __future__ import annotations
 import json
 import os
 import re
-import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import jinja2
@@ -16,13 +14,23 @@ import pytest
 import yaml
 
 from tests.pace import patient
+from tests.support.pipelines import github, gitlab
+from zkprov import __version__
 
 ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "examples"
 WORKFLOWS = sorted((ROOT / ".github/workflows").iterdir())
 assert WORKFLOWS
-GITHUB, GITLAB = ((EXAMPLES / name).read_text() for name in ("github.yml", "gitlab.yml"))
-SCHEMAS = {"vendor.github-workflows": GITHUB, "vendor.gitlab-ci": GITLAB}
+GITHUB = (EXAMPLES / "github.yml").read_text()
+# GitLab's schema does not check hidden jobs, so their keys are checked in the jobs that extend them.
+WHOLE_GITLAB_JOBS = yaml.safe_dump(gitlab.JOBS)
+SCHEMAS = {"vendor.github-workflows": GITHUB, "vendor.gitlab-ci": WHOLE_GITLAB_JOBS}
+SCHEMA_OF_EXAMPLE = {
+    "github.yml": "vendor.github-workflows",
+    "github-fleet.yml": "vendor.github-workflows",
+    "github-action.yml": "vendor.github-actions",
+    "gitlab.yml": "vendor.gitlab-ci",
+}
 
 
 def linted(text: str, schema: str, folder: Path) -> subprocess.CompletedProcess[str]:
@@ -33,15 +41,20 @@ def linted(text: str, schema: str, folder: Path) -> subprocess.CompletedProcess[
     return subprocess.run(command, capture_output=True, text=True, timeout=patient(60), check=False)
 
 
-@pytest.mark.parametrize("schema", SCHEMAS)
-def test_the_examples_fit_their_schemas(schema: str, tmp_path: Path) -> None:
-    done = linted(SCHEMAS[schema], schema, tmp_path)
+@pytest.mark.parametrize(("name", "schema"), SCHEMA_OF_EXAMPLE.items())
+def test_the_examples_fit_their_schemas(name: str, schema: str, tmp_path: Path) -> None:
+    done = linted((EXAMPLES / name).read_text(), schema, tmp_path)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_the_inherited_keys_of_gitlab_fit_the_schema(tmp_path: Path) -> None:
+    done = linted(WHOLE_GITLAB_JOBS, "vendor.gitlab-ci", tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
 @pytest.mark.parametrize(
     ("schema", "there", "instead"),
-    [("vendor.github-workflows", "timeout-minutes: 10\n", "timeout_minutes: 10\n"),
+    [("vendor.github-workflows", "    runs-on:", "    runs_on:"),
      ("vendor.gitlab-ci", "when: manual\n", "when: by hand\n")],
 )  # fmt: skip
 def test_a_mistake_in_an_example_is_found(schema: str, there: str, instead: str, tmp_path: Path) -> None:
@@ -52,7 +65,7 @@ def test_a_mistake_in_an_example_is_found(schema: str, there: str, instead: str,
 
 
 def test_a_failed_apply_fails_the_pipeline_of_gitlab_and_can_be_resumed() -> None:
-    jobs = {name: job for name, job in yaml.safe_load(GITLAB).items() if "script" in job}
+    jobs = gitlab.JOBS
     # GitLab's default for `allow_failure` is true for manual jobs
     may_fail = [name for name, job in jobs.items() if job.get("allow_failure", job.get("when") == "manual")]
     assert may_fail == ["resume", "abort"]
@@ -72,72 +85,38 @@ def test_ansible_pull_fails_if_a_person_is_needed(code: int, severity: str, fail
     assert jinja.compile_expression(condition)(fleet={"rc": code, "stdout": printed}) is fails
 
 
-def scripts() -> dict[str, str]:
-    """The scripts of all examples that call zkprov."""
-    found = {
-        f"gitlab {name}": "\n".join(job["script"]) for name, job in yaml.safe_load(GITLAB).items() if "script" in job
-    }
-    for file in ("github.yml", "github-fleet.yml"):
-        for name, job in yaml.safe_load((EXAMPLES / file).read_text())["jobs"].items():
-            for number, step in enumerate(job["steps"]):
-                assert "continue-on-error" not in {**job, **step}
-                found[f"{file} {name} {number}"] = step.get("run", "")
-    return {name: script for name, script in found.items() if re.search(r"zkprov [\w$]", script)}
+def test_the_examples_pin_this_version() -> None:
+    pins = {pin for path in EXAMPLES.iterdir() for pin in re.findall(r"zkprov\.git([^']*)'", path.read_text())}
+    assert pins == {f"@v{__version__}"}
 
 
-@pytest.mark.parametrize(("name", "script"), scripts().items(), ids=list(scripts()))
-def test_no_script_hides_a_failure(name: str, script: str, tmp_path: Path) -> None:
+def test_each_job_that_changes_the_ensemble_needs_an_approval() -> None:
+    changes = re.compile(r"zkprov (apply|resume|abort|sync)\b")
+    changing = {name: job for name, job in github.WORKFLOW["jobs"].items() if changes.search(json.dumps(job))}
+    assert {name: job["environment"] for name, job in changing.items()} == {"apply": "zookeeper", "abort": "zookeeper"}
+
+    changing = {name: job for name, job in gitlab.JOBS.items() if changes.search(json.dumps(job))}
+    assert list(changing) == ["apply", "resume", "abort"]
+    assert all((job["environment"], job["when"]) == ("zookeeper", "manual") for job in changing.values())
+
+
+def test_no_trigger_of_github_gives_secrets_to_a_fork() -> None:
+    # YAML reads the key `on` as true
+    assert set(github.WORKFLOW[True]) == {"pull_request", "push", "schedule", "workflow_dispatch"}
+
+
+@pytest.mark.parametrize("failing", ["zkprov", "jq"])
+def test_the_fleet_example_hides_no_failure(failing: str, tmp_path: Path) -> None:
     """With the shell that GitHub uses by default: it ends at a failed command, but has no `pipefail`."""
-    (tmp_path / "plan.json").touch()
-    environment = {"PATH": f"{tmp_path}:{os.defpath}", "LIMIT": "10m", "GITHUB_OUTPUT": "output"}
-    programs = [program for program in ("zkprov", "jq") if f"{program} " in script]
-    for failing in programs:
-        for program in programs:
-            (tmp_path / program).write_text(f"#!/bin/sh\nexit {3 if program == failing else 0}\n")
-            (tmp_path / program).chmod(0o755)
-        done = subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, env=environment, check=False)
-        assert done.returncode == 3, f"{name} hides the failure of {failing}"
-
-
-STOPS_AT_A_SIGNAL = """#!/bin/sh
-trap 'trap "" INT TERM; echo Stopped; exit 7' INT TERM
-echo "$1 $PPID"
-for _ in $(seq 600); do sleep 0.1; done
-"""
-
-
-@pytest.mark.parametrize(("job", "command"), [("apply", "apply"), ("resume", "resume"), ("unfinished", "abort")])
-def test_cancelling_a_job_of_github_stops_zkprov(job: str, command: str, tmp_path: Path) -> None:
-    """The runner sends SIGINT only to the shell of the step."""
-    jobs = yaml.safe_load(GITHUB)["jobs"]
-    assert jobs[job]["environment"] == "zookeeper", "each of these jobs needs an approval"
-    (script,) = (step["run"] for step in jobs[job]["steps"] if "$LIMIT" in step.get("run", ""))
-    (tmp_path / "zkprov").write_text(STOPS_AT_A_SIGNAL)
-    (tmp_path / "zkprov").chmod(0o755)
-    environment = {"PATH": f"{tmp_path}:{os.defpath}", "LIMIT": "10m", "GITHUB_OUTPUT": "output", "CHANGE": "abort"}
-    # a test that runs in the background inherits an ignored SIGINT, which bash cannot trap
-    shell = ["env", "--default-signal=INT", "bash", "-e", "-c", script]
-    with subprocess.Popen(shell, cwd=tmp_path, env=environment, stdout=subprocess.PIPE, text=True) as step:
-        assert step.stdout is not None
-        called, parent = step.stdout.readline().split()
-        assert called == command
-        _wait_until_ready(int(parent))
-        _wait_until_ready(step.pid)
-        step.send_signal(signal.SIGINT)
-        assert (step.stdout.read(), step.wait()) == ("Stopped\n", 7)
-    if job == "apply":
-        assert (tmp_path / "output").read_text() == "code=7\n"
-
-
-def _wait_until_ready(pid: int) -> None:
-    """Wait until the process catches SIGTERM and sleeps. `timeout` loses a signal that comes while it starts its child."""
-    deadline = time.monotonic() + patient(10)
-    while time.monotonic() < deadline:
-        status = Path(f"/proc/{pid}/status").read_text()
-        caught = int(status.partition("SigCgt:")[2].split()[0], 16)
-        if "(sleeping)" in status and caught & 1 << (signal.SIGTERM - 1):
-            return
-        time.sleep(0.01)
+    for program in ("zkprov", "jq"):
+        (tmp_path / program).write_text(f"#!/bin/sh\nexit {3 if program == failing else 0}\n")
+        (tmp_path / program).chmod(0o755)
+    jobs = yaml.safe_load((EXAMPLES / "github-fleet.yml").read_text())["jobs"]
+    scripts = [step["run"] for job in jobs.values() for step in job["steps"] if f"{failing} " in step.get("run", "")]
+    assert scripts
+    environment = {"PATH": f"{tmp_path}:{os.defpath}", "GITHUB_OUTPUT": "output"}
+    for script in scripts:
+        assert subprocess.run(["bash", "-e", "-c", script], cwd=tmp_path, env=environment, check=False).returncode == 3
 
 
 def test_the_projects_workflows_fit_the_schema() -> None:

@@ -1,0 +1,22 @@
+# GitHub Actions: the first step of each job. Copy it to .github/actions/zkprov/action.yml.
+name: zkprov
+description: Installs zkprov, and gives it the SSH key and the vault's password.
+runs:
+  using: composite
+  steps:
+    # The runner empties RUNNER_TEMP after each job.
+    - shell: bash
+      run: |
+        export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@v1.1.0'
+        echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
+    - shell: bash
+      run: |
+        umask 077
+        printenv SSH_KEY >"$RUNNER_TEMP/ssh-key"
+        echo "ANSIBLE_PRIVATE_KEY_FILE=$RUNNER_TEMP/ssh-key" >>"$GITHUB_ENV"
+        echo "ANSIBLE_SSH_COMMON_ARGS=-o UserKnownHostsFile=$PWD/known_hosts" >>"$GITHUB_ENV"
+        if [ -n "$VAULT_PASSWORD" ]; then
+          printenv VAULT_PASSWORD >"$RUNNER_TEMP/vault-password"
+          echo "ANSIBLE_VAULT_PASSWORD_FILE=$RUNNER_TEMP/vault-password" >>"$GITHUB_ENV"
+        fi

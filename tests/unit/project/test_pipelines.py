@@ -1,0 +1,132 @@
+"""Which commands the pipelines of examples/ run, and on which plan. A shell script takes the place of zkprov."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.support.pipelines.github import FORK, Github, WorkflowRun
+from tests.support.pipelines.gitlab import Gitlab
+from tests.support.pipelines.gitlab_api import serving_api
+from tests.support.pipelines.repository import Repository, git
+from tests.support.pipelines.service import Pipeline, Service, Team
+
+ZKPROV = """#!/bin/sh
+wanted=$(cat inventory/hosts)
+echo "zkprov $1 for $wanted;" >&2
+case "$1 $wanted" in
+  "plan in sync") echo "in sync" ;;
+  "$1 $1 fails") echo Refused; exit 3 ;;
+  plan*) echo "{\\"plan\\": {\\"id\\": \\"id-$$\\"}}" | tee plan.json ;;
+  "apply slow")
+    trap 'trap "" INT TERM; echo Stopped; exit 7' INT TERM
+    echo waiting
+    while :; do sleep 0.1 || true; done ;;
+  show*|apply*) cat "$2" ;;
+  report*) mkdir -p run; touch run/report.html ;;
+esac
+"""
+
+
+@pytest.fixture
+def team(tmp_path: Path) -> Team:
+    return Team(tmp_path / "jobs", Repository(tmp_path / "repository"), zkprov=ZKPROV)
+
+
+@pytest.fixture(params=["github", "gitlab"])
+def service(request: pytest.FixtureRequest, team: Team) -> Iterator[Service]:
+    with serving_api() as api:
+        yield Github(team) if request.param == "github" else Gitlab(team, api)
+
+
+def propose(team: Team, wanted: str) -> str:
+    return team.repository.propose({"inventory/hosts": wanted})
+
+
+def review_and_merge(service: Service, wanted: str) -> Pipeline:
+    commit = propose(service.team, wanted)
+    (job,) = service.open_request(commit)
+    job.expect(0)
+    return service.merge(commit)
+
+
+def shown_plan(pipeline: Pipeline) -> str:
+    return pipeline.plan.expect(0).artifacts["plan.json"].decode().strip()
+
+
+def test_the_plan_of_the_comment_is_shown_again_and_applied(service: Service) -> None:
+    pipeline = review_and_merge(service, "five")
+    (comment,) = service.comments
+    assert "zkprov plan" not in pipeline.plan.expect(0, comment.strip()).log
+    assert "zkprov plan" not in service.apply(pipeline).expect(0, "zkprov apply", comment.strip()).log
+
+
+def test_a_fork_gets_no_job_and_is_planned_after_the_merge(service: Service, team: Team) -> None:
+    commit = propose(team, "five")
+    assert service.open_request(commit, from_fork=True) == []
+    pipeline = service.merge(commit)
+    pipeline.plan.expect(0, "zkprov plan for five;")
+    service.apply(pipeline).expect(0, shown_plan(pipeline))
+
+
+def test_github_takes_no_plan_that_a_fork_has_uploaded(team: Team) -> None:
+    github = Github(team)
+    commit = propose(team, "five")
+    github.open_request(commit)
+    name = "plan-" + git(team.repository.folder, "rev-parse", f"{commit}:inventory")
+    github.upload(WorkflowRun(next(team.numbers), "pull_request", commit, FORK), name, {"plan.json": b"of the fork"})
+    assert shown_plan(github.merge(commit)) == github.comments[0].strip()
+
+
+def test_a_merge_that_combines_two_changes_gets_a_new_plan(service: Service, team: Team) -> None:
+    commit = propose(team, "five")
+    service.open_request(commit)
+    team.repository.merge(team.repository.propose({"inventory/group_vars/all.yml": "another change"}))
+    assert shown_plan(service.merge(commit)) != service.comments[0].strip()
+
+
+def test_a_manual_start_makes_a_new_plan(service: Service) -> None:
+    stale = review_and_merge(service, "five")
+    again = service.plan_again()
+    assert shown_plan(again) != shown_plan(stale)
+    service.apply(again).expect(0, shown_plan(again))
+
+
+def test_nothing_is_applied_without_a_difference(service: Service) -> None:
+    pipeline = review_and_merge(service, "in sync")
+    assert service.comments == ["in sync\n"]
+    job = service.approve(pipeline)
+    assert job is None or "zkprov apply" not in job.expect(0).log
+
+
+def test_a_refusal_is_a_comment_and_fails_the_job(service: Service, team: Team) -> None:
+    commit = propose(team, "plan fails")
+    service.open_request(commit)[0].expect(3)
+    assert service.comments == ["Refused\n"]
+    pipeline = service.merge(commit)
+    assert pipeline.plan.code == 3 and service.approve(pipeline) is None
+    service.run_nightly().expect(3)
+
+
+@pytest.mark.parametrize("command", ["apply", "resume", "abort"])
+def test_a_failed_change_fails_its_job_and_keeps_its_report(service: Service, command: str) -> None:
+    job = getattr(service, command)(review_and_merge(service, f"{command} fails"))
+    assert "run/report.html" in job.expect(3).artifacts
+
+
+def test_a_missing_report_does_not_fail_the_job(service: Service) -> None:
+    service.apply(review_and_merge(service, "report fails")).expect(0, "Refused")
+
+
+def test_cancelling_stops_zkprov_and_keeps_its_report(service: Service, team: Team) -> None:
+    job = service.apply(review_and_merge(service, "slow"), cancel=lambda: "waiting" in team.jobs[-1].log)
+    assert "run/report.html" in job.expect(7, "Stopped").artifacts
+
+
+def test_apply_reads_the_newest_inventory_and_resume_that_of_the_run(service: Service) -> None:
+    pipeline = review_and_merge(service, "five")
+    review_and_merge(service, "seven")
+    service.apply(pipeline).expect(0, "zkprov apply for seven;")
+    service.resume(pipeline).expect(0, "zkprov resume for five;")

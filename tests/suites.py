@@ -56,7 +56,7 @@ SUITES = (
     Suite("simulation", 3, 30, min(_CORES, 4)),
     Suite("real", 10.5, 120, min(_CORES, 4), _BY_FILE),
     Suite("faults", 0.75, 90, min(_CORES, 4)),
-    Suite("hosts", 8, 240, min(_CORES, 4)),
+    Suite("hosts", 14, 240, min(_CORES, 4)),
     Suite("incidents", 1.0, 30, min(_CORES, 4)),
     Suite("dependents", 0, 15, 1),
     Suite("soak", 0, 12, 1),

@@ -306,10 +306,13 @@ class Touched:
 
 
 class Load:
-    """A client that creates `per_s` znodes a second through any of `hosts`, and remembers which creates were acknowledged."""
+    """A client that creates `per_s` znodes a second through any of `hosts`, and remembers which creates were acknowledged.
 
-    def __init__(self, hosts: Iterable[InventoryHost], per_s: float = 100) -> None:
-        self._client = KazooClient(",".join(str(h.client) for h in hosts), timeout=patient(10))
+    `session`: a client to use instead, which is not started yet
+    """
+
+    def __init__(self, hosts: Iterable[InventoryHost], per_s: float = 100, session: KazooClient | None = None) -> None:
+        self._client = session or KazooClient(",".join(str(h.client) for h in hosts), timeout=patient(10))
         self._every_s = 1 / per_s
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._write, name="load")
@@ -350,9 +353,13 @@ class Load:
     def missing(self, host: InventoryHost) -> set[str]:
         """The acknowledged creates that a server, asked by itself, does not have."""
         with client(host) as session:
-            acknowledged = set(self.acknowledged)
-            session.sync(self._root)  # a write after it may not be on this server yet
-            return acknowledged - set(session.get_children(self._root))
+            return self.missing_in(session)
+
+    def missing_in(self, session: KazooClient) -> set[str]:
+        """The acknowledged creates that the server of this session does not have."""
+        acknowledged = set(self.acknowledged)
+        session.sync(self._root)  # a write after it may not be on this server yet
+        return acknowledged - set(session.get_children(self._root))
 
 
 class HasHosts(Protocol):

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import shlex
 import signal
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from tests.real.conftest import MakeLab
-from tests.real.driver import Zkprov, edited_inventory, mode, wait_for
+from tests.real.driver import QUICK, Zkprov, edited_inventory, mode, wait_for
 from tests.real.test_slow_servers import held_java
 
 pytestmark = pytest.mark.real
@@ -43,3 +44,16 @@ def test_a_change_of_all_labs_is_resumed_by_its_suggested_command(make_lab: Make
     zkprov(*suggested[1:], inventory=False).expect(0)
     (run,) = zkprov("history", "-E", "b", "--output", "json", inventory=False).expect(0).json
     assert (run["id"], run["state"], run["inventory"]) == (canary["run"], "done", str(b.inventory_path))
+
+
+def test_sync_of_all_labs_creates_the_empty_one_and_leaves_the_other_alone(make_lab: MakeLab, tmp_path: Path) -> None:
+    a = make_lab(1, name="a", spares=0)
+    b = make_lab(1, name="b", spares=0, start=False)
+    zkprov = partial(Zkprov(a, tmp_path), "sync", "--all", "--timeout", "10", inventory=False)
+    before = a.processes()
+
+    zkprov("--detailed-exitcode").expect(10, "a canary ensemble in sync", "b canary ensemble new ensemble")
+    assert not b.processes()
+    zkprov(*QUICK).expect(0, "1 in sync, 1 done")
+    assert mode(b.host(1)) == "leader" and a.processes() == before
+    zkprov("--detailed-exitcode").expect(0, "b in sync")

@@ -35,6 +35,7 @@ def restarts(journal: Path, run: str = "") -> list[str]:
 STEP_S = int(paced(10))
 CHANGES = {
     "restart": "restart: {{settle: '{{{{ settle }}}}', {quick}, step-timeout: {step}s, reason: nightly}}",
+    "sync": "sync: {{settle: '{{{{ settle }}}}', {quick}, step-timeout: {step}s, reason: nightly}}",
     "upgrade": "upgrade: {{to: 3.9.5, settle: '{{{{ settle }}}}', soak: 1s, no-backup: true, {quick}, step-timeout: {step}s}}",
 }
 
@@ -42,10 +43,12 @@ CHANGES = {
 @pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_runbook_continues_across_windows_and_kills(make_lab: Any, tmp_path: Path, change: str) -> None:
-    lab = make_lab(3) if change == "restart" else make_lab(3, release="3.8.6", also=["3.9.5"])
+    lab = make_lab(3, release="3.8.6", also=["3.9.5"]) if change == "upgrade" else make_lab(3, spares=0)
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
     zkprov("restart", *QUICK).expect(0)
+    if change == "sync":
+        edited_inventory(lab, lab.inventory_path, everywhere={"zkprov_settings": settings(lab, maxClientCnxns="71")})
     journal = Journal(zkprov.journal)
     unit_s = journal.longest_steps(lab.name)["restart"]
     journal.close()
@@ -97,7 +100,7 @@ steps:
         assert all(mode(h) for h in hosts), "and nobody is down meanwhile"
         zkprov("runbook", "status").expect(0, "nightly", "resting", "2 of 3")
         # what stands unfinished is nobody else's to change, nor the runbook's file
-        if change == "restart":
+        if change != "upgrade":
             zkprov("restart", *QUICK).expect(5, plan)
         else:
             assert {word(h, "srvr").partition("version: ")[2][:5] for h in hosts} == {"3.8.6", "3.9.5"}, "in its midst"
@@ -126,6 +129,8 @@ steps:
     if change == "upgrade":
         assert {word(h, "srvr").partition("version: ")[2][:5] for h in hosts} == {"3.9.5"}
     zkprov("check").expect(0)
+    if change == "sync":
+        zkprov("sync", "--detailed-exitcode").expect(0, "in sync")
     zkprov("resume").expect(0, "nothing to resume")
 
 

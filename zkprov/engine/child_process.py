@@ -114,16 +114,23 @@ class ChildZkprov:
 
     def read_error(self) -> tuple[str, tuple[str, ...]]:
         """Its error message, and the commands that it suggested."""
-        text = ""
-        with contextlib.suppress(OSError):
-            text = read_tail(self._err, LOG_TAIL)
-        lines = [line.rstrip() for line in text.splitlines() if line.strip()]
+        lines = self._messages()
         for word in ("error: ", "Error: "):
             for number, line in enumerate(lines):
                 if line.startswith(word):
                     return _parse_error(line.removeprefix(word), lines[number + 1 :])
         message = lines[-1][:LONGEST_MESSAGE] if lines else "it printed no message"
         return message, ()
+
+    def read_notes(self) -> tuple[str, ...]:
+        """The notes that it has printed beside its document."""
+        return tuple(line.removeprefix("note: ") for line in self._messages() if line.startswith("note: "))
+
+    def _messages(self) -> list[str]:
+        text = ""
+        with contextlib.suppress(OSError):
+            text = read_tail(self._err, LOG_TAIL)
+        return [line.rstrip() for line in text.splitlines() if line.strip()]
 
     def events(self) -> list[Event]:
         """Its events since the last call."""

@@ -16,18 +16,22 @@ from zkprov.live.line import LiveLine
 from zkprov.model.inventory.sources import ensemble_options
 from zkprov.model.suggestion import parse_suggestion
 from zkprov.model.survey.clients import Clients, client_lines
-from zkprov.operations.fleet.change import NOT_BEGUN, EnsembleResult, Planned
+from zkprov.operations.fleet.change import NOT_BEGUN, NOTHING_TO_DO, EnsembleResult, Planned
+from zkprov.plan.difference import merged
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.activities import RunActivity
 from zkprov.reports.ci_account import MEANINGS
+from zkprov.reports.plan_summary import about, difference_line
 from zkprov.reports.text import console, labelled, table
-from zkprov.reports.words import counted, next_line, step_label, wrapped
+from zkprov.reports.words import counted, next_line, step_label, tolerated, wrapped
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.events import Event
 
 NOT_BEGUN_WORD = "not begun"
-NOTHING_TO_DO = "nothing to do"
+MOST_DIFFERENCES = 40
+"""How many differences the overview lists."""
 
 
 class EndRow(msgspec.Struct, frozen=True):
@@ -35,6 +39,7 @@ class EndRow(msgspec.Struct, frozen=True):
 
     `run`: its run's id, for `zkprov history`. `plan`: what was approved, `refusal` why there is none.
     `clients`: their sessions after a finished change. `warnings`, `unchecked`: as in the result of its run.
+    `notes`: what the operator should know about an ensemble that has nothing to do.
     """
 
     ensemble: str
@@ -49,6 +54,7 @@ class EndRow(msgspec.Struct, frozen=True):
     clients: Clients | None = None
     warnings: tuple[str, ...] = ()
     unchecked: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
 
 
 class FleetChangeDocument(msgspec.Struct, frozen=True):
@@ -75,19 +81,18 @@ def rows_of(
     """`ends`: the results of the ensembles that were begun. `dry`: whether only plans were asked for."""
     begun = {end.ensemble for end in ends}
     not_begun = [EnsembleResult(name, NOT_BEGUN) for name in names if name not in begun]
-    rows = []
-    for end in (*ends, *not_begun):
-        planning = planned.get(end.ensemble, Planned(end.ensemble, 0))
-        rows.append(_end_row(end, planning, inventory, dry=dry))
-    return rows
+    return [_end_row(end, planned.get(end.ensemble), inventory, dry=dry) for end in (*ends, *not_begun)]
 
 
-def _end_row(end: EnsembleResult, planning: Planned, inventory: str, *, dry: bool) -> EndRow:
+def _end_row(end: EnsembleResult, planning: Planned | None, inventory: str, *, dry: bool) -> EndRow:
+    """`planning`: None for a command without plans."""
+    is_unchanged = planning is not None and planning.is_unchanged
+    planning = planning or Planned(end.ensemble, 0)
     headline = end.headline or planning.headline
     code: int | None
     if end.code != NOT_BEGUN:
         code = end.code
-        outcome = NOTHING_TO_DO if not code and headline == NOTHING_TO_DO else _word(code)
+        outcome = NOTHING_TO_DO if is_unchanged else _word(code)
     elif dry:
         code = planning.code
         outcome = _outcome_of_planning(planning)
@@ -109,6 +114,7 @@ def _end_row(end: EnsembleResult, planning: Planned, inventory: str, *, dry: boo
         clients=end.clients,
         warnings=end.warnings,
         unchecked=end.unchecked,
+        notes=planning.notes,
     )
 
 
@@ -133,7 +139,7 @@ def _for_ensemble(line: str, ensemble: str, inventory: str) -> str:
 def show_planned(
     planned: Sequence[Planned], canaries: Set[str], left: Set[str], not_begun: Sequence[str], inventory: str
 ) -> None:
-    """Print every plan, then the order.
+    """Print every plan, then an overview of their differences and their order.
 
     `left`: hosts that are in no ensemble. `not_begun`: ensembles that will not be begun,
     because another one has no plan.
@@ -152,16 +158,50 @@ def show_planned(
                 (_for_ensemble(command, one.ensemble, inventory), purpose) for command, purpose in one.refusal.next
             )
             show_refusal(msgspec.structs.replace(one.refusal, next=following))
+    _show_all_differences([one for one in planned if one.ensemble not in not_begun])
     rows = []
     for number, one in enumerate(planned, 1):
-        what = f"no plan (exit {one.code}): {one.headline}" if one.code else one.headline
         turn = "canary ensemble" if one.ensemble in canaries else ""
         if one.ensemble in not_begun:
             turn = "not started"
-        rows.append([number, one.ensemble, turn, what])
+        rows.append([number, one.ensemble, turn, _change_text(one)])
     table(out, ["#", "ensemble", "order", "change"], rows)
+    labelled(out, [("note", f"{one.ensemble}: {note}") for one in planned for note in one.notes])
     if left:
         out.print(f"note  hosts in no ensemble, not changed: {', '.join(sorted(left)[:8])}")
+
+
+def _show_all_differences(planned: Sequence[Planned]) -> None:
+    """Print each difference once, with the ensembles that have it. The plans above have their hosts."""
+    from zkprov.reports.plan import show_differences
+
+    plans = [one.plan for one in planned if one.plan is not None]
+    differences = merged(
+        msgspec.structs.replace(difference, hosts=(plan.ensemble,)) for plan in plans for difference in plan.differences
+    )
+    if not differences:
+        return
+    out = console()
+    out.print("Differences of all ensembles", style="bold")
+    show_differences(out, map(difference_line, differences[:MOST_DIFFERENCES]))
+    if len(differences) > MOST_DIFFERENCES or any(plan.differences_left_out for plan in plans):
+        out.print("… and more; see the plans above")
+    out.print()
+
+
+def _change_text(planned: Planned) -> str:
+    """Such as `7 steps, about 3 min; tolerates no failure at its weakest`."""
+    if planned.code:
+        return f"no plan (exit {planned.code}): {planned.headline}"
+    plan = planned.plan
+    if plan is None or plan.forecast is None:
+        return planned.headline
+    size = f"{counted(len(plan.steps), 'step')}, {about(plan.forecast)}"
+    if plan.kind == PlanKind.CREATE:
+        return f"new ensemble: {size}"
+    if plan.forecast.tolerates < 0:
+        return f"{size}; no quorum at its weakest"
+    return f"{size}; tolerates {tolerated(plan.forecast.tolerates)} at its weakest"
 
 
 def show_ends(document: FleetChangeDocument) -> None:
@@ -172,8 +212,8 @@ def show_ends(document: FleetChangeDocument) -> None:
         code = "-" if row.exit_code is None else row.exit_code
         took = f"{row.took_s:.1f} s" if row.took_s else "-"
         why = "" if row.outcome in ("done", NOTHING_TO_DO, NOT_BEGUN_WORD) else row.headline
-        rows.append([row.ensemble, row.outcome, code, took, row.run or "-", why])
-    counts = Counter(row.outcome for row in document.ensembles)
+        rows.append([row.ensemble, _outcome_text(row), code, took, row.run or "-", why])
+    counts = Counter(map(_outcome_text, document.ensembles))
     summary = ", ".join(f"{count} {outcome}" for outcome, count in counts.items())
     out.print(f"{document.command} of {counted(len(document.ensembles), 'ensemble')}: {summary}", style="bold")
     table(out, ["ensemble", "outcome", "exit", "time", "run", "why"], rows, right=(2, 3))
@@ -183,6 +223,11 @@ def show_ends(document: FleetChangeDocument) -> None:
     labelled(out, [("unknown", f"{row.ensemble}: {text}") for row in document.ensembles for text in row.unchecked])
     steps = [f"{row.ensemble}: {row.next[0]}" for row in document.ensembles if row.next]
     labelled(out, [("next", step) for step in (*steps[:8], *document.next)])
+
+
+def _outcome_text(row: EndRow) -> str:
+    """An ensemble that has nothing to do gets the words of its command, such as `in sync`."""
+    return row.headline if row.outcome == NOTHING_TO_DO else row.outcome
 
 
 class FleetProgress(LiveLine):

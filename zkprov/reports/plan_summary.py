@@ -64,11 +64,19 @@ def forecast_rows(plan: Plan) -> list[tuple[str, str]]:
     return [(label, printable(text)) for label, text in rows]
 
 
+def about(forecast: Forecast) -> str:
+    """The expected duration, such as `about 3 min`."""
+    return f"about {short_duration(math.ceil(_bounded_s(forecast) / ROUNDED_TO_S) * ROUNDED_TO_S)}"
+
+
+def _bounded_s(forecast: Forecast) -> float:
+    return min(max(1.0, forecast.duration_s), LONGEST_S)
+
+
 def _duration_text(plan: Plan, forecast: Forecast) -> str:
-    duration_s = min(max(1.0, forecast.duration_s), LONGEST_S)
-    text = f"about {short_duration(math.ceil(duration_s / ROUNDED_TO_S) * ROUNDED_TO_S)}"
+    text = about(forecast)
     if forecast.waits_s > 0:
-        text += f", with {short_duration(min(forecast.waits_s, duration_s))} of waits"
+        text += f", with {short_duration(min(forecast.waits_s, _bounded_s(forecast)))} of waits"
 
     working_steps = sum(step.kind not in WAITS for step in plan.steps)
     if not forecast.measured_steps:

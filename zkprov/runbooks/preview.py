@@ -8,7 +8,7 @@ import msgspec
 
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
-from zkprov.plan.plan import Refusal
+from zkprov.plan.plan import Plan, Refusal
 from zkprov.runbooks.change_step import PENDING
 from zkprov.runbooks.commands import change_output, last_line
 from zkprov.runbooks.document import Runbook
@@ -22,6 +22,7 @@ class PlannedChange(msgspec.Struct, frozen=True):
     `steps`: the number of its steps, 0 if there is nothing to do, None if there is no plan.
     `after`: the earlier step on which this one depends, so that it cannot be planned yet.
     `titles`: what the steps do, in their order.
+    `summary`: its differences, its duration, its waits and its weakest moment, as lines of text.
     """
 
     name: str
@@ -29,10 +30,15 @@ class PlannedChange(msgspec.Struct, frozen=True):
     refusal: Refusal | None = None
     after: str = ""
     titles: tuple[str, ...] = ()
+    summary: tuple[str, ...] = ()
 
 
 def planned_changes(
-    book: Runbook, verbs: Mapping[str, Verb], target: Sequence[str], run: Callable[[list[str]], ProgramResult]
+    book: Runbook,
+    verbs: Mapping[str, Verb],
+    target: Sequence[str],
+    run: Callable[[list[str]], ProgramResult],
+    summarize: Callable[[Plan], Sequence[str]],
 ) -> tuple[PlannedChange, ...]:
     """Plan each change for the present state of the ensemble. `run`: runs one of zkprov's commands.
 
@@ -51,19 +57,19 @@ def planned_changes(
             changes.append(PlannedChange(step.name, after=step.when.step))
         else:
             options = ["--output", "json", "--detailed-exitcode", *verb.words(without_kind(step.values))]
-            change = _change_of(step.name, run([*verb.command, *target, *options]))
+            change = _change_of(step.name, run([*verb.command, *target, *options]), summarize)
             changes.append(change)
             if change.steps != 0:
                 pending_step = step.name
     return tuple(changes)
 
 
-def _change_of(name: str, planning: ProgramResult) -> PlannedChange:
+def _change_of(name: str, planning: ProgramResult, summarize: Callable[[Plan], Sequence[str]]) -> PlannedChange:
     output = change_output(planning.output)
     if planning.exit_code in (0, PENDING):
         plan = output.plan
         titles = tuple(plan.title_of(step) for step in plan.steps) if plan else ()
-        return PlannedChange(name, steps=len(titles), titles=titles)
+        return PlannedChange(name, steps=len(titles), titles=titles, summary=tuple(summarize(plan)) if plan else ())
     if output.refusal is not None:
         return PlannedChange(name, refusal=output.refusal)
     headline = last_line(planning.messages).removeprefix("error: ")

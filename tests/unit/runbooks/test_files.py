@@ -67,14 +67,15 @@ def test_the_example_in_the_docs_is_valid_and_all_top_level_keys_are_explained(m
     assert all(f"| `{key}` |" in page for key in json.loads(schemas()["runbook"])["properties"])
 
 
-def test_there_are_five_examples() -> None:
-    assert len(EXAMPLES) == 5
+def test_there_are_six_examples() -> None:
+    assert len(EXAMPLES) == 6
 
 
 def test_each_verb_and_its_options_are_in_the_schema() -> None:
     step = json.loads(schemas()["runbook"])["$defs"]["step"]
     assert {
         "check",
+        "sync",
         "restart",
         "upgrade",
         "add",

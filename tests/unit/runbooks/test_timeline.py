@@ -17,6 +17,7 @@ from zkprov.cli.runbook.show import timeline
 from zkprov.cli.runbook.verbs import verbs
 from zkprov.engine.journal.store import Journal
 from zkprov.reports.documents import ChangeDocument, as_json
+from zkprov.reports.plan_summary import summary_lines
 from zkprov.runbooks.document import runbook
 from zkprov.runbooks.preview import PlannedChange, planned_changes
 from zkprov.runbooks.timeline import StepDuration, reboots, schedule_steps, timeline_of
@@ -97,7 +98,7 @@ class TestPlannedChanges:
             ran.append(words)
             return ended
 
-        return ran, planned_changes(book, verbs(), ("-i", "hosts"), run)
+        return ran, planned_changes(book, verbs(), ("-i", "hosts"), run, summary_lines)
 
     def test_a_refusal_is_known_before_the_window_opens(self, capsys: pytest.CaptureFixture[str]) -> None:
         refused = {
@@ -121,6 +122,7 @@ class TestPlannedChanges:
             "plans for the present state of the ensemble",
             "  add: 4 steps",
             *(f"    {step.number}  {step.title}" for step in plan().steps),
+            *(f"    {line}" for line in summary_lines(plan())),
         ]
 
     def test_a_change_after_another_change_is_not_planned(self) -> None:

@@ -87,6 +87,8 @@ EXAMPLES = {
             "zkprov sync -i hosts.yml",
         "Find drift in a scheduled job: change nothing, and exit 10 if anything differs.":
             "zkprov sync -i hosts.yml --detailed-exitcode",
+        "Sync all ensembles of the inventory, the canary ensemble first.":
+            "zkprov sync -i fleet.yml --all",
         "Return to the older release in the inventory.":
             "zkprov sync -i hosts.yml --allow-downgrade --reason 'clients fail with 3.9'",
     },

@@ -27,6 +27,7 @@ from zkprov.live.area import can_redraw
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.reports import terminal
+from zkprov.reports.plan_summary import summary_lines
 from zkprov.reports.runbook_plan import plan_lines
 from zkprov.reports.runbook_progress import following_change
 from zkprov.reports.text import show_error
@@ -187,5 +188,5 @@ def timeline_of(book: Runbook, inventory: Inventory | None) -> timelines.Timelin
             raise InterruptedRun("stopped by a signal", remedy=again)
         return ended
 
-    changes = planned_changes(book, verbs(), ("-i", inventory.path, "-E", inventory.ensemble), run)
+    changes = planned_changes(book, verbs(), ("-i", inventory.path, "-E", inventory.ensemble), run, summary_lines)
     return msgspec.structs.replace(timeline, changes=changes)

@@ -186,6 +186,8 @@ def planned_changes(changes: Sequence[PlannedChange], book: Runbook | None = Non
             click.echo(f"  {change.name}: {size}")
             for number, title in enumerate(change.titles, 1):
                 click.echo(f"    {number}  {title}")
+            for line in change.summary:
+                say(f"    {line}")
         if (folder := folders.get(change.name)) and change.steps:
             click.echo(f"    {hooks_text(folder)}")
     for change in changes:

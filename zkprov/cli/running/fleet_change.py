@@ -22,6 +22,7 @@ from zkprov.cli.common.run_options import RunOptions
 from zkprov.cli.common.signal_handler import SignalHandler
 from zkprov.cli.common.target_options import TargetOptions
 from zkprov.cli.running.child_command_lines import ChildCommandLines
+from zkprov.cli.running.plan_output import NOTHING_TO_DO
 from zkprov.cli.running.run_command import event_lines
 from zkprov.model.errors import BadInput
 
@@ -87,6 +88,7 @@ class FleetChange:
 
     `plan_command`: the command that makes a plan, which `zkprov apply` then runs. Without it, the running command
     itself is started for each ensemble.
+    `unchanged`: the words for an ensemble that has nothing to do
     """
 
     def __init__(
@@ -95,6 +97,7 @@ class FleetChange:
         options: FleetChangeOptions,
         run: RunOptions,
         plan_command: click.Command | None = None,
+        unchanged: str = NOTHING_TO_DO,
     ) -> None:
         from zkprov.operations.fleet.plan import FleetOptions, ordered
 
@@ -102,6 +105,7 @@ class FleetChange:
         self._options = FleetOptions(options.parallel, options.max_fail, options.canaries)
         self._run = run
         self._plan_command = plan_command
+        self._unchanged = unchanged
         self._planned: dict[str, Planned] = {}
         self._stop = threading.Event()
         self._began = time.monotonic()
@@ -109,9 +113,12 @@ class FleetChange:
 
         names = [ensemble.name for ensemble in self._ensembles.ensembles]
         marked_canaries = {ensemble.name for ensemble in self._ensembles.ensembles if ensemble.canary}
-        self._canaries, self._others = ordered(names, marked_canaries, self._options)
-        self._names = (*self._canaries, *self._others)
+        self._order = ordered(names, marked_canaries, self._options)
         self._command_lines = ChildCommandLines(self._ensembles, run.finish_by)
+
+    @property
+    def _names(self) -> tuple[str, ...]:
+        return (*self._order.canaries, *self._order.others)
 
     def carry_out(self) -> NoReturn:
         """Change all ensembles, print the results, and end the command."""
@@ -134,27 +141,40 @@ class FleetChange:
 
     def _plan_and_confirm(self, fleet: Fleet, plan_command: click.Command) -> None:
         """Make and show all plans, and ask once. Ends the command after a dry run."""
-        from zkprov.live.line import working
-        from zkprov.operations.fleet.plan import outlook
+        from zkprov.operations.fleet.plan import dry_run_exit_code, outlook
         from zkprov.reports.fleet_change import show_planned
 
-        with working("planning"):
-            self._planned = fleet.plans(self._names, partial(self._command_lines.to_plan, plan_command))
-        refused = {name: planned.code for name, planned in self._planned.items() if planned.code}
-        skipped = outlook(self._canaries, self._others, refused, self._options)
+        self._plan_all(fleet, plan_command)
+        planned = [self._planned[name] for name in self._names]
+        refused = {one.ensemble: one.code for one in planned if one.code}
+        skipped = outlook(self._order.canaries, self._order.others, refused, self._options)
         if self._run.prints_text:
             left_out = set(self._ensembles.left_out)
-            inventory = self._ensembles.path_to_name
-            show_planned(list(self._planned.values()), set(self._canaries), left_out, skipped, inventory)
+            show_planned(planned, set(self._order.canaries), left_out, skipped, self._ensembles.path_to_name)
         if self._run.dry_run:
-            first_refusal = next(iter(refused.values()), 0)
-            self._finish([], first_refusal, prints_table=False)
+            has_plans = any(one.can_run for one in planned)
+            code = dry_run_exit_code(list(refused.values()), has_plans=has_plans, detailed=self._run.detailed_exitcode)
+            self._finish([], code, prints_table=False)
 
         plans = [one.plan for name, one in self._planned.items() if one.plan is not None and name not in skipped]
         if plans:
             unknown_releases = {release for plan in plans for release in plan.unknown}
             require_acceptance_of_unknown(sorted(unknown_releases), may_ask=False)
             ask_to_apply(self._run.yes)
+
+    def _plan_all(self, fleet: Fleet, plan_command: click.Command) -> None:
+        from zkprov.live.line import working
+        from zkprov.operations.fleet.plan import with_changed_canary
+
+        with working("planning"):
+            self._planned = fleet.plans(
+                self._names, partial(self._command_lines.to_plan, plan_command), self._unchanged
+            )
+        # other commands ask the same of all ensembles, so a canary with nothing to do has had that change already
+        if plan_command.name == "sync":
+            unchanged = {name for name, one in self._planned.items() if one.is_unchanged}
+            with_plan = {name for name, one in self._planned.items() if one.can_run}
+            self._order = with_changed_canary(self._order, unchanged, with_plan)
 
     def _change_all(self, fleet: Fleet, write_event: Callable[[Event], None] | None) -> list[EnsembleResult]:
         from zkprov.reports.fleet_change import FleetProgress
@@ -172,7 +192,7 @@ class FleetChange:
         )
         planned = None if self._plan_command is None else self._planned
         with progress:
-            return fleet.carry_out(self._canaries, self._others, self._options, self._command_line, planned)
+            return fleet.carry_out(self._order.canaries, self._order.others, self._options, self._command_line, planned)
 
     def _command_line(self, ensemble: str, events_file: Path) -> list[str]:
         if self._plan_command is None:

@@ -23,10 +23,14 @@ from zkprov.system.waiting import Deadline
 
 EVERY_S = 0.05
 NOT_BEGUN = -1
+NOTHING_TO_DO = "nothing to do"
 
 
 class Planned(msgspec.Struct, frozen=True):
-    """The plan for one ensemble. `code`: 0 if there is a `plan`, saved in `file`, or nothing to do."""
+    """The plan for one ensemble. `code`: 0 if there is a `plan`, saved in `file`, or nothing to do.
+
+    `notes`: what the operator should know although there is nothing to do
+    """
 
     ensemble: str
     code: int
@@ -35,6 +39,11 @@ class Planned(msgspec.Struct, frozen=True):
     refusal: Refusal | None = None
     headline: str = ""
     next: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+
+    @property
+    def is_unchanged(self) -> bool:
+        return self.code == ExitCode.DONE and self.plan is None
 
     @property
     def can_run(self) -> bool:
@@ -80,10 +89,13 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
         self._children.append(child)
         return child
 
-    def plans(self, names: Sequence[str], arguments: Callable[[str, Path], list[str]]) -> dict[str, Planned]:
+    def plans(
+        self, names: Sequence[str], arguments: Callable[[str, Path], list[str]], unchanged: str = NOTHING_TO_DO
+    ) -> dict[str, Planned]:
         """Plan for each ensemble, some at once. Raises `BadInput` as soon as one process reports wrong usage.
 
         `arguments`: makes the command line from the ensemble and the file for its plan
+        `unchanged`: the headline of an ensemble that has nothing to do
         """
         waiting = list(names)
         running = dict[str, ChildZkprov]()
@@ -97,7 +109,7 @@ class Fleet(contextlib.AbstractContextManager["Fleet"]):
             time.sleep(EVERY_S)
             ended = [name for name, child in running.items() if child.code is not None]
             for name in ended:
-                planned[name] = _plan_result(name, running.pop(name), files[name])
+                planned[name] = _plan_result(name, running.pop(name), files[name], unchanged)
                 if planned[name].code == ExitCode.WRONG_USAGE:
                     raise _usage_error(planned[name])
         return {name: planned[name] for name in names}
@@ -170,14 +182,14 @@ def _stop_children(children: Collection[ChildZkprov], kill_deadline: Deadline | 
     return kill_deadline
 
 
-def _plan_result(name: str, child: ChildZkprov, file: Path) -> Planned:
+def _plan_result(name: str, child: ChildZkprov, file: Path, unchanged: str) -> Planned:
     output = child.read_document()
     code = child.code or ExitCode.DONE
     if output.refusal is not None or code != ExitCode.DONE:
         headline, next_lines = _why_failed(child)
         return Planned(name, code, refusal=output.refusal, headline=headline, next=next_lines)
     if output.plan is None or not output.plan.steps:
-        return Planned(name, code, headline="nothing to do")
+        return Planned(name, code, headline=unchanged, notes=child.read_notes())
     return Planned(name, code, plan=output.plan, file=str(file), headline=f"{len(output.plan.steps)} steps")
 
 

@@ -72,6 +72,17 @@ def ordered(names: Sequence[str], marked: Set[str], options: FleetOptions) -> En
     return EnsembleOrder(canaries, others)
 
 
+def with_changed_canary(order: EnsembleOrder, unchanged: Set[str], planned: Set[str]) -> EnsembleOrder:
+    """The order in which the first ensemble with a plan is a canary too, if all canaries have nothing to do.
+
+    An ensemble that stays as it is says nothing about the change of the others.
+    """
+    first = next((name for name in order.others if name in planned), None)
+    if first is None or not unchanged >= set(order.canaries):
+        return order
+    return EnsembleOrder((*order.canaries, first), tuple(name for name in order.others if name != first))
+
+
 def may_begin(
     canaries: Sequence[str], others: Sequence[str], ended: Mapping[str, int], running: Set[str], options: FleetOptions
 ) -> tuple[str, ...]:
@@ -113,6 +124,13 @@ def outlook(
         (name,) = to_start
         ended[name] = refused.get(name, ExitCode.DONE)
     return tuple(name for name in (*canaries, *others) if name not in ended)
+
+
+def dry_run_exit_code(refusals: Sequence[int], *, has_plans: bool, detailed: bool) -> int:
+    """That of the first refusal. Otherwise 10 if there is something to change and `--detailed-exitcode` asks for that."""
+    if refusals:
+        return refusals[0]
+    return _HAS_CHANGES if has_plans and detailed else ExitCode.DONE
 
 
 def exit_code(ended: Sequence[tuple[str, int]], *, whole: bool) -> int:

@@ -23,6 +23,8 @@ from zkprov.engine.journal.result import Result
 from zkprov.operations.fleet import change as fleet_change
 from zkprov.operations.fleet.change import EnsembleResult, Fleet, Planned
 from zkprov.operations.fleet.plan import FleetOptions
+from zkprov.plan.difference import Difference
+from zkprov.plan.forecast import Forecast
 from zkprov.plan.plan import Refusal
 from zkprov.plan.run_state import State
 from zkprov.reports.fleet_change import FleetChangeDocument, rows_of, show_planned
@@ -37,6 +39,7 @@ class Fake:
 
     started: ClassVar[list[list[str]]] = []
     ends: ClassVar[dict[str, tuple[int, ChangeOutput]]] = {}
+    plans: ClassVar[dict[str, tuple[int, ChangeOutput]]] = {}
     killed_by = 0
     took_s = 1.25
     events_file = Path("/dev/null")
@@ -46,7 +49,9 @@ class Fake:
         name = next(a.partition("=")[2] for a in arguments if a.startswith("--ensemble="))
         planning = "plan" in arguments
         self.code, self._said = (
-            (0, ChangeOutput(plan(ensemble=name))) if planning else self.ends.get(name, (0, ChangeOutput()))
+            self.plans.get(name, (0, ChangeOutput(plan(ensemble=name))))
+            if planning
+            else self.ends.get(name, (0, ChangeOutput()))
         )
 
     def read_document(self) -> ChangeOutput:
@@ -54,6 +59,9 @@ class Fake:
 
     def events(self) -> list[object]:
         return []
+
+    def read_notes(self) -> tuple[str, ...]:
+        return ("zk9 is switched off",)
 
     def read_error(self) -> tuple[str, tuple[str, ...]]:
         return "it broke", ("zkprov status",)
@@ -64,6 +72,7 @@ def fakes(monkeypatch: pytest.MonkeyPatch) -> type[Fake]:
     monkeypatch.setattr(fleet_change, "ChildZkprov", Fake)
     monkeypatch.setattr(Fake, "started", [])
     monkeypatch.setattr(Fake, "ends", {})
+    monkeypatch.setattr(Fake, "plans", {})
     return Fake
 
 
@@ -160,6 +169,61 @@ def test_until_is_one_time_for_all_and_no_ensemble_starts_after_it(
     done = CliRunner().invoke(zkprov, [*base, "--until", "2h"])
     assert done.exit_code == 7
     assert {r.outcome for r in msgspec.json.decode(done.stdout, type=FleetChangeDocument).ensembles} == {"not begun"}
+
+
+IN_SYNC = (0, ChangeOutput())
+REFUSED = (3, ChangeOutput(refusal=Refusal("R4", "too few voters.")))
+
+
+def drifted(name: str) -> tuple[int, ChangeOutput]:
+    difference = Difference("~", "zoo.cfg tickTime", "2000", "3000", (f"{name}1",))
+    return 0, ChangeOutput(plan(ensemble=name, differences=(difference,), forecast=Forecast(120, 30, 0, 0, (1,), 1)))
+
+
+def applied(fakes: type[Fake]) -> list[str]:
+    runs = [arguments for arguments in fakes.started if "apply" in arguments]
+    return [word.removeprefix("--ensemble=") for run in runs for word in run if word.startswith("--ensemble=")]
+
+
+@pytest.mark.parametrize(
+    ("alpha", "beta", "code"), [(IN_SYNC, IN_SYNC, 0), (IN_SYNC, drifted("beta"), 10), (drifted("alpha"), REFUSED, 3)]
+)
+def test_a_search_for_drift_changes_nothing(fakes: type[Fake], write, alpha, beta, code) -> None:
+    fakes.plans |= {"test": IN_SYNC, "alpha": alpha, "beta": beta}
+    done = CliRunner().invoke(
+        zkprov, ["-i", write(FLEET), "sync", "--all", "--detailed-exitcode", "--yes", "-o", "json"]
+    )
+    document = msgspec.json.decode(done.stdout, type=FleetChangeDocument)
+    assert done.exit_code == document.exit_code == code and not applied(fakes)
+    first = document.ensembles[0]
+    assert (first.outcome, first.headline, first.notes) == ("nothing to do", "in sync", ("zk9 is switched off",))
+    assert not any("--detailed-exitcode" in arguments for arguments in fakes.started)
+
+
+def test_the_overview_has_the_differences_before_the_question(fakes: type[Fake], write) -> None:
+    fakes.plans |= {"test": IN_SYNC, "alpha": drifted("alpha"), "beta": drifted("beta")}
+    done = CliRunner().invoke(zkprov, ["-i", write(FLEET), "sync", "--all"])
+    overview = " ".join(done.stdout.partition("Differences of all ensembles")[2].split())
+    assert "~ zoo.cfg tickTime: 2000 → 3000 (on beta, alpha)" in overview and "test canary ensemble in sync" in overview
+    assert "4 steps, about 2 min; tolerates no failure at its weakest" in overview
+    assert "note test: zk9 is switched off" in overview
+    assert "cannot ask" in str(done.exception) and not applied(fakes)
+
+
+def test_a_fleet_in_sync_needs_no_question(fakes: type[Fake], write) -> None:
+    fakes.plans |= dict.fromkeys(NAMES, IN_SYNC)
+    done = CliRunner().invoke(zkprov, ["-i", write(FLEET), "sync", "--all"])
+    assert done.exit_code == 0 and "sync of 3 ensembles: 3 in sync" in done.stdout
+
+
+@pytest.mark.parametrize(("command", "changed"), [("sync", ["beta"]), ("restart", ["beta", "alpha"])])
+def test_a_canary_in_sync_gets_a_stand_in(fakes: type[Fake], write, command, changed) -> None:
+    fakes.plans["test"] = IN_SYNC
+    fakes.ends["beta"] = ended(4, "Undone")
+    done = CliRunner().invoke(
+        zkprov, ["-i", write(FLEET), command, "--all", "--yes", "--parallel", "2", "--max-fail", "5"]
+    )
+    assert done.exit_code == 4 and applied(fakes) == changed
 
 
 def test_ensembles_that_were_only_planned_get_rows() -> None:

@@ -18,7 +18,7 @@ from zkprov.cli.common.sudo_option import sudo_option
 from zkprov.cli.common.suggested import target_option
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.common.target_options import InventoryOptions, inventory_option, timeout_option
-from zkprov.model.errors import BadInput
+from zkprov.model.errors import BadInput, NotAllowed, NotHealthyError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.sources import joined_sources, sources_of
 
@@ -259,8 +259,15 @@ def approve(args: RunbookApproveArguments) -> None:
             return
 
     inventory = inventory or inventory_of(args.selection)
-    with surroundings().ensemble(inventory, args.timeout_s) as ensemble:
-        answer_in_ledger(ensemble, wanted, answer)
+    try:
+        with surroundings().ensemble(inventory, args.timeout_s) as ensemble:
+            answer_in_ledger(ensemble, wanted, answer)
+    except NotHealthyError as error:
+        if args.file is None or isinstance(error, NotAllowed):
+            raise
+        # the operator has probably meant a run on this machine
+        problem = f"no run on this machine waits for {args.step!r}, and the ledger cannot be used: {error.problem}"
+        raise BadInput(problem, remedy="zkprov runbook status") from None
 
 
 def _run_here(records: Records, wanted: Wanted, inventory: Inventory | None) -> RunbookRecord | None:

@@ -16,6 +16,7 @@ import msgspec
 import pytest
 from click.testing import CliRunner
 
+from tests.pace import patient
 from tests.support.receivers import hook_fixture, wait_for  # noqa: F401
 from tests.unit.runbooks.test_resumed import Stand, opens
 from tests.unit.runbooks.test_runs import FAIL, PASS, START, WINDOW, Hand, steps
@@ -36,7 +37,9 @@ from zkprov.system.notify.receiver import Receiver
 
 
 @pytest.fixture
-def stand(tmp_path):
+def stand(tmp_path, monkeypatch):
+    # The clock jumps to 2 s before the end of the process. These would be real seconds for the last attempt.
+    monkeypatch.setattr("zkprov.system.notify.lane.SHORTEST_ATTEMPT_S", patient(20))
     made = Stand(tmp_path)
     made.clock.at = opens(0)
     yield made

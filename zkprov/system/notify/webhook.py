@@ -143,6 +143,7 @@ class _AbortableAdapter(MachineAdapter):
     def __init__(self) -> None:
         super().__init__()
         self._connections: list[Any] = []
+        self._is_aborted = False
         self.has_connected = False
 
     def get_connection_with_tls_context(self, *args: Any, **kwargs: Any) -> Any:
@@ -160,6 +161,9 @@ class _AbortableAdapter(MachineAdapter):
             def connect_and_note() -> None:
                 connect()
                 self.has_connected = True
+                # `abort` could not end a connection that did not exist yet, and the notification will be sent again
+                if self._is_aborted:
+                    raise ConnectionAbortedError
 
             connection.connect = connect_and_note
             self._connections.append(connection)
@@ -169,6 +173,7 @@ class _AbortableAdapter(MachineAdapter):
         return pool
 
     def abort(self) -> None:
+        self._is_aborted = True
         for connection in self._connections:
             # it has no socket before it is connected, and after it is closed
             with contextlib.suppress(OSError, AttributeError):

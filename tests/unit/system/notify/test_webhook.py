@@ -245,3 +245,21 @@ def test_no_other_module_contacts_a_receiver():
                 for name, places in allowed.items():
                     if any(f"{module}{alias.name}.".startswith(f"{name}.") for alias in node.names):
                         assert str(path.relative_to(root)).startswith(places), f"{path} imports {name}"
+
+
+def test_an_attempt_that_connects_after_its_time_limit_sends_nothing(hook, monkeypatch):
+    """The notification is sent again, so the receiver would get it twice."""
+    given_up = threading.Event()
+    threads = []
+    connect = socket.socket.connect
+
+    def connect_late(self, address):
+        threads.append(threading.current_thread())
+        given_up.wait()
+        connect(self, address)
+
+    monkeypatch.setattr(socket.socket, "connect", connect_late)
+    assert post(hook.url, timeout_s=0.5).kind is FailureKind.UNREACHABLE
+    given_up.set()
+    wait_for(lambda: threads and not threads[0].is_alive())
+    assert not hook.requests

@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
-from tests.pace import paced
-from tests.real.driver import Load, Zkprov, client, edited_inventory, epoch, mode, wait_for, word
+from tests.pace import paced, patient
+from tests.real.driver import Done, Load, Zkprov, client, edited_inventory, epoch, mode, wait_for, word
 from tests.real.test_restart import settings
 from zkprov.engine.journal.store import Journal
 
@@ -35,7 +35,6 @@ def restarts(journal: Path, run: str = "") -> list[str]:
 STEP_S = int(paced(10))
 CHANGES = {
     "restart": "restart: {{settle: '{{{{ settle }}}}', {quick}, step-timeout: {step}s, reason: nightly}}",
-    "sync": "sync: {{settle: '{{{{ settle }}}}', {quick}, step-timeout: {step}s, reason: nightly}}",
     "upgrade": "upgrade: {{to: 3.9.5, settle: '{{{{ settle }}}}', soak: 1s, no-backup: true, {quick}, step-timeout: {step}s}}",
 }
 
@@ -43,12 +42,10 @@ CHANGES = {
 @pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_runbook_continues_across_windows_and_kills(make_lab: Any, tmp_path: Path, change: str) -> None:
-    lab = make_lab(3, release="3.8.6", also=["3.9.5"]) if change == "upgrade" else make_lab(3, spares=0)
+    lab = make_lab(3) if change == "restart" else make_lab(3, release="3.8.6", also=["3.9.5"])
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
     zkprov("restart", *QUICK).expect(0)
-    if change == "sync":
-        edited_inventory(lab, lab.inventory_path, everywhere={"zkprov_settings": settings(lab, maxClientCnxns="71")})
     journal = Journal(zkprov.journal)
     unit_s = journal.longest_steps(lab.name)["restart"]
     journal.close()
@@ -100,7 +97,7 @@ steps:
         assert all(mode(h) for h in hosts), "and nobody is down meanwhile"
         zkprov("runbook", "status").expect(0, "nightly", "resting", "2 of 3")
         # what stands unfinished is nobody else's to change, nor the runbook's file
-        if change != "upgrade":
+        if change == "restart":
             zkprov("restart", *QUICK).expect(5, plan)
         else:
             assert {word(h, "srvr").partition("version: ")[2][:5] for h in hosts} == {"3.8.6", "3.9.5"}, "in its midst"
@@ -129,8 +126,6 @@ steps:
     if change == "upgrade":
         assert {word(h, "srvr").partition("version: ")[2][:5] for h in hosts} == {"3.9.5"}
     zkprov("check").expect(0)
-    if change == "sync":
-        zkprov("sync", "--detailed-exitcode").expect(0, "in sync")
     zkprov("resume").expect(0, "nothing to resume")
 
 
@@ -310,3 +305,34 @@ steps:
     runner("runbook", "status").expect(0, "go: approved by bob")
     with client(*lab.founders) as session:
         assert not [name for name in session.get_children("/zkprov") if name.startswith("approval")]
+
+
+@pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
+def test_a_sync_pauses_at_the_end_of_its_window_and_continues(make_lab: Any, tmp_path: Path) -> None:
+    lab = make_lab(3, spares=0)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    # a restart that was never measured would count with its time limit
+    restart_s = zkprov("restart", "--only", "zk1", *QUICK).expect(0).took_s
+    edited_inventory(lab, lab.inventory_path, everywhere={"zkprov_settings": settings(lab, maxClientCnxns="71")})
+    closes = int(time.time() + patient(10) + 3 * restart_s)
+    hook = tmp_path / "hooks" / "before-restart"
+    hook.parent.mkdir()
+    hook.write_text(f'#!/bin/sh\nwhile [ "$(date +%s)" -le {closes} ]; do sleep 1; done\n')
+    hook.chmod(0o755)
+    book = tmp_path / "book.yml"
+
+    def run(length: str, *options: str) -> Done:
+        opens = datetime.fromtimestamp(closes - 3600, UTC)
+        book.write_text(f"""
+runbook: nightly
+window: {{time_zone: UTC, start: {opens:%Y-%m-%dT%H:%M:%S}, length: {length}, recurrence: FREQ=DAILY}}
+steps:
+  - sync: {{settle: 0s, samples: 1, sample-interval: 0.1s, step-timeout: 10m, playbooks: {hook.parent}}}
+""")
+        return zkprov("runbook", "run", str(book), *options, timeout_s=600)
+
+    plan = run("1h", "--output", "json").expect(7).json["steps"][0]["plan"]
+    assert len(restarts(zkprov.journal, plan)) == 1 and all(mode(host) for host in lab.founders)
+    run("3h").expect(0, plan)
+    assert sorted(restarts(zkprov.journal, plan)) == ["restart 1", "restart 2", "restart 3"]
+    run("3h", "--dry-run").expect(0, "sync: nothing to do")

@@ -274,7 +274,7 @@ class Executor(ActiveRun):
             remedy = suggestions_then(error, ABORT, Suggestion("zkprov resume", "continues it instead"))
             return self.record_stop(step, InterruptedRun(f"not aborted: {error}", remedy=remedy))
         result = self.handler.aborted(self, Abort(step=step, live=live, undone=undone, unreached=unreached))
-        return self._whole_handler.after_abort(self, with_missing_members(self, result))
+        return with_missing_members(self, result)
 
     def undo(self, step: Step, cause: UndoCause = UndoCause.FAILURE) -> str | None:
         """Undoes `step`. For the result, see `Handler.undo`.

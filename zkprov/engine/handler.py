@@ -199,10 +199,6 @@ class Handler:
         name = server_name(run.plan, step.server)
         return aborted_result(run, abort, state._replace(text=f"{name} {state.text}"))
 
-    def after_abort(self, run: ActiveRun, result: Result) -> Result:
-        """The result of `aborted`, with what the handler of the whole plan adds."""
-        return result
-
 
 def handler_of(plan: Plan, handlers: Mapping[str, Handler]) -> Handler:
     """Raises `BadInput` for an unknown kind of plan, which a newer zkprov has made."""

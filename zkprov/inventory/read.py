@@ -75,6 +75,7 @@ def inventory_of(listed: Listing, path: str, ensemble: str | None, *, check_pass
         hosts=tuple(hosts),
         digest=digest,
         public_digest=public_digest,
+        with_own_address=frozenset(name for name in names if "zkprov_address" in variables[name]),
         auth_file=auth_file,
         client_files=tls_files if any(host.posture.clients for host in hosts) else None,
         admin_files=tls_files,

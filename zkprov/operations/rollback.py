@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.plan.parts import part_at
 from zkprov.engine.journal.result import Result
+from zkprov.engine.journal.store import Run
 from zkprov.engine.run.texts import server_names
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import ZkprovError
@@ -16,8 +16,10 @@ from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_downgrade
 from zkprov.operations.adopt.request import request_revert
 from zkprov.operations.restart.releases import present_releases
+from zkprov.operations.sync.aborted import with_remainder_of_sync
 from zkprov.operations.upgrade.request import request_downgrade
 from zkprov.plan.kinds import PlanKind
+from zkprov.plan.parts import part_at
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step
 from zkprov.plan.run_state import State
@@ -30,13 +32,20 @@ def abort_and_roll_back(runner: Runner, *, stay: bool, only: str = "", ledger_on
     `stay`: change no other member
     """
     result = runner.abort(only, ledger_only=ledger_only)
-    if result is None or stay or ledger_only or result.state is not State.ABORTED:
+    if result is None or ledger_only or result.state is not State.ABORTED:
         return result
-    runs = runner.journal.runs(runner.ensemble.inventory.ensemble)
-    aborted = next((run for run in runs if run.id == result.run), None)
+    aborted = runner.journal.get_run(result.run)
     if aborted is None:
         return result
 
+    if not stay:
+        result = _roll_back(runner, aborted, result)
+    if aborted.plan.parts:
+        result = with_remainder_of_sync(result, aborted.plan, aborted.head)
+    return result
+
+
+def _roll_back(runner: Runner, aborted: Run, result: Result) -> Result:
     plan = part_at(aborted.plan, aborted.head)
     if plan.kind == PlanKind.ADOPT and any(step.layout == CURRENT for step in plan.steps):
         return _revert_adoption(runner, plan, result)

@@ -81,6 +81,9 @@ def season(run: ActiveRun, step: Step) -> str:
             ensure_ledger(run.ensemble, run.ledger, run.plan, topology.survey)
 
         newcomers = newcomers_in(topology, run.plan.options.season_s)
+        if not _next_promotions(run.plan, step):
+            # a removal follows, for which `--season` does not shorten the periods in the ledger
+            newcomers = tuple({newcomer.id: newcomer for newcomer in (*newcomers, *newcomers_in(topology))}.values())
         newcomer_ids = {newcomer.id for newcomer in newcomers} | promoted_recently(run)
         if _is_season_over(run.plan, step, newcomer_ids):
             names = ", ".join(member_name(topology, newcomer.id) for newcomer in newcomers) or "none"
@@ -93,8 +96,12 @@ def season(run: ActiveRun, step: Step) -> str:
         run.pause(min(max(left_s, SHORTEST_SEASON_PAUSE_S), LONGEST_SEASON_PAUSE_S))
 
 
+def _next_promotions(plan: Plan, step: Step) -> list[Step]:
+    return [later for later in plan.steps_after(step.number) if later.kind is StepKind.PROMOTE]
+
+
 def _is_season_over(plan: Plan, step: Step, newcomer_ids: set[int]) -> bool:
-    promotions = [later for later in plan.steps_after(step.number) if later.kind is StepKind.PROMOTE]
+    promotions = _next_promotions(plan, step)
     if not promotions:
         return step.server not in newcomer_ids
     promotion = promotions[0]

@@ -464,6 +464,7 @@ class Inventory(msgspec.Struct, frozen=True):
     `unwatched`: those of them that are switched off; they are not in `dependents`
     `lab`: whether this is a test ensemble (`zkprov_lab`), which may use times that are too short
         for real data
+    `with_own_address`: the hosts that have `zkprov_address`; the others use the address at which they are reached
     """
 
     ensemble: str
@@ -480,6 +481,7 @@ class Inventory(msgspec.Struct, frozen=True):
     dependents: tuple[Dependent, ...] = ()
     unwatched: tuple[Dependent, ...] = ()
     public_digest: str = ""
+    with_own_address: frozenset[str] = frozenset()
 
     @property
     def stored_digest(self) -> str:

@@ -145,10 +145,12 @@ def _adapt_to_disks(
 ) -> BootstrapPlan | Refusal:
     """All hosts must be empty, except that of the first server if it has our fence.
 
-    An absent host need not answer. But if it has a server or data, an ensemble of this group exists already.
+    If an absent host has a server or data, an ensemble of this group exists already.
     """
     if not has_our_fence and (members := starting_members(health, inventory)):
         return _refuse_starting(members)
+    if refusal := _refuse_unread_absent_hosts(health, inventory):
+        return refusal
     for host in inventory.hosts:
         if has_our_fence and host.name == plan.host:
             continue
@@ -200,6 +202,27 @@ def _after_earlier_attempt(host: InventoryHost, plan: BootstrapPlan, health: Hea
     if members is not None and members.same_list(Members.of(plan.founder)):
         return msgspec.structs.replace(plan, stage=Stage.LAID)
     return _refuse_other_data(host, members)
+
+
+def _refuse_unread_absent_hosts(health: Health, inventory: Inventory) -> Refusal | None:
+    """Refuse a new ensemble while the old one may run on absent hosts that do not answer."""
+    unread = []
+    for host in inventory.hosts:
+        facts = health.topology.survey.by_name(host.name)
+        if host.is_absent and facts is not None and facts.disk.outcome not in (FactOutcome.OK, FactOutcome.ABSENT):
+            unread.append(f"{host.name}: {facts.disk}")
+    if not unread:
+        return None
+    return Refusal(
+        rule=Rule.NO_OTHER_ENSEMBLE,
+        headline="the present hosts are empty, and an ensemble may run on the absent ones.",
+        evidence=tuple(unread),
+        next=(
+            manual_step("if the ensemble is there, make these hosts reachable"),
+            manual_step(f"to create a new, empty ensemble, delete the hosts with {STATE}: {ABSENT} from the inventory"),
+        ),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _refuse_other_data(host: InventoryHost, members: Members | None) -> Refusal:

@@ -81,6 +81,7 @@ class HostDrift(msgspec.Struct, frozen=True):
     `order`: the number of its restart, from 1; None if it needs none
     `unread`: why some files are unknown
     `digest_unknown`: whether a new zoo.cfg would lose the super user's digest, because the password is not given
+    `compares_unit`: whether zkprov writes its unit, and so decides its heap
     `tls_mode`: the TLS mode of its zoo.cfg, and that of the new one; None if they are the same
     """
 
@@ -95,6 +96,7 @@ class HostDrift(msgspec.Struct, frozen=True):
     notes: tuple[str, ...] = ()
     digest_unknown: bool = False
     tls_mode: SettingDrift | None = None
+    compares_unit: bool = False
 
     @property
     def restart(self) -> bool:
@@ -337,6 +339,7 @@ def _host_drift(seen: ComparedHost) -> HostDrift:
         unread=tuple(_why_unread(seen)),
         notes=tuple(notes),
         digest_unknown=seen.digest_unknown,
+        compares_unit=seen.wanted is not None and seen.wanted.unit is not None,
         tls_mode=_tls_mode_drift(seen),
     )
 

@@ -86,7 +86,7 @@ def compare(
     """`members`: host → its member. `release`: the one that the inventory names, if it names one."""
     hosted = tuple(_hosted(topology, host, members[host.name]) for host in inventory.hosts if host.name in members)
     staying = [member for member in hosted if not member.host.is_absent]
-    moves = (wanted_move(member, topology.survey.disk(member.host.name)) for member in staying)
+    moves = (wanted_move(member, inventory, topology.survey.disk(member.host.name)) for member in staying)
     keeps_release = set(running_releases(topology).values()) <= {release}
     return Comparison(
         members=hosted,
@@ -110,11 +110,11 @@ def _never_stopped(topology: Topology, inventory: Inventory) -> Iterator[str]:
             yield host.name
 
 
-def wanted_move(member: HostedMember, disk: Disk | None) -> Moved | None:
+def wanted_move(member: HostedMember, inventory: Inventory, disk: Disk | None) -> Moved | None:
     """The change of the member's line that the inventory asks for; None if there is none."""
     server = member.server
     host = member.host
-    if _line_names_address(member):
+    if _keeps_host_of_line(member, inventory):
         host = msgspec.structs.replace(host, address=server.address.host)
     wanted = wanted_line(server, host, disk)
     if keeps_plain_port(member):
@@ -124,14 +124,15 @@ def wanted_move(member: HostedMember, disk: Disk | None) -> Moved | None:
     return Moved(host=host.name, server=server, to=wanted, up=member.serves)
 
 
-def _line_names_address(member: HostedMember) -> bool:
-    """Whether the line has a name for the IP address in the inventory, at which the member serves.
+def _keeps_host_of_line(member: HostedMember, inventory: Inventory) -> bool:
+    """Whether the inventory only says how to reach the host, and the line may have another name for the same address.
 
-    Such an address is usually `ansible_host`, which says how to reach the host, and not what its line should be.
+    Without `zkprov_address`, only two different IP addresses are a difference.
     """
-    has_one_address = len(member.server.addresses) == 1
-    is_named = not _is_ip_address(member.server.address.host)
-    return member.serves and has_one_address and is_named and _is_ip_address(member.host.address)
+    in_line = [address.host for address in member.server.addresses]
+    if member.host.name in inventory.with_own_address or member.host.address in in_line:
+        return False
+    return not all(map(_is_ip_address, (*in_line, member.host.address)))
 
 
 def _is_ip_address(text: str) -> bool:

@@ -6,21 +6,15 @@ import msgspec
 
 from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
-from zkprov.model.exit_codes import ExitCode
-from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory
-from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import FactOutcome
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.operations.bootstrap.plan import FENCE, BootstrapPlan, has_server_or_data
 from zkprov.operations.proved_steps import make_step
 from zkprov.operations.sync.draft import Draft
 from zkprov.operations.sync.member_parts import plan_completion, plan_growth
-from zkprov.operations.sync.traits import COMMAND
 from zkprov.operations.sync.wrong_inventory import even_voters_warning
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Joiner, Plan, Refusal
 from zkprov.plan.provenance import Request, unknown_releases
-from zkprov.plan.refusals import AGAIN
 from zkprov.plan.release_notes import release_notes
 from zkprov.plan.step import StepKind
 
@@ -34,28 +28,6 @@ def needs_first_server(health: Health, inventory: Inventory) -> bool:
     if any(disk is not None and (disk.fence or "").startswith(FENCE) for disk in disks):
         return True
     return not any(has_server_or_data(host, health) for host in inventory.hosts)
-
-
-def refuse_unread_absent_hosts(health: Health, inventory: Inventory) -> Refusal | None:
-    """Refuse a new ensemble while the old one may run on absent hosts that do not answer."""
-    unread = []
-    for host in inventory.hosts:
-        facts = health.topology.survey.by_name(host.name)
-        if host.is_absent and facts is not None and facts.disk.outcome not in (FactOutcome.OK, FactOutcome.ABSENT):
-            unread.append(f"{host.name}: {facts.disk}")
-    if not unread:
-        return None
-    return Refusal(
-        rule=Rule.NO_OTHER_ENSEMBLE,
-        headline="the present hosts are empty, and an ensemble may run on the absent ones.",
-        evidence=tuple(unread),
-        next=(
-            manual_step("if the ensemble is there, make these hosts reachable"),
-            manual_step(f"to create a new, empty ensemble, delete the hosts with {STATE}: {ABSENT} from the inventory"),
-            Suggestion(COMMAND, AGAIN),
-        ),
-        exit_code=ExitCode.NOT_HEALTHY,
-    )
 
 
 def plan_creation(health: Health, inventory: Inventory, request: Request, bootstrap: BootstrapPlan) -> Plan | Refusal:

@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-import msgspec
-
 from zkprov.engine.handler import Handler, StepHandler, Summary, nothing_to_undo, reject_quorumless_step
-from zkprov.engine.journal.result import Result
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import Suggestion, Suggestions, suggestion_lines
+from zkprov.model.suggestion import Suggestion, Suggestions
 from zkprov.plan.bounds import Bounds
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
@@ -69,7 +66,3 @@ class SyncHandler(Handler):
 
     def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
         return (Suggestion(self.traits.command(plan)),)
-
-    def after_abort(self, run: ActiveRun, result: Result) -> Result:
-        show_rest = Suggestion("zkprov plan sync", "shows what still differs from the inventory")
-        return msgspec.structs.replace(result, next=(*result.next, *suggestion_lines([show_rest])))

@@ -161,7 +161,8 @@ def _wait_until_votes_may_go(draft: Draft, losing: Sequence[NamedServer]) -> Non
     """
     members = draft.members
     votes = {server.id for server in losing if server.id in members.voters}
-    newcomers = {server_id: left_s for server_id, left_s in draft.newcomers.items() if server_id not in votes}
+    periods = _periods_for_removal(draft)
+    newcomers = periods.keys() - votes
     if not votes or not newcomers:
         return
 
@@ -169,10 +170,10 @@ def _wait_until_votes_may_go(draft: Draft, losing: Sequence[NamedServer]) -> Non
     for server_id in members.voters & votes:
         remaining = remaining.without(server_id)
     has_new_voters = any(joiner.server.votes for joiner in draft.joiners)
-    if not has_new_voters and newcomers_rule(remaining, set(newcomers)) is None:
+    if not has_new_voters and newcomers_rule(remaining, newcomers) is None:
         return
 
-    youngest = max(draft.newcomers, key=lambda server_id: (draft.newcomers[server_id], server_id))
+    youngest = max(periods, key=lambda server_id: (periods[server_id], server_id))
     wait = make_step(
         health=draft.health,
         kind=StepKind.SEASON,
@@ -182,15 +183,23 @@ def _wait_until_votes_may_go(draft: Draft, losing: Sequence[NamedServer]) -> Non
         after=members,
         in_sync_after=draft.in_sync,
     )
-    draft.append_part(PlanKind.SYNC, [msgspec.structs.replace(wait, wait_s=draft.newcomers[youngest], asks=())])
+    draft.append_part(PlanKind.SYNC, [msgspec.structs.replace(wait, wait_s=periods[youngest], asks=())])
     draft.newcomers = {}
+
+
+def _periods_for_removal(draft: Draft) -> dict[int, float]:
+    """Id → the seconds that remain of its newcomer period. `--season` does not shorten a period of the ledger for a removal."""
+    periods = dict(draft.newcomers)
+    for newcomer in draft.health.newcomers:
+        left_s = round(newcomer.left_s - draft.waited_s, 3)
+        if left_s > periods.get(newcomer.id, 0.0):
+            periods[newcomer.id] = left_s
+    return {server_id: left_s for server_id, left_s in periods.items() if server_id in draft.members.voters}
 
 
 def _remove_planner(draft: Draft) -> RemovePlanner:
     planner = RemovePlanner(draft.health, draft.members, draft.options, steps=draft.steps, new_voters=draft.in_sync)
-    # a removal goes by the periods in the ledger, which `--season` does not shorten
-    recorded = {newcomer.id for newcomer in draft.health.newcomers if newcomer.left_s > draft.waited_s}
-    planner.newcomers = frozenset(recorded)
+    planner.newcomers = frozenset(_periods_for_removal(draft))
     return planner
 
 

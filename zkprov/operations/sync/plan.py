@@ -12,8 +12,6 @@ If the ensemble tolerates no failure until it has its new voters, the moves come
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import msgspec
 
 from zkprov.checks.changes.stop_or_remove import configuration_unknown
@@ -31,10 +29,11 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.restart.plan import RestartRequest
-from zkprov.operations.sync.comparison import Comparison, keeps_plain_port
+from zkprov.operations.sync.comparison import Comparison
 from zkprov.operations.sync.draft import Draft
 from zkprov.operations.sync.member_parts import plan_completion, plan_growth, plan_removal_of_stopped, plan_shrinking
 from zkprov.operations.sync.move_parts import plan_moves
+from zkprov.operations.sync.remaining import remaining_notes
 from zkprov.operations.sync.restart_parts import plan_restarts
 from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.traits import ALLOW_DOWNGRADE, COMMAND
@@ -44,7 +43,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.options import override_notes
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.provenance import Request
-from zkprov.plan.refusals import AFTER_THAT, refusal_for, refuse_for_state, refuse_static
+from zkprov.plan.refusals import AFTER_THAT, SHOW_SERVERS, refusal_for, refuse_for_state, refuse_static
 
 MIN_VOTERS_TO_RESTART = 3
 """With fewer voters, the restart of one ends the quorum."""
@@ -67,12 +66,12 @@ def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Pla
     live = health.topology.live
     if live is None:
         return refusal_for(configuration_unknown(health), COMMAND)
-    if refusal := refuse_for_state(health, COMMAND) or _refuse_until_one_release(health, request.comparison):
-        return refusal
+    if refusal := refuse_for_state(health, COMMAND):
+        return _with_new_files_first(refusal, request)
 
     draft = Draft(health, live, inventory, request)
     comparison = request.comparison
-    if refusal := plan_removal_of_stopped(draft, comparison):
+    if refusal := _refuse_until_one_release(health, comparison) or plan_removal_of_stopped(draft, comparison):
         return refusal
     if not _moves_need_new_voters(draft, comparison) and (refusal := plan_moves(draft, comparison, request.restart)):
         return refusal
@@ -81,8 +80,25 @@ def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Pla
         return files
 
     draft.notes[:0] = even_voters_warning(live, draft.members)
-    draft.notes += [*lasting_differences(comparison), *override_notes(request.options)]
+    draft.notes += remaining_notes(health.topology, inventory, comparison, request.drift)
+    draft.notes += override_notes(request.options)
     return msgspec.structs.replace(draft.as_plan(PlanKind.SYNC), differences=files.differences)
+
+
+def _with_new_files_first(refusal: Refusal, request: SyncRequest) -> Refusal:
+    """The refusal for the state of the ensemble. A member that is down may need its new files in order to start at all."""
+    comparison = request.comparison
+    with_new_files = {host.host for host in request.drift.restarts if host.written_files}
+    down = [
+        member.host.name
+        for member in comparison.staying
+        if not member.serves and member.server.id not in comparison.excused
+    ]
+    names = ",".join(name for name in down if name in with_new_files)
+    if not names or refusal.exit_code != ExitCode.NOT_HEALTHY:
+        return refusal
+    start = Suggestion(f"zkprov restart --config --only {names}", "starts what is down, with its new files")
+    return msgspec.structs.replace(refusal, next=(start, SHOW_SERVERS, Suggestion(COMMAND, AFTER_THAT)))
 
 
 def _plan_members_and_restarts(draft: Draft, request: SyncRequest) -> NewFiles | Refusal:
@@ -94,7 +110,7 @@ def _plan_members_and_restarts(draft: Draft, request: SyncRequest) -> NewFiles |
     if _restarts_come_first(draft, comparison, files):
         lacks_spare = _lacks_spare_until_growth(draft, comparison)
         if refusal := plan_restarts(draft, comparison, files, request.restart, request.switch):
-            return _in_two_syncs(refusal) if lacks_spare and refusal.rule == Rule.SPARE_VOTER else refusal
+            return _in_two_syncs(refusal, draft) if lacks_spare and refusal.rule == Rule.SPARE_VOTER else refusal
         return _plan_members(draft, request) or files
 
     files = new_files(request.drift, comparison, with_leavers=False)
@@ -126,12 +142,17 @@ def _moves_need_new_voters(draft: Draft, comparison: Comparison) -> bool:
     return _lacks_spare_until_growth(draft, comparison) and all(moved.up for moved in comparison.moved)
 
 
-def _in_two_syncs(refusal: Refusal) -> Refusal:
+def _in_two_syncs(refusal: Refusal, draft: Draft) -> Refusal:
     """The refusal of restarts that a joiner depends on, while they depend on that joiner."""
     first = manual_step("a new server must match the members, so first change only the hosts in the inventory")
     afterwards = manual_step("then change the release, TLS or SASL, and sync again")
     override = Suggestion(f"{COMMAND} --override R4 --reason …", "does both, but stops all writes during each restart")
-    return msgspec.structs.replace(refusal, next=(first, Suggestion(COMMAND, AFTER_THAT), afterwards, override))
+    evidence = refusal.evidence
+    if draft.leavers:
+        evidence = (f"after the removal of {', '.join(leaver.host for leaver in draft.leavers)}:", *evidence)
+    return msgspec.structs.replace(
+        refusal, evidence=evidence, next=(first, Suggestion(COMMAND, AFTER_THAT), afterwards, override)
+    )
 
 
 def _restarts_come_first(draft: Draft, comparison: Comparison, files: NewFiles) -> bool:
@@ -180,12 +201,3 @@ def refuse_downgrade(health: Health, inventory: Inventory, target: Release) -> R
         ),
         exit_code=ExitCode.WRONG_USAGE,
     )
-
-
-def lasting_differences(comparison: Comparison) -> Iterator[str]:
-    """Notes on what differs from the inventory, and remains so after a sync."""
-    if open_hosts := [member.host.name for member in comparison.staying if keeps_plain_port(member)]:
-        yield (
-            f"{', '.join(open_hosts)}: the plain client port remains open to other hosts, "
-            "because ZooKeeper cannot change its address; close it with a firewall"
-        )

@@ -26,15 +26,15 @@ from zkprov.operations.remove_node.request import live_members
 from zkprov.operations.restart.releases import accept_running
 from zkprov.operations.restart.request import MissingRights, missing_rights
 from zkprov.operations.sync.comparison import Comparison, compare, hosted_members
-from zkprov.operations.sync.creation_plan import needs_first_server, plan_creation, refuse_unread_absent_hosts
+from zkprov.operations.sync.creation_plan import needs_first_server, plan_creation
 from zkprov.operations.sync.new_hosts import check_new_places
 from zkprov.operations.sync.plan import (
     SyncRequest,
-    lasting_differences,
     plan_sync,
     refuse_downgrade,
     refuse_unmanageable,
 )
+from zkprov.operations.sync.remaining import refuse_running_absent_host, remaining_notes
 from zkprov.operations.sync.restart_parts import SyncDowngradeRequest, SyncRestartRequest, SyncUpgradeRequest
 from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.wrong_inventory import (
@@ -87,8 +87,6 @@ def request_sync(
 def _request_creation(ensemble: Ensemble, health: Health, request: Request) -> Plan | Refusal | InSync:
     inventory = ensemble.inventory
     _release_in_inventory(ensemble, health)  # raises if the hosts have different ones
-    if refusal := refuse_unread_absent_hosts(health, inventory):
-        return refusal
     bootstrap = request_bootstrap(ensemble)
     if bootstrap is None:
         # another run has completed the ensemble since the survey
@@ -125,8 +123,10 @@ def _compare_members(ensemble: Ensemble, health: Health) -> Comparison | Refusal
     live = live_members(health.topology)
     members = _members_by_host(ensemble, health, live)
     check_members_fit(inventory, live, members)
-    refusal = refuse_missing_members(inventory, live, members)
-    return refusal or compare(health.topology, inventory, members, _release_in_inventory(ensemble, health))
+    if refusal := refuse_missing_members(inventory, live, members):
+        return refusal
+    comparison = compare(health.topology, inventory, members, _release_in_inventory(ensemble, health))
+    return refuse_running_absent_host(health.topology, inventory, comparison) or comparison
 
 
 def _members_by_host(ensemble: Ensemble, health: Health, live: Members) -> dict[str, Server]:
@@ -154,7 +154,8 @@ def _request_changes(
     ledger = ledger_in(health.topology)
     is_founding = ledger is not None and ledger.founding
     if files == NewFiles() and not comparison.differs and not is_founding:
-        return InSync(_notes_in_sync(health, comparison))
+        remaining = remaining_notes(health.topology, ensemble.inventory, comparison, drift)
+        return InSync((*remaining, *_note_on_health(health)))
 
     for host in (*comparison.new_hosts, *(ensemble.inventory_host(moved.host) for moved in comparison.moved)):
         check_resolves(ensemble, host)
@@ -186,11 +187,10 @@ def _compare_files(ensemble: Ensemble, health: Health, comparison: Comparison) -
     return compare_hosts(ensemble, health, hosts, release=str(comparison.release or ""))
 
 
-def _notes_in_sync(health: Health, comparison: Comparison) -> tuple[str, ...]:
-    notes = list(lasting_differences(comparison))
-    if health.condition is not Condition.SAFE:
-        notes.append(f"the ensemble is not healthy, which a sync does not repair: {health.headline}; see zkprov status")
-    return tuple(notes)
+def _note_on_health(health: Health) -> tuple[str, ...]:
+    if health.condition is Condition.SAFE:
+        return ()
+    return (f"the ensemble is not healthy, which a sync does not repair: {health.headline}; see zkprov status",)
 
 
 def _switch_request(

@@ -29,32 +29,31 @@ def listing(*hosts, path="hosts.yml"):
     return Inventory("main", path, hosts, "digest")
 
 
-def move_of(server, *, serves=True, **variables):
+def move_of(server, *, serves=True, is_own_address=False, **variables):
     host = InventoryHost("zk1", **{"address": "zk1.example.com", **variables})
-    return wanted_move(HostedMember(host, server, serves), disk=None)
+    inventory = msgspec.structs.replace(listing(host), with_own_address={"zk1"} if is_own_address else set())
+    return wanted_move(HostedMember(host, server, serves), inventory, disk=None)
 
 
 def test_a_line_that_zookeeper_has_completed_is_no_difference():
     assert move_of(line()) is None
 
 
-def test_an_ip_address_for_a_named_member_is_no_difference():
-    assert move_of(line(), address="192.0.2.1") is None
-    assert move_of(line(), address="192.0.2.1", quorum_port=2999).to.address == ServerAddress(
-        "zk1.example.com", 2999, 3888
-    )
-
-
+@pytest.mark.parametrize("serves", [True, False])
 @pytest.mark.parametrize(
-    ("present", "wanted", "serves"),
-    [
-        ("192.0.2.1", "zk1.example.com", True),
-        ("192.0.2.1", "192.0.2.9", True),
-        ("zk1.example.com", "zk1.example.org", True),
-    ],
+    ("in_line", "in_inventory"),
+    [("zk1.example.com", "192.0.2.1"), ("192.0.2.1", "zk1"), ("zk1.example.com", "zk1")],
 )
-def test_another_address_is_a_move(present, wanted, serves):
-    assert move_of(line(address=present), serves=serves, address=wanted).to.address.host == wanted
+def test_only_zkprov_address_changes_a_name(in_line, in_inventory, serves):
+    server = line(address=in_line)
+    assert move_of(server, serves=serves, address=in_inventory) is None
+    other_port = move_of(server, serves=serves, address=in_inventory, quorum_port=2999)
+    assert other_port.to.address == ServerAddress(in_line, 2999, 3888)
+    assert move_of(server, serves=serves, address=in_inventory, is_own_address=True).to.address.host == in_inventory
+
+
+def test_another_ip_address_is_a_move():
+    assert move_of(line(address="192.0.2.1"), address="192.0.2.9").to.address.host == "192.0.2.9"
 
 
 def test_the_plain_port_of_a_member_with_tls_stays_where_it_is():

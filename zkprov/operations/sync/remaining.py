@@ -1,0 +1,80 @@
+"""What a sync cannot correct, or cannot compare. It says so in each plan, and also when nothing else differs."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.operations.configure.plan import Drift
+from zkprov.operations.sync.comparison import Comparison, keeps_plain_port
+from zkprov.operations.sync.traits import COMMAND
+from zkprov.plan.admission import folders_text
+from zkprov.plan.plan import Refusal
+from zkprov.plan.refusals import AFTER_THAT
+
+
+def remaining_notes(topology: Topology, inventory: Inventory, comparison: Comparison, drift: Drift) -> Iterator[str]:
+    """A note for each such thing, with the hosts that it is about."""
+    hosts_by_note = defaultdict[str, list[str]](list)
+    for name, note in (*_of_members(comparison, drift), *_of_former_members(topology, inventory, comparison)):
+        hosts_by_note[note].append(name)
+    for note, names in hosts_by_note.items():
+        yield f"{', '.join(names)}: {note}"
+
+
+def _of_members(comparison: Comparison, drift: Drift) -> Iterator[tuple[str, str]]:
+    """Pairs of a host and a note."""
+    drifts = {host.host: host for host in drift.hosts}
+    for member in comparison.staying:
+        host = member.host
+        for note in drifts[host.name].notes:
+            yield host.name, note
+        if host.heap and not host.is_child_process and not drifts[host.name].compares_unit:
+            yield host.name, "zkprov_heap is neither compared nor applied, because zkprov does not write the unit"
+        if keeps_plain_port(member):
+            yield host.name, "the plain client port remains open to other hosts; close it with a firewall"
+
+
+def _of_former_members(topology: Topology, inventory: Inventory, comparison: Comparison) -> Iterator[tuple[str, str]]:
+    for host, facts in _absent_without_member(topology, inventory, comparison):
+        if facts.disk.value is not None and facts.disk.value.has_data:
+            yield (
+                host.name,
+                "it is absent and no member, but still has data; move that aside before you delete its line",
+            )
+
+
+def refuse_running_absent_host(topology: Topology, inventory: Inventory, comparison: Comparison) -> Refusal | None:
+    """Refuse a sync while an absent host runs a server that was removed without zkprov. The ledger does not know its disk."""
+    for host, facts in _absent_without_member(topology, inventory, comparison):
+        is_running = facts.up or (facts.disk.value is not None and facts.disk.value.active)
+        if not is_running:
+            continue
+        stop = manual_step(f"stop and disable ZooKeeper on {host.name}, and move {folders_text(host)} aside")
+        return Refusal(
+            rule=Rule.COMPLETE_REMOVAL,
+            headline=f"{host.name} is absent and no member, but still runs a server.",
+            evidence=("zkprov did not remove it, so it does not stop it",),
+            next=(stop, Suggestion(COMMAND, AFTER_THAT)),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
+    return None
+
+
+def _absent_without_member(
+    topology: Topology, inventory: Inventory, comparison: Comparison
+) -> Iterator[tuple[InventoryHost, ServerFacts]]:
+    """The absent hosts on which the sync stops no server. One that serves an unrelated ensemble now is left out."""
+    handled = {*(member.host.name for member in comparison.members), *comparison.never_stopped}
+    for host in inventory.hosts:
+        facts = topology.survey.by_name(host.name)
+        if not host.is_absent or host.name in handled or facts is None:
+            continue
+        if topology.standing[host.name] is not ServerStanding.STRANGER:
+            yield host, facts

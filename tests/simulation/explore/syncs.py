@@ -128,8 +128,8 @@ class _Sync:
         mistake = self._pair.mistake
         if mistake or outcome.exit_code:
             _require(not acts(self._stage), f"it ends with {outcome.exit_code} after a change")
-        lacks_quorum = not self._stage.world.leaders
-        if mistake and not lacks_quorum:
+        # without a quorum, the members are unknown, and so are some mistakes
+        if mistake and (self._stage.world.leaders or outcome.exit_code == ExitCode.WRONG_USAGE):
             _require(outcome.exit_code == ExitCode.WRONG_USAGE, f"{mistake}, but it ends with {outcome.exit_code}")
             self.ending = f"wrong inventory: {mistake}"
         elif outcome.exit_code:
@@ -160,12 +160,15 @@ def _needed_starts(machine: Machine) -> int:
     """How often a sync may start the machine's server."""
     host = machine.host
     server = machine.server
-    if server is None:
+    if server is None and (host.is_absent or machine.data is None):
         return 0 if host.is_absent else 1
     # each series of releases on the way may take a restart, also of a server that leaves later
-    releases = abs(RELEASES.index(host.release) - RELEASES.index(server.release)) if host.release in RELEASES else 0
+    releases = abs(RELEASES.index(host.release) - RELEASES.index(machine.release)) if host.release in RELEASES else 0
     if host.is_absent:
         return releases
+    if server is None:
+        # a member that is down starts at its new address with the files that it has
+        return 1 + max(releases, 1)
     moves = server.address != host.server_address or server.client_port != host.client_port
     return max(releases, has_other_config(server)) + moves
 

@@ -26,7 +26,7 @@ test: $(STAMP)
 test-all: $(STAMP)
 	@.ci/test --whole
 
-# Simulates every failure of every kind of change. For a sample: SCENARIOS=2000 SEED=7 make explore.
+# Simulates every failure of every kind of change. For a sample: SCENARIOS=2000 PAIRS=50 SEED=7 make explore.
 explore: $(STAMP)
 	@$(PY) -m tests.simulation.explore $(if $(SCENARIOS),--scenarios $(SCENARIOS)) $(if $(SEED),--seed $(SEED))
 	@$(PY) -m tests.simulation.explore --pairs $(or $(PAIRS),1000) $(if $(SEED),--seed $(SEED))

@@ -33,6 +33,8 @@ from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 
 pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.timeout(1000)]
 VAULT_PASSWORD = "c4nary-of-the-vault"
+FIVE = ("zk1", "zk2", "zk3", "zk4", "zk5")
+OTHERS = ("zk6", "zk7", "zk8")
 
 
 def sync_options() -> str:
@@ -162,9 +164,6 @@ def assert_run_is_kept(job: Job, run_id: str) -> None:
     assert run_id.encode() in job.artifacts["run/report.html"]
 
 
-FIVE = ("zk1", "zk2", "zk3", "zk4", "zk5")
-
-
 def create_three(site: Site, service: Service) -> None:
     site.add_hosts("zk1", "zk2", "zk3")
     site.change(service, "zk1", "zk2", "zk3")
@@ -188,7 +187,7 @@ def upgrade_with_new_settings(site: Site, service: Service) -> None:
     assert site.has_in_zoo_cfg("maxClientCnxns=123") == list(FIVE)
 
 
-def offer_tls(site: Site, service: Service) -> None:
+def change_to_tls(site: Site, service: Service) -> None:
     site.variables |= {"zkprov_posture": "tls-optional", "zkprov_key_store": STORE, "zkprov_trust_store": TRUST}
     site.change(service, "tls-optional")
     site.uses_tls = True
@@ -197,19 +196,17 @@ def offer_tls(site: Site, service: Service) -> None:
     assert site.has_in_zoo_cfg("sslQuorum=true") == list(FIVE)
 
 
-def require_tls(site: Site, service: Service) -> None:
+def move_to_other_machines(site: Site, service: Service) -> None:
+    """All clients use TLS by now, so zkprov does too, and the new servers offer no plain port to other hosts."""
     site.variables["zkprov_posture"] = "tls"
     site.variables |= {f"zkprov_{name}_file": str(path) for name, path in site.certificates.files.items()}
-    site.change(service, "tls")
-    site.assert_members(*FIVE)
-
-
-def move_to_other_machines(site: Site, service: Service) -> None:
-    site.add_hosts("zk6", "zk7", "zk8")
+    site.add_hosts(*OTHERS)
     for name in FIVE:
         site.hosts[name]["zkprov_state"] = "absent"
-    site.change(service, *FIVE, "zk6", "zk7", "zk8")
-    site.assert_members("zk6", "zk7", "zk8")
+    site.change(service, *FIVE, *OTHERS)
+    site.assert_members(*OTHERS)
+    for name in OTHERS:
+        assert "refused" in site.machines["zk1"].shell(f"{SRVR.format(at=site.machines[name].address)} || true")
 
 
 def assert_no_secret_is_shown(site: Site, comments: list[str]) -> None:
@@ -229,8 +226,7 @@ def test_commits_take_an_ensemble_through_its_life(make_machines: MakeMachines, 
         create_three(site, github)
         grow_to_five(site, gitlab)
         upgrade_with_new_settings(site, github)
-        offer_tls(site, gitlab)
-        require_tls(site, github)
-        move_to_other_machines(site, gitlab)
+        change_to_tls(site, gitlab)
+        move_to_other_machines(site, github)
 
         assert_no_secret_is_shown(site, github.comments + gitlab.comments)

@@ -14,7 +14,7 @@ import yaml
 from kazoo.client import KazooClient
 
 from tests.pace import in_time, patient
-from tests.real.driver import QUICK, Running, Touched, Zkprov, client, events_in, live_config, mode, wait_for
+from tests.real.driver import QUICK, Running, Touched, Zkprov, client, events_in, live_config, wait_for
 from tests.support.pipelines.github import Github
 from tests.support.pipelines.gitlab import Gitlab
 from tests.support.pipelines.gitlab_api import serving_api
@@ -162,10 +162,12 @@ def test_a_pipeline_handles_drift_a_stale_plan_and_an_abort(name: str, make_lab:
         service.apply(outdated).expect(6, "the inventory has changed")
         touched.nothing()
 
-        # the run then waits until the ensemble is stable, for longer than the test takes
+        def waits_after_promotion() -> bool:
+            """The run then waits until the ensemble is stable, for longer than the test takes."""
+            return "4 servers agree" in " ".join(team.jobs[-1].log.split())
+
         pipeline = service.plan_again()
-        zk4 = lab.host(4)
-        service.apply(pipeline, cancel=lambda: mode(zk4) == "follower").expect(7, "zkprov resume")
+        service.apply(pipeline, cancel=waits_after_promotion).expect(7, "zkprov resume")
         service.run_nightly().expect(5, "is unfinished")
         aborted = service.abort(pipeline).expect(0)
         assert b"aborted" in aborted.artifacts["run/report.html"]

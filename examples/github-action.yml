@@ -1,4 +1,4 @@
-# GitHub Actions: the first step of each job. Copy it to .github/actions/zkprov/action.yml.
+# GitHub Actions: each job runs this after its checkout. Copy it to .github/actions/zkprov/action.yml.
 name: zkprov
 description: Installs zkprov, and gives it the SSH key and the vault's password.
 runs:
@@ -12,6 +12,7 @@ runs:
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |
+        : "${SSH_KEY:?is missing. Add it to the secrets of the repository.}"
         umask 077
         printenv SSH_KEY >"$RUNNER_TEMP/ssh-key"
         echo "ANSIBLE_PRIVATE_KEY_FILE=$RUNNER_TEMP/ssh-key" >>"$GITHUB_ENV"

@@ -130,3 +130,9 @@ def test_apply_reads_the_newest_inventory_and_resume_that_of_the_run(service: Se
     review_and_merge(service, "seven")
     service.apply(pipeline).expect(0, "zkprov apply for seven;")
     service.resume(pipeline).expect(0, "zkprov resume for five;")
+
+
+def test_a_missing_ssh_key_is_named_before_zkprov_runs(service: Service, team: Team) -> None:
+    team.ssh_key = ""
+    (job,) = service.open_request(propose(team, "five"))
+    assert job.code and "is missing" in job.log and "zkprov plan" not in job.log

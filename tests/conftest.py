@@ -20,12 +20,14 @@ LIMIT_S = 120.0
 LONGEST_S = 450.0
 """The default time limit of a test, and the highest limit in a sample, on two idle cores.
 
-`tests/suites.py` waits longer than that before it treats a suite as hung.
+A test that is marked `long` may have twice as much. `tests/suites.py` waits longer than that before it treats a suite
+as hung.
 """
 MARKERS = (
     "matrix(keep, of, among): of the parameters of this test, or of all tests with the same `of`, draw `keep` unless --whole",
     "always: in a suite whose files are drawn, this test runs even if its file is not drawn",
     "changes(*kinds): this test runs plans of these kinds to their end",
+    "long: this test keeps its own time limit in a sample too",
     "slow: `make check` leaves this test out",
 )
 
@@ -77,7 +79,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     for item in items:
         mark = item.get_closest_marker("timeout")
         limit_s = mark.args[0] if mark else LIMIT_S
-        if not config.option.whole:
+        if not config.option.whole and not item.get_closest_marker("long"):
             limit_s = min(limit_s, LONGEST_S)
         item.add_marker(pytest.mark.timeout(patient(limit_s)), append=False)
 

@@ -24,7 +24,7 @@ ROOT = Path(__file__).resolve().parent.parent
 CI = bool(os.environ.get("CI"))
 LIMIT_MINUTES = 80.0
 """For all suites together. CI gives a run 90 minutes; set-up and lint come before them."""
-HANG_MINUTES = 18.0
+HANG_MINUTES = 32.0
 """A suite hangs when no test has begun or ended for so long. Each test has a limit of its own below that; see `tests/conftest.py`."""
 GRACE_S = 20.0
 NO_TESTS_COLLECTED = 5

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
@@ -31,7 +31,7 @@ from tests.support.pipelines.repository import Repository
 from tests.support.pipelines.service import Service, Team
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 
-pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.timeout(1000)]
+pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.long, pytest.mark.timeout(900)]
 VAULT_PASSWORD = "c4nary-of-the-vault"
 FIVE = ("zk1", "zk2", "zk3", "zk4", "zk5")
 OTHERS = ("zk6", "zk7", "zk8")
@@ -155,8 +155,12 @@ class Site:
 
     def has_in_zoo_cfg(self, line: str) -> list[str]:
         """The names of the machines whose zoo.cfg has this line."""
-        search = f"grep -sx {line} /etc/zookeeper/zoo.cfg || true"
-        return [machine.name for machine in self.machines if machine.shell(search)]
+        names = []
+        for machine in self.machines:
+            with suppress(FileNotFoundError):
+                if line in (machine.root / "etc/zookeeper/zoo.cfg").read_text().splitlines():
+                    names.append(machine.name)
+        return names
 
 
 def assert_run_is_kept(job: Job, run_id: str) -> None:

@@ -34,7 +34,7 @@ def write_program(path: Path, text: str) -> None:
 class Job:
     """`code`: of the first script that failed. `checkout`: its working folder. `artifacts`: the files that it has kept.
 
-    `zkprov`: the program that `pipx` installs
+    `zkprov`: the text of the program that `pipx` installs
     `tools`: a folder at the front of PATH
     """
 
@@ -78,7 +78,8 @@ class Job:
     def run(self, script: str, variables: Mapping[str, str], stop: Callable[[int], None]) -> int:
         """Returns the exit code of `bash -e`. `stop` gets the id of that shell if the job is cancelled."""
         # The home has a short path, because Ansible puts the sockets of ssh there.
-        with tempfile.TemporaryDirectory(prefix="home-") as home, self._log.open("ab") as log:
+        temporary = tempfile.TemporaryDirectory(prefix="home-", ignore_cleanup_errors=True)
+        with temporary as home, self._log.open("ab") as log:
             environment = {"HOME": home, "LANG": "C.UTF-8", "PATH": self.search_path, MARK: os.environ.get(MARK, "")}
             shell = subprocess.Popen(
                 # a test that runs in the background inherits an ignored SIGINT
@@ -120,6 +121,8 @@ class Job:
 
 def _close_ssh_connections(home: Path) -> None:
     """Ansible's connections would stay open for a minute."""
-    for path in home.rglob("*"):
+    # unlike rglob, os.walk ignores a folder that a stopping process removes meanwhile
+    paths = [Path(folder, name) for folder, _, names in os.walk(home) for name in names]
+    for path in paths:
         if path.is_socket():
             subprocess.run(["ssh", "-q", "-O", "exit", "-o", f"ControlPath={path}", "any"], check=False)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import msgspec
 
-from zkprov.checks.health import Health
+from zkprov.checks.health import Health, check_health
 from zkprov.model.cluster.members import Members
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.operations.bootstrap.plan import FENCE, BootstrapPlan, has_server_or_data
+from zkprov.operations.bootstrap.plan import FENCE, BootstrapPlan, Stage, has_server_or_data
 from zkprov.operations.proved_steps import make_step
 from zkprov.operations.sync.draft import Draft
 from zkprov.operations.sync.member_parts import plan_completion, plan_growth
@@ -30,8 +30,20 @@ def needs_first_server(health: Health, inventory: Inventory) -> bool:
     return not any(has_server_or_data(host, health) for host in inventory.hosts)
 
 
+def _without_host(health: Health, name: str) -> Health:
+    """The survey without a first server that is down. The proof would assume that it keeps its configuration for good.
+
+    The first step starts it, and it then follows each later step. The run proves each step again.
+    """
+    survey = health.topology.survey
+    others = tuple(facts for facts in survey.servers if facts.name != name)
+    return check_health(msgspec.structs.replace(survey, servers=others))
+
+
 def plan_creation(health: Health, inventory: Inventory, request: Request, bootstrap: BootstrapPlan) -> Plan | Refusal:
     """`bootstrap`: the first server and the order of the others, for hosts that were found to be empty."""
+    if bootstrap.stage is Stage.LAID:
+        health = _without_host(health, bootstrap.host)
     draft = Draft(health, NO_MEMBERS, inventory, request)
     founder = bootstrap.founder
     found = make_step(

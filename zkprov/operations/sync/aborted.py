@@ -23,6 +23,5 @@ def with_remainder_of_sync(result: Result, plan: Plan, head: int) -> Result:
     with_new_files = [step.host for step in plan.steps_before(head) if step.files or step.settings]
     if with_new_files:
         evidence.append(f"the new settings remain on {', '.join(dict.fromkeys(with_new_files))}")
-    return msgspec.structs.replace(
-        result, evidence=tuple(evidence), next=(*result.next, *suggestion_lines([SHOW_REST]))
-    )
+    advice = dict.fromkeys((*result.next, *suggestion_lines([SHOW_REST])))
+    return msgspec.structs.replace(result, evidence=tuple(evidence), next=tuple(advice))

@@ -21,6 +21,7 @@ from zkprov.operations.bootstrap.first_server import refusal_text
 from zkprov.operations.bootstrap.plan import FENCE, BootstrapPlan, Stage, plan_bootstrap
 from zkprov.operations.bootstrap.request import request_bootstrap
 from zkprov.operations.bootstrap.steps import BootstrapRun
+from zkprov.operations.sync.aborted import SHOW_REST
 from zkprov.operations.sync.traits import COMMAND
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Refusal
@@ -115,7 +116,8 @@ class CreationRun(QuorumlessRun):
             exit_code=ExitCode.DONE,
             headline=f"Aborted run {self.plan.id}.",
             stands=f"{host} may run as the first server of an unfinished ensemble",
-            next=suggestion_lines([Suggestion(COMMAND, "completes the ensemble")]),
+            # a plan comes first, because the cause of the abort may still prevent a sync
+            next=suggestion_lines([SHOW_REST, Suggestion(COMMAND, "completes the ensemble")]),
         )
 
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from tests.simulation.scene import Scene
+from zkprov.model.exit_codes import ExitCode
+from zkprov.plan.plan import Plan
 
 UPGRADE_WITH_SETTING = ("release 3.8.6", "leader zk3", "edit all release=3.9.5 settings.maxClientCnxns=5")
 
@@ -27,3 +29,33 @@ def test_an_abort_after_the_upgrade_says_that_the_release_remains() -> None:
         "healthy 3", "spare zk4", *UPGRADE_WITH_SETTING, "sync --soak 1s", "at after start zk4: kill", "wait 15s"
     )
     assert "all members keep 3.9.5, because that change was complete" in scene.play("abort").result.evidence
+
+
+def _differences(plan: Plan) -> set[tuple[str, str, str, str, tuple[str, ...]]]:
+    about_files = [difference for difference in plan.differences if difference.hosts]
+    return {(found.sign, found.what, found.old, found.new, found.hosts) for found in about_files}
+
+
+def test_a_plan_shows_the_settings_of_new_servers_although_no_member_gets_them() -> None:
+    moved = ("healthy 3", "spare zk4, zk5, zk6", "absent zk1, zk2, zk3")
+    plan = Scene(*moved, "edit all settings.forceSync=no heap=2g").play("zkprov plan sync").plan
+    new = ("zk4", "zk5", "zk6")
+    assert _differences(plan) == {("+", "zoo.cfg forceSync", "", "no", new), ("~", "jvm_flags -Xmx", "1g", "2g", new)}
+
+
+def test_a_joiner_shows_only_where_it_differs_from_the_members() -> None:
+    scene = Scene("healthy 3", "spare zk4, zk5", "edit zk4 settings.forceSync=no")
+    plan = scene.play("zkprov plan add zk4 zk5").plan
+    assert _differences(plan) == {("+", "zoo.cfg forceSync", "", "no", ("zk4",))}
+
+
+def test_a_saved_plan_is_out_of_date_after_an_edit_that_it_would_undo() -> None:
+    scene = Scene("healthy 3", "edit all settings.maxClientCnxns=5", "zkprov plan sync --out plan.json")
+    machine = scene["zk2"]
+    machine.files[machine.host.zoo_cfg] += "forceSync=no\n"
+    assert scene.play("zkprov apply plan.json").exit_code == ExitCode.STALE_PLAN
+
+
+def test_a_new_heap_is_shown_without_the_rest_of_the_command_line() -> None:
+    plan = Scene("healthy 3", "edit zk1 heap=2g").play("zkprov plan sync").plan
+    assert _differences(plan) == {("~", "unit ExecStart", "… -Xmx1g …", "… -Xmx2g …", ("zk1",))}

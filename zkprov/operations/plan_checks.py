@@ -2,30 +2,37 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_jvms
 from zkprov.ensemble.surveys.brokers import check_brokers
 from zkprov.model.survey.facts import Survey
+from zkprov.operations.add_node.differences import differences_from_members
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.clients import check_clients
+from zkprov.operations.configure.diff import ZOO_CFG, settings_in
 from zkprov.operations.configure.differences import differences_of_new
+from zkprov.operations.configure.request import render_files
 from zkprov.operations.hook_checks import check_hooks
 from zkprov.operations.local_archives import check_archives
 from zkprov.operations.registry import traits_of
 from zkprov.operations.start_checks import check_starts
+from zkprov.plan.difference import Difference
 from zkprov.plan.duration import Experience
 from zkprov.plan.host_changes import with_host_changes
 from zkprov.plan.implied_differences import Present
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.release_notes import with_release_notes
+from zkprov.plan.restarts import target_release
 from zkprov.plan.server_settings import with_server_settings
+from zkprov.plan.step import StepKind
 from zkprov.plan.summary import with_summary
 
 
@@ -57,12 +64,31 @@ def annotate_plan(
     without_unit = _joiners_without_unit(ensemble, plan)
     plan = with_host_changes(plan, ensemble.inventory, ensemble.surveys.last, without_unit)
     plan = with_release_notes(plan)
-    if not plan.base.servers:
-        new_hosts = [host for host in ensemble.inventory.hosts if host.name in plan.hosts]
-        plan = msgspec.structs.replace(plan, differences=(*plan.differences, *differences_of_new(new_hosts)))
+    plan = msgspec.structs.replace(plan, differences=(*plan.differences, *_differences_of_joiners(ensemble, plan)))
     over_ssh = not all(host.is_local for host in ensemble.inventory.hosts)
     plan = with_summary(plan, _present_in(ensemble.surveys.last, plan), Experience(measured or {}, over_ssh=over_ssh))
     return check_hooks(playbooks, plan) if playbooks else plan
+
+
+def _differences_of_joiners(ensemble: Ensemble, plan: Plan) -> Sequence[Difference]:
+    """What the new servers get that the members do not have. In a new ensemble, that is all that the inventory sets."""
+    if not plan.base.servers:
+        return differences_of_new(host for host in ensemble.inventory.hosts if host.name in plan.hosts)
+    new_hosts = [ensemble.inventory_host(step.host) for step in plan.steps if step.kind is StepKind.START]
+    if not new_hosts or plan.split is not None:
+        return ()
+
+    health = check_health(ensemble.surveys.last or ensemble.survey())
+    members = health.topology.members
+    settings = [facts.disk.value.real_settings for facts in members if facts.disk.value and facts.disk.value.settings]
+    sets_flags = any(host.heap or host.jvm_flags for host in new_hosts)
+    jvms = read_jvms(ensemble, [facts.name for facts in members if facts.serving]) if sets_flags else {}
+
+    differences = []
+    for host in new_hosts:
+        zoo_cfg = settings_in(render_files(ensemble, health, host, target_release(plan)).files[ZOO_CFG])
+        differences += differences_from_members(host, zoo_cfg, settings, tuple(jvms.values()))
+    return differences
 
 
 def _present_in(survey: Survey | None, plan: Plan) -> Present:

@@ -96,7 +96,7 @@ def settings_unlike_members(topology: Topology, name: str, settings: Mapping[str
     common = common_settings([disk.real_settings for disk in disks if disk.settings])
     differences = []
     for key, value in common.items():
-        if _may_be_copied(key) and _normalized(settings.get(key)) != _normalized(value):
+        if may_be_copied(key) and _normalized(settings.get(key)) != _normalized(value):
             own = public_value(key, settings[key]) if key in settings else "not set"
             differences.append(f"{key} {own} (members: {public_value(key, value)})")
     if not differences:
@@ -105,7 +105,7 @@ def settings_unlike_members(topology: Topology, name: str, settings: Mapping[str
     return f"{name} will have other settings than the members: {', '.join(differences)}; {advice}"
 
 
-def _may_be_copied(key: str) -> bool:
+def may_be_copied(key: str) -> bool:
     """Whether `zkprov_settings` can give a new server the members' value."""
     return not (_OWN.fullmatch(key) or names_password(key) or why_not_settable(key))
 

@@ -9,8 +9,16 @@ from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.verdict import Evidence, GateResult
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.release.release import CONCERNS, Concern, Release, nearest_secure, vulnerabilities, why_refused
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
+from zkprov.model.release.release import (
+    CONCERNS,
+    Concern,
+    Release,
+    nearest_secure,
+    release_in_archive_name,
+    vulnerabilities,
+    why_refused,
+)
 from zkprov.model.security.sasl import client_sasl, quorum_sasl
 from zkprov.model.survey.facts import ServerFacts
 
@@ -116,9 +124,20 @@ def why_not_installable(host: InventoryHost, release: str) -> str:
     source = host.source_of(release)
     if source is None:
         return f"zkprov_releases does not name {release}"
+    if release not in host.releases and (other := _other_release_in(source, host, release)):
+        variable = "zkprov_classpath" if host.is_local else "zkprov_archive"
+        return f"{variable} is that of {other}, and zkprov_releases does not name {release}"
     if host.is_local:
         return "" if source.classpath else f"zkprov_releases has no classpath for {release}"
     return "" if source.archive else f"zkprov_releases has no archive for {release}"
+
+
+def _other_release_in(source: ReleaseSource, host: InventoryHost, release: str) -> str:
+    """The release that the source is known to have instead, because only `zkprov_release` was changed; otherwise empty."""
+    if in_name := release_in_archive_name(source.archive):
+        return "" if in_name == release else in_name
+    same_jars = (name for name, listed in host.releases.items() if listed.classpath == source.classpath)
+    return next(same_jars, "") if source.classpath else ""
 
 
 def lacks_snapshot(topology: Topology, name: str) -> bool:

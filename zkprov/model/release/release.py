@@ -298,3 +298,9 @@ def nearest_secure(release: Release) -> Release:
     newer = (fix for fix in fixes if fix.line == release.line and fix > release)
     secure = (fix for fix in newer if not vulnerabilities(fix) and why_refused(fix) is None)
     return min(secure, default=TABLE.best)
+
+
+def release_in_archive_name(archive: str) -> str:
+    """The release in a path or URL such as `…/apache-zookeeper-3.9.5-bin.tar.gz`; empty if the name has none."""
+    named = re.search(r"apache-zookeeper-([0-9.]+[0-9])-bin", archive)
+    return named[1] if named else ""

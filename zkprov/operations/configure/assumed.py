@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -15,6 +14,7 @@ from zkprov.model.config.jaas import jaas
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
+from zkprov.model.release.release import release_in_archive_name
 
 RELEASE = "3.9.5"
 """The release of a preview if the inventory names none."""
@@ -77,10 +77,7 @@ def assume(inventory: Inventory, host: InventoryHost, *, has_password: bool) -> 
 
 def listed_release(host: InventoryHost) -> str:
     """The release in the inventory, otherwise the one in the archive's name, as in the playbooks; empty without both."""
-    if host.release:
-        return host.release
-    in_archive_name = re.search(r"apache-zookeeper-([0-9.]+[0-9])-bin", host.archive)
-    return in_archive_name[1] if in_archive_name else ""
+    return host.release or release_in_archive_name(host.archive)
 
 
 class AssumedRelease(NamedTuple):

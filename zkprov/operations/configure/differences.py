@@ -10,7 +10,7 @@ from zkprov.model.config.secrets import ANOTHER
 from zkprov.model.disclosure import public_value
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.configure.assumed import listed_release
-from zkprov.operations.configure.diff import CUT, RELEASE, RESTART_RUNS_IT, ZOO_CFG, FileDrift, Kind, SettingDrift
+from zkprov.operations.configure.diff import CUT, RELEASE, RESTART_RUNS_IT, UNIT, ZOO_CFG, FileDrift, Kind, SettingDrift
 from zkprov.operations.configure.plan import Drift, HostDrift
 from zkprov.plan.difference import Difference, merged
 
@@ -61,6 +61,8 @@ def _of_file(file: FileDrift) -> list[Difference]:
     lines = list(_changed_lines(file))
     if file.kind is Kind.MISSING and not 0 < len(lines) <= MOST_LINES_OF_NEW_FILE:
         return [Difference("+", file.file, new=f"a new file with {len(lines)} lines")]
+    if file.file == UNIT:
+        lines = _paired(lines)
     return lines or [Difference("~", file.file, old=file.note or "its present text", new="written again")]
 
 
@@ -83,3 +85,34 @@ def _changed_lines(file: FileDrift) -> Iterator[Difference]:
             yield Difference("+", file.file, new=text)
         elif text and line.startswith("-"):
             yield Difference("-", file.file, old=text)
+
+
+def _paired(lines: list[Difference]) -> list[Difference]:
+    """The lines of a unit. The old and the new line of one setting become one difference, with only the words that differ."""
+    removed = [line.old.partition("=")[0] for line in lines if line.sign == "-"]
+    added = [line.new.partition("=")[0] for line in lines if line.sign == "+"]
+    changed = {key for key in removed if removed.count(key) == added.count(key) == 1}
+    new_values = dict(line.new.partition("=")[::2] for line in lines if line.sign == "+")
+
+    paired = []
+    for line in lines:
+        key, _, value = (line.old or line.new).partition("=")
+        if key not in changed:
+            paired.append(line)
+        elif line.sign == "-":
+            paired.append(_of_words(f"{line.what} {key}", value.split(), new_values[key].split()))
+    return paired
+
+
+def _of_words(what: str, old: list[str], new: list[str]) -> Difference:
+    """Leaves out the words at both ends that are equal, as long as each value keeps one."""
+    before = after = ""
+    while min(len(old), len(new)) > 1 and old[0] == new[0]:
+        old = old[1:]
+        new = new[1:]
+        before = f"{CUT} "
+    while min(len(old), len(new)) > 1 and old[-1] == new[-1]:
+        old = old[:-1]
+        new = new[:-1]
+        after = f" {CUT}"
+    return Difference("~", what, old=before + " ".join(old) + after, new=before + " ".join(new) + after)

@@ -16,6 +16,7 @@ import msgspec
 
 from zkprov.checks.changes.stop_or_remove import configuration_unknown
 from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.zoo_cfg_digests import digests
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.configuration import dynamic
 from zkprov.checks.health import Health
@@ -82,7 +83,16 @@ def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Pla
     draft.notes[:0] = even_voters_warning(live, draft.members)
     draft.notes += remaining_notes(health.topology, inventory, comparison, request.drift)
     draft.notes += override_notes(request.options)
-    return msgspec.structs.replace(draft.as_plan(PlanKind.SYNC), differences=files.differences)
+    plan = draft.as_plan(PlanKind.SYNC)
+    return msgspec.structs.replace(plan, differences=files.differences, zoo_cfgs=_digests_of_rewritten(plan, health))
+
+
+def _digests_of_rewritten(plan: Plan, health: Health) -> dict[int, str]:
+    """`Plan.zoo_cfgs` for the members that get new files. After an edit there, a saved plan would change more than it shows."""
+    rewritten = {step.server for step in plan.steps if step.files}
+    if not rewritten:
+        return {}
+    return {server_id: digest for server_id, digest in digests(health.topology).items() if server_id in rewritten}
 
 
 def _with_new_files_first(refusal: Refusal, request: SyncRequest) -> Refusal:

@@ -3,10 +3,11 @@
 import msgspec
 import pytest
 
+from zkprov.checks.cluster.releases import why_not_installable
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddress
 from zkprov.model.errors import BadInput
-from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.inventory.hosts import Inventory, InventoryHost, ReleaseSource
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.operations.sync.comparison import HostedMember, keeps_plain_port, wanted_move
 from zkprov.operations.sync.wrong_inventory import (
@@ -103,3 +104,20 @@ def test_tls_on_only_some_present_hosts_is_an_error():
 @pytest.mark.parametrize(("before", "after", "warns"), [(3, 4, True), (0, 2, True), (3, 5, False), (4, 4, False)])
 def test_a_number_of_voters_that_becomes_even_gets_a_warning(before, after, warns):
     assert bool(even_voters_warning(members(before), members(after))) is warns
+
+
+@pytest.mark.parametrize(
+    ("variables", "problem"),
+    [
+        ({"archive": "/srv/apache-zookeeper-3.8.6-bin.tar.gz"}, "zkprov_archive is that of 3.8.6"),
+        ({"archive": "/srv/apache-zookeeper-3.9.5-bin.tar.gz"}, ""),
+        ({"archive": "/srv/zookeeper.tar.gz"}, ""),
+        (
+            {"connection": "local", "classpath": "/old/*", "releases": {"3.8.6": ReleaseSource(classpath="/old/*")}},
+            "zkprov_classpath is that of 3.8.6",
+        ),
+    ],
+)
+def test_a_new_release_does_not_get_the_archive_of_the_former_one(variables, problem):
+    why = why_not_installable(InventoryHost("zk1", "zk1", release="3.9.5", **variables), "3.9.5")
+    assert why.partition(",")[0] == problem

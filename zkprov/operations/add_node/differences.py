@@ -1,0 +1,65 @@
+"""How a new server will differ from the present members. Without this, a plan would show only that it joins."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+import msgspec
+
+from zkprov.checks.changes.inventory_mismatch import common_settings, may_be_copied
+from zkprov.model.config.role_defaults import OF_VOTERS
+from zkprov.model.config.secrets import ANOTHER
+from zkprov.model.disclosure import public_flag, public_value
+from zkprov.model.host.jvm import Jvm
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.operations.add_node.member_defaults import IGNORE_UNKNOWN, comparable_value
+from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, flags_in
+from zkprov.plan.difference import Difference
+
+
+def differences_from_members(
+    host: InventoryHost,
+    zoo_cfg: Mapping[str, str],
+    member_settings: Sequence[Mapping[str, str]],
+    member_jvms: Sequence[Jvm],
+) -> list[Difference]:
+    """`zoo_cfg`: the settings that the host will get. `member_settings`: those of each member. None of them is hidden yet."""
+    found = (*_of_settings(host, zoo_cfg, member_settings), *_of_flags(host, member_jvms))
+    return [msgspec.structs.replace(difference, hosts=(host.name,)) for difference in found]
+
+
+def _of_settings(
+    host: InventoryHost, zoo_cfg: Mapping[str, str], member_settings: Sequence[Mapping[str, str]]
+) -> Iterator[Difference]:
+    """A setting is no difference if some member has it as the new server will."""
+    common = common_settings(member_settings)
+    follows_role = OF_VOTERS.keys() - host.settings.keys()
+    for key in dict.fromkeys((*zoo_cfg, *common)):
+        own = comparable_value(zoo_cfg.get(key))
+        is_usual = any(comparable_value(settings.get(key)) == own for settings in member_settings)
+        if not member_settings or is_usual or key in follows_role or not may_be_copied(key):
+            continue
+        old = public_value(key, common[key]) if key in common else None
+        new = public_value(key, zoo_cfg[key]) if key in zoo_cfg else None
+        yield _difference(f"{ZOO_CFG} {key}", old, new)
+
+
+def _of_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> Iterator[Difference]:
+    """The flags of the inventory with which no member is known to run."""
+    running = [jvm.flags for jvm in member_jvms if jvm.flags is not None]
+    common = common_settings([flags_in("\n".join(map(public_flag, flags))) for flags in running])
+    heap = (f"-Xmx{host.heap}",) if host.heap and not host.is_local else ()
+    for flag in (*heap, *host.jvm_flags):
+        if not running or flag == IGNORE_UNKNOWN or any(flag in flags for flags in running):
+            continue
+        for name, value in flags_in(public_flag(flag)).items():
+            yield _difference(f"{FLAGS} {name}", common.get(name), value)
+
+
+def _difference(what: str, old: str | None, new: str | None) -> Difference:
+    if old is None:
+        return Difference("+", what, new=new or "")
+    if new is None:
+        return Difference("-", what, old=old)
+    # values that look equal differ in a hidden part
+    return Difference("~", what, old=old, new=ANOTHER if new == old else new)

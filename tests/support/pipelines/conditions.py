@@ -18,4 +18,4 @@ def evaluate(expression: str, names: Mapping[str, Any]) -> Any:
             return token[0]
         return f" {_OPERATORS[token[0]]} " if token[0] in _OPERATORS else f"names[{token[0]!r}]"
 
-    return eval(f"({_TOKEN.sub(in_python, expression)})", {"names": names})  # noqa: S307 - the text is from examples/
+    return eval(f"({_TOKEN.sub(in_python, expression)})", {"names": names})

@@ -259,7 +259,8 @@ def test_a_plan_warns_only_of_the_vulnerable_release_that_stays() -> None:
     )
     restart = msgspec.structs.replace(planned(on(healthy(3), "3.9.4"), "3.9.5"), steps=())
     assert notes_about_releases(restart) == ()
-    addition = msgspec.structs.replace(restart, kind="add", joiners=(Joiner("zk4", restart.base.servers[0]),))
+    new_server = msgspec.structs.replace(restart.base.servers[0], id=4)
+    addition = msgspec.structs.replace(restart, kind="add", joiners=(Joiner("zk4", new_server),))
     assert "CVE-2026-24281" in notes_about_releases(addition)[0]
     through_old_releases = planned(on(healthy(3), "3.5.10"), "3.9.5")
     assert "3.6.4" in {step.release for step in through_old_releases.steps}

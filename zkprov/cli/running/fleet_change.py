@@ -165,6 +165,7 @@ class FleetChange:
     def _plan_all(self, fleet: Fleet, plan_command: click.Command) -> None:
         from zkprov.live.line import working
         from zkprov.operations.fleet.plan import with_changed_canary
+        from zkprov.plan.kinds import PlanKind
 
         with working("planning"):
             self._planned = fleet.plans(
@@ -174,7 +175,10 @@ class FleetChange:
         if plan_command.name == "sync":
             unchanged = {name for name, one in self._planned.items() if one.is_unchanged}
             with_plan = {name for name, one in self._planned.items() if one.can_run}
-            self._order = with_changed_canary(self._order, unchanged, with_plan)
+            created = {name for name, one in self._planned.items() if one.plan and one.plan.kind == PlanKind.CREATE}
+            self._order = with_changed_canary(
+                self._order, unchanged=unchanged, created=created & with_plan, changed=with_plan - created
+            )
 
     def _change_all(self, fleet: Fleet, write_event: Callable[[Event], None] | None) -> list[EnsembleResult]:
         from zkprov.reports.fleet_change import FleetProgress

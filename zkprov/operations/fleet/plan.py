@@ -72,13 +72,18 @@ def ordered(names: Sequence[str], marked: Set[str], options: FleetOptions) -> En
     return EnsembleOrder(canaries, others)
 
 
-def with_changed_canary(order: EnsembleOrder, unchanged: Set[str], planned: Set[str]) -> EnsembleOrder:
-    """The order in which the first ensemble with a plan is a canary too, if all canaries have nothing to do.
+def with_changed_canary(
+    order: EnsembleOrder, *, unchanged: Set[str], created: Set[str], changed: Set[str]
+) -> EnsembleOrder:
+    """The order in which the first ensemble that changes is a canary too, if all canaries are unchanged or new.
 
-    An ensemble that stays as it is says nothing about the change of the others.
+    An ensemble that stays as it is, or that is created, says nothing about the change of a running one.
+    If no running ensemble changes, a new one is the canary of the other new ones.
     """
-    first = next((name for name in order.others if name in planned), None)
-    if first is None or not unchanged >= set(order.canaries):
+    candidates = changed or created
+    uninformative = unchanged | created if changed else unchanged
+    first = next((name for name in order.others if name in candidates), None)
+    if first is None or not uninformative >= set(order.canaries):
         return order
     return EnsembleOrder((*order.canaries, first), tuple(name for name in order.others if name != first))
 

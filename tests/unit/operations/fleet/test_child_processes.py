@@ -25,6 +25,7 @@ from zkprov.operations.fleet.change import EnsembleResult, Fleet, Planned
 from zkprov.operations.fleet.plan import FleetOptions
 from zkprov.plan.difference import Difference
 from zkprov.plan.forecast import Forecast
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Refusal
 from zkprov.plan.run_state import State
 from zkprov.reports.fleet_change import FleetChangeDocument, rows_of, show_planned
@@ -222,6 +223,24 @@ def test_a_canary_in_sync_gets_a_stand_in(fakes: type[Fake], write, command, cha
     fakes.ends["beta"] = ended(4, "Undone")
     done = CliRunner().invoke(
         zkprov, ["-i", write(FLEET), command, "--all", "--yes", "--parallel", "2", "--max-fail", "5"]
+    )
+    assert done.exit_code == 4 and applied(fakes) == changed
+
+
+@pytest.mark.parametrize(
+    ("new", "in_sync", "failing", "changed"),
+    [
+        (["beta"], ["test"], "alpha", ["alpha"]),
+        (["test"], [], "beta", ["test", "beta"]),
+        (["beta", "alpha"], ["test"], "beta", ["beta"]),
+    ],
+)
+def test_a_new_ensemble_is_a_canary_only_for_new_ones(fakes: type[Fake], write, new, in_sync, failing, changed) -> None:
+    fakes.plans |= dict.fromkeys(in_sync, IN_SYNC)
+    fakes.plans |= {name: (0, ChangeOutput(plan(ensemble=name, kind=PlanKind.CREATE))) for name in new}
+    fakes.ends[failing] = ended(4, "Undone")
+    done = CliRunner().invoke(
+        zkprov, ["-i", write(FLEET), "sync", "--all", "--yes", "--parallel", "2", "--max-fail", "5"]
     )
     assert done.exit_code == 4 and applied(fakes) == changed
 

@@ -15,7 +15,7 @@ class CoveredStep(msgspec.Struct, frozen=True):
 
     `lines`: what the approver is told about it, such as its plan
     `digest`: of the substance of the plan that is shown; empty if none is shown
-    `after`: the earlier step that must run before this one can be planned. If there is one, any plan is approved.
+    `after`: names the earlier change on which its plan depends. Once that change has run, any plan is approved.
     """
 
     name: str
@@ -65,3 +65,7 @@ class Approval(msgspec.Struct, frozen=True):
     @property
     def verdict(self) -> str:
         return "approved" if self.yes else "refused"
+
+    def is_for(self, request: ApprovalRequest) -> bool:
+        """Whether it answers the request. An answer from before the step asked counts only for its first request."""
+        return self.request == request.id or not (self.request or request.again)

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence, Set
 from typing import NamedTuple
+
+import msgspec
 
 from zkprov.model.approval import ApprovalRequest, CoveredStep
 from zkprov.model.text.durations import utc
@@ -31,29 +33,37 @@ class PlanSource(NamedTuple):
     describe: Callable[[Plan], Sequence[str]]
 
 
-def next_approval(book: Runbook, number: int) -> int | None:
-    """The number (from 0) of the first `approve` step after step `number`."""
-    later = range(number + 1, len(book.steps))
-    return next((other for other in later if book.steps[other].verb == "approve"), None)
+def next_approval(book: Runbook, record: RunbookRecord, number: int) -> int | None:
+    """The number (from 0) of the first `approve` step after step `number` that is certain to ask."""
+    for later in range(number + 1, len(book.steps)):
+        step = book.steps[later]
+        if step.verb == "approve" and _remains(step, record) and not _is_undecided(step, record):
+            return later
+    return None
 
 
-def approval_before(book: Runbook, number: int) -> int | None:
-    """The number (from 0) of the `approve` step that covers step `number`."""
-    return next((other for other in reversed(range(number)) if book.steps[other].verb == "approve"), None)
+def approval_before(record: RunbookRecord, number: int) -> int | None:
+    """The number (from 0) of the `approve` step that covers step `number`: the last one that was not skipped."""
+    for earlier in reversed(range(number)):
+        step = record.steps[earlier]
+        if step.verb == "approve" and step.outcome is not Outcome.SKIPPED:
+            return earlier
+    return None
 
 
 def covered_steps(
     book: Runbook, verbs: Mapping[str, Verb], record: RunbookRecord, number: int, plans: PlanSource
 ) -> tuple[CoveredStep, ...]:
-    """The steps that remain between the `approve` step `number` and the next one, with their plans.
+    """The steps that remain between the `approve` step `number` and the next one that is certain to ask, with their plans.
 
     A change behind another one is not planned, because it will meet another state of the ensemble.
+    If the other one may be skipped, the change is planned for that case.
     """
     covered = []
     pending_change = ""
-    for later in range(number + 1, next_approval(book, number) or len(book.steps)):
-        step = book.steps[later]
-        if record.steps[later].outcome not in UNFINISHED or _will_be_skipped(step, record):
+    possible_changes: list[str] = []
+    for step in book.steps[number + 1 : next_approval(book, record, number)]:
+        if not _remains(step, record):
             continue
         lines = _condition_lines(step, record)
         if not verbs[step.verb].changes_ensemble:
@@ -71,29 +81,50 @@ def covered_steps(
         outcome: Plan | StepResult
         if planned.outcome in UNFINISHED:
             outcome = plans.make(planning)
+            after = " or ".join(possible_changes)
         elif planned.outcome is Outcome.DONE:
             outcome = plans.load(planned.plan)
+            after = ""
         else:
             covered.append(CoveredStep(step.name, step.verb, (*lines, f"{planning.name} has made no plan.")))
             continue
-        covered.append(_with_plan(step, lines, outcome, plans))
-        if isinstance(outcome, Plan) or outcome.outcome is not Outcome.NOTHING:
+        if after:
+            lines += (f"If {after} runs, you approve this step without seeing its plan.", "Otherwise:")
+        covered.append(msgspec.structs.replace(_with_plan(step, lines, outcome, plans), after=after))
+
+        if isinstance(outcome, StepResult) and outcome.outcome is Outcome.NOTHING:
+            continue
+        if _is_undecided(step, record) or _is_undecided(planning, record):
+            possible_changes.append(step.name)
+        else:
             pending_change = step.name
     return tuple(covered)
 
 
+def _remains(step: RunbookStep, record: RunbookRecord) -> bool:
+    return record.step(step.name).outcome in UNFINISHED and not _will_be_skipped(step, record)
+
+
+def _is_undecided(step: RunbookStep, record: RunbookRecord) -> bool:
+    """Whether the step has a condition about a step that has not ended."""
+    return step.when is not None and record.step(step.when.step).outcome in UNFINISHED
+
+
 def _will_be_skipped(step: RunbookStep, record: RunbookRecord) -> bool:
-    if step.when is None or record.step(step.when.step).outcome in UNFINISHED:
+    if step.when is None or _is_undecided(step, record):
         return False
     return not step.when.holds(record)
 
 
 def _condition_lines(step: RunbookStep, record: RunbookRecord) -> tuple[str, ...]:
     """The step's condition, if that is not decided yet."""
-    if step.when is None or record.step(step.when.step).outcome not in UNFINISHED:
+    if step.when is None or not _is_undecided(step, record):
         return ()
     results = [*step.when.outcomes, *(f"exit {code}" for code in step.when.exits)]
-    return (f"It runs only if {step.when.step} ends with: {', '.join(results)}.",)
+    condition = f"It runs only if {step.when.step} ends with: {', '.join(results)}."
+    if step.verb == "approve":
+        return (condition, "If it is skipped, your approval also covers the steps after it.")
+    return (condition,)
 
 
 def _unplanned_lines(planning: RunbookStep, verbs: Mapping[str, Verb], pending_change: str) -> tuple[str, ...]:
@@ -114,10 +145,18 @@ def _with_plan(step: RunbookStep, lines: tuple[str, ...], outcome: Plan | StepRe
     return CoveredStep(step.name, step.verb, (*lines, f"It cannot be planned now: {outcome.message}", ASKS_AGAIN))
 
 
-def covers(request: ApprovalRequest, step_name: str, plan: Plan) -> bool:
-    """Whether the approval of `request` lets the step run this plan."""
+def covers(request: ApprovalRequest, step_name: str, plan: Plan, changes_made: Set[str]) -> bool:
+    """Whether the approval of `request` lets the step run this plan.
+
+    A plan that was not shown is approved only if an earlier change of the request has run.
+
+    `changes_made`: the names of the steps whose changes have run
+    """
     step = next((step for step in request.steps if step.name == step_name), None)
-    return step is not None and (bool(step.after) or step.digest == substance_of(plan))
+    if step is None:
+        return False
+    follows_change = any(other.name in changes_made for other in request.steps)
+    return step.digest == substance_of(plan) or (bool(step.after) and follows_change)
 
 
 def default_question(book: Runbook, verbs: Mapping[str, Verb], steps: Sequence[CoveredStep]) -> str:

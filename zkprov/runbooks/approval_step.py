@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import secrets
 import shlex
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import Protocol
 
@@ -25,6 +25,8 @@ from zkprov.runbooks.windows import OpenWindow
 from zkprov.system.clock import Clock
 
 POLL_S = 0.5
+LEDGER_WAIT_S = 120.0
+"""How long a decision waits for a ledger that may have an answer, but cannot be read."""
 
 
 class AskingRun(Protocol):
@@ -46,6 +48,8 @@ class AskingRun(Protocol):
     def pause(self, wait_s: float) -> None: ...
 
     def note_request(self, number: int, request: ApprovalRequest) -> None: ...
+
+    def note_shared(self, number: int, approvers: str) -> None: ...
 
 
 class Approvals:
@@ -76,16 +80,16 @@ class Approvals:
             if answer is None and self._left_s(request):
                 return WaitForWindow(f"{step.name} still waits for approval")
 
+            is_refused = answer is not None and not answer.yes
+            if shared is not None and self._may_hide_answer(shared) and not is_refused:
+                answer = self._await_ledger(request, shared, answer)
             if answer is not None:
                 # before the request leaves the ledger, so that a killed run does not lose the answer
-                runner.records.approve(answer)
+                runner.records.keep_decision(answer)
             if shared is not None:
                 shared.withdraw()
         if answer is None:
-            message = f"not approved within {duration_text(_within_s(step))}"
-            if shared is not None and shared.problem:
-                message += f"; the ledger was not used: {shared.problem}"
-            return StepResult.failed(ExitCode.NOT_HEALTHY, message)
+            return StepResult.failed(ExitCode.NOT_HEALTHY, self._why_unanswered(step, shared))
         return _result_of(answer)
 
     def withdraw_requests(self, record: RunbookRecord) -> None:
@@ -102,7 +106,7 @@ class Approvals:
         step = book.steps[number]
         recorded = runner.record.steps[number]
         covered = covered_steps(book, runner.verbs, runner.record, number, self._plans)
-        following = next_approval(book, number)
+        following = next_approval(book, runner.record, number)
         return ApprovalRequest(
             id=secrets.token_hex(6),
             run=runner.record.id,
@@ -119,7 +123,7 @@ class Approvals:
 
     def _shared(self, step: RunbookStep, request: ApprovalRequest) -> AbstractContextManager[SharedRequest | None]:
         runner = self._runner
-        approvers = step.values.get("from", Approvers.OPERATORS)
+        approvers = _approvers_of(step)
         if runner.open_ledger is None or approvers == Approvers.THIS_MACHINE:
             return nullcontext()
         trusts_any_client = approvers == Approvers.ANY_CLIENT
@@ -184,24 +188,71 @@ class Approvals:
             answer = self._stored_answer(request, shared, at_once=is_last and not is_first)
             if shared is not None and was_shared == bool(shared.problem):
                 self._say_where_to_answer(request, shared)
-            answer = answer or self._typed_answer(request, is_first=is_first)
+            if answer is None and (typed := self._typed_answer(request, is_first=is_first)):
+                answer = self._first_answer(typed, request, shared)
             if answer is not None or is_last:
                 return answer
             is_first = False
             runner.pause(min(left_s, POLL_S))
 
+    def _first_answer(self, typed: Approval, request: ApprovalRequest, shared: SharedRequest | None) -> Approval:
+        """The typed answer, unless another one has come since the last look."""
+        first = self._stored_answer(request, None, at_once=True)
+        if first is None and shared is not None:
+            first = shared.offer(typed)
+        if first is None or first is typed:
+            return typed
+        self._runner.say(f"   your answer does not count: the request was already {first.verdict} by {first.who}")
+        return first
+
+    def _may_hide_answer(self, shared: SharedRequest) -> bool:
+        """Whether the present request has reached the ledger, which cannot be read now."""
+        record = self._runner.record
+        return bool(shared.problem and record.steps[record.position].shared_with)
+
+    def _await_ledger(self, request: ApprovalRequest, shared: SharedRequest, local: Approval | None) -> Approval | None:
+        """The answer that counts, once the ledger was read or `LEDGER_WAIT_S` has passed.
+
+        `local`: the approval that was given on this machine, if there is one
+        """
+        runner = self._runner
+        runner.say(f"   the ledger may have an answer, but cannot be read; trying for {duration_text(LEDGER_WAIT_S)}:")
+        runner.say(f"     {shared.problem}")
+        deadline = runner.clock.monotonic() + LEDGER_WAIT_S
+        remote = None
+        while shared.problem and runner.clock.monotonic() < deadline:
+            runner.pause(POLL_S)
+            remote = shared.answer(at_once=runner.clock.monotonic() >= deadline)
+        if shared.problem and local is not None:
+            runner.say(f"   the approval by {local.who} counts; a refusal in the ledger is not seen")
+        return _decisive([local, remote], request)
+
+    def _why_unanswered(self, step: RunbookStep, shared: SharedRequest | None) -> str:
+        within = duration_text(_within_s(step))
+        if shared is None or not shared.problem:
+            return f"not approved within {within}"
+        if self._may_hide_answer(shared):
+            return f"no answer is known after {within}, because the ledger could not be read: {shared.problem}"
+        return f"not approved within {within}; the ledger was not used: {shared.problem}"
+
     def _stored_answer(
         self, request: ApprovalRequest, shared: SharedRequest | None, *, at_once: bool
     ) -> Approval | None:
         """The answer in the journal or in the ledger. If they differ, the refusal counts."""
-        answers = []
         local = self._runner.records.approval(request.run, request.step)
-        if local is not None and _is_for(local, request):
-            answers.append(local)
-        if shared is not None and (remote := shared.answer(at_once=at_once or bool(answers))):
-            answers.append(remote)
-        in_time = [answer for answer in answers if answer.at <= request.until]
-        return min(in_time, key=lambda answer: answer.yes, default=None)
+        if local is not None and not local.is_for(request):
+            local = None
+        remote = None
+        if shared is not None:
+            remote = shared.answer(at_once=at_once or local is not None)
+            self._note_if_shared(shared)
+        return _decisive([local, remote], request)
+
+    def _note_if_shared(self, shared: SharedRequest) -> None:
+        runner = self._runner
+        number = runner.record.position
+        if not shared.problem and not runner.record.steps[number].shared_with:
+            runner.note_shared(number, _approvers_of(runner.book.steps[number]))
 
     def _typed_answer(self, request: ApprovalRequest, *, is_first: bool) -> Approval | None:
         runner = self._runner
@@ -224,9 +275,14 @@ def _within_s(step: RunbookStep) -> float:
     return seconds_of(step.values.get("within"), default=DEFAULT_APPROVAL_S)
 
 
-def _is_for(answer: Approval, request: ApprovalRequest) -> bool:
-    """An answer that was given before the step asked counts only for its first request."""
-    return answer.request == request.id or not (answer.request or request.again)
+def _approvers_of(step: RunbookStep) -> str:
+    return str(step.values.get("from", Approvers.OPERATORS))
+
+
+def _decisive(answers: Sequence[Approval | None], request: ApprovalRequest) -> Approval | None:
+    """Of the answers that came in time, a refusal; otherwise the first in the list."""
+    in_time = [answer for answer in answers if answer is not None and answer.at <= request.until]
+    return min(in_time, key=lambda answer: answer.yes, default=None)
 
 
 def _remote_command(request: ApprovalRequest, *options: str) -> str:

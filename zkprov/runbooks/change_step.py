@@ -146,6 +146,9 @@ class Changes:
             ExitCode.INTERRUPTED, f"the command of this step was killed {MOST_KILLS} times (run {plan_id})"
         )
 
+    def has_run(self, plan_id: str) -> bool:
+        return self._run_of(plan_id) is not None
+
     def is_unfinished(self, plan_id: str) -> bool:
         run = self._run_of(plan_id)
         return run is not None and run.state in OPEN_STATES

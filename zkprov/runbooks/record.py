@@ -45,7 +45,8 @@ UNFINISHED = (Outcome.PENDING, Outcome.BEGUN)
 
 class StepRecord(msgspec.Struct, frozen=True):
     """A step of a run. Times are seconds since 1970. `worked_s`: its duration without waiting for windows. `plan`: the
-    id of the plan that it runs. `request`: what an `approve` step has shown last.
+    id of the plan that it runs. `request`: what an `approve` step has shown last. `shared_with`: the step's
+    `from`, once that request has reached the ledger.
     """
 
     name: str
@@ -59,6 +60,7 @@ class StepRecord(msgspec.Struct, frozen=True):
     said: str = ""
     approved_by: str = ""
     request: ApprovalRequest | None = None
+    shared_with: str = ""
 
 
 class RunbookRecord(msgspec.Struct, frozen=True):
@@ -190,7 +192,14 @@ class Records:
         runs = self.of(runbook, ensemble, inventory)
         return runs[0] if runs else None
 
-    def approve(self, approval: Approval) -> None:
+    def approve(self, approval: Approval) -> Approval:
+        """Store the answer, unless its step has one. Returns the answer that is stored now, which is the first."""
+        key = f"{approval.run}/{approval.step}"
+        self.journal.keep_first(APPROVAL, key, msgspec.json.encode(approval))
+        return self.approval(approval.run, approval.step) or approval
+
+    def keep_decision(self, approval: Approval) -> None:
+        """Store the answer that counts, in place of any other."""
         self.journal.keep(APPROVAL, f"{approval.run}/{approval.step}", msgspec.json.encode(approval))
 
     def approval(self, run: str, step: str) -> Approval | None:

@@ -436,25 +436,37 @@ class RunbookRunner:
         """Record what the `approve` step shows. Its answer is valid only for that."""
         self._save_step(number, request=request)
 
+    def note_shared(self, number: int, approvers: str) -> None:
+        """Record that the step's request has reached the ledger, so that an answer may be there."""
+        self._save_step(number, shared_with=approvers)
+
     def is_approved(self, number: int, plan: Plan) -> bool:
         """Whether step `number` may begin this plan: it needs no approval, or the approver has seen the same change."""
-        approving = approval_before(self.book, number)
+        approving = approval_before(self.record, number)
         if approving is None:
             return True
         approval = self.record.steps[approving]
         # an older zkprov has recorded no request
         if approval.outcome is not Outcome.DONE or approval.request is None:
             return True
-        return covers(approval.request, self.book.steps[number].name, plan)
+        changes_made = {self.book.steps[earlier].name for earlier in range(number) if self._has_made_change(earlier)}
+        return covers(approval.request, self.book.steps[number].name, plan, changes_made)
+
+    def _has_made_change(self, number: int) -> bool:
+        """Whether the step has run a plan, with or without success."""
+        is_change = self.verbs[self.book.steps[number].verb].changes_ensemble
+        return is_change and self._changes.has_run(self._plan_id(self.record, number))
 
     def _ask_again(self, number: int) -> None:
         """Return to the approval of step `number`. The steps between them are done, and are not repeated."""
-        approving = approval_before(self.book, number)
+        approving = approval_before(self.record, number)
         assert approving is not None  # noqa: S101 — only an approval can reject a plan
         approval = self.record.steps[approving]
         why = f"the plan of {self.book.steps[number].name} is not the one that {approval.approved_by} approved"
         self.say(f"   not begun: {why}")
 
+        # an older zkprov would take the old answer for the new request
+        self.records.forget_approval(self.record.id, approval.name)
         record = self.record.with_step(number, outcome=Outcome.PENDING, began=None, plan="")
         steps = list(record.steps)
         steps[approving] = StepRecord(approval.name, approval.verb, said=why)

@@ -145,7 +145,7 @@ def _with_step_pending(records: Records, run: RunbookRecord, number: int) -> Run
     keeps_plan = any(change.id == step.plan for change in unfinished_or_done)
     plan_id = step.plan if keeps_plan else ""
     return run.with_step(
-        number, outcome=Outcome.PENDING, exit_code=None, said="", began=None, plan=plan_id, request=None
+        number, outcome=Outcome.PENDING, exit_code=None, said="", began=None, plan=plan_id, request=None, shared_with=""
     )
 
 

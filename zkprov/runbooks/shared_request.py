@@ -14,11 +14,11 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.ledger.approvals import LedgerApprovals
+from zkprov.ensemble.ledger.approvals import ApprovalEntry, LedgerApprovals
 from zkprov.ensemble.ledger.store import LONGEST_TEXT, Ledger
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.approval import Approval, ApprovalRequest
-from zkprov.model.errors import BadInput, InterruptedRun, NotAllowed, ZkprovError
+from zkprov.model.errors import BadInput, InterruptedRun, NotAllowed, StaleError, ZkprovError
 from zkprov.model.security.acls import Identity
 from zkprov.model.text.printable import printable
 from zkprov.system.clock import Clock
@@ -80,9 +80,19 @@ class SharedRequest(AbstractContextManager["SharedRequest"]):
         """
         if not at_once and self._clock.monotonic() < self._due:
             return None
+        return self._attempt(self._read)
+
+    def offer(self, answer: Approval) -> Approval | None:
+        """Write an answer that was given on this machine, unless the ledger has one. Returns the first answer.
+
+        That is `answer` itself if it was written, and None if the ledger cannot be used or lacks the request.
+        """
+        return self._attempt(lambda access: self._write(access, answer))
+
+    def _attempt(self, use: Callable[[LedgerAccess], Approval | None]) -> Approval | None:
         answer = None
         try:
-            answer = self._read(self._connected())
+            answer = use(self._connected())
             self.problem = ""
         except InterruptedRun:
             raise
@@ -100,23 +110,41 @@ class SharedRequest(AbstractContextManager["SharedRequest"]):
             self._connected().approvals.withdraw(self._request.id)
 
     def _read(self, access: LedgerAccess) -> Approval | None:
+        if (entry := self._trusted_entry(access)) is not None:
+            return self._answer_in(entry)
+        if self._clock.now() < self._request.until:
+            access.approvals.publish(self._request)
+            access.approvals.remove_expired(self._clock.now())
+        return None
+
+    def _write(self, access: LedgerAccess, answer: Approval) -> Approval | None:
+        entry = self._trusted_entry(access)
+        if entry is None:
+            return None
+        if (first := self._answer_in(entry)) is not None:
+            return first
+        try:
+            access.approvals.answer(entry, answer)
+        except StaleError:
+            entry = self._trusted_entry(access)
+            return None if entry is None else self._answer_in(entry)
+        return answer
+
+    def _trusted_entry(self, access: LedgerAccess) -> ApprovalEntry | None:
+        """None if the ledger lacks the request, or if a client without rights could have written it."""
         approvals = access.approvals
         if not self._trusts_any_client and not approvals.is_closed(access.ours):
             raise NotAllowed("any client can write the ledger; see `from: any-client` in the manual")
 
         entry = approvals.read(self._request.id)
-        is_ours = entry is not None and entry.request == self._request
-        if entry is not None and is_ours and (self._trusts_any_client or approvals.is_trusted(entry, access.ours)):
-            return None if entry.answer is None else self._checked(entry.answer, entry.written_at)
+        if entry is None or entry.request != self._request:
+            return None
+        return entry if self._trusts_any_client or approvals.is_trusted(entry, access.ours) else None
 
-        if self._clock.now() < self._request.until:
-            approvals.publish(self._request)
-            approvals.remove_expired(self._clock.now())
-        return None
-
-    def _checked(self, answer: Approval, written_at: float) -> Approval | None:
-        """The answer with the time at which the ensemble got it; None if it is for another request."""
-        if answer.request != self._request.id:
+    def _answer_in(self, entry: ApprovalEntry) -> Approval | None:
+        """The answer with the time at which the ensemble got it; None if there is none for this request."""
+        answer = entry.answer
+        if answer is None or answer.request != self._request.id:
             return None
         return msgspec.structs.replace(
             answer,
@@ -124,7 +152,7 @@ class SharedRequest(AbstractContextManager["SharedRequest"]):
             step=self._request.step,
             who=printable(answer.who)[:LONGEST_TEXT],
             reason=printable(answer.reason)[:LONGEST_TEXT],
-            at=min(written_at, self._clock.now()),
+            at=min(entry.written_at, self._clock.now()),
         )
 
     def _connected(self) -> LedgerAccess:

@@ -14,7 +14,7 @@ _OF_THE_MOMENT = (StepKind.SETTLE, StepKind.SEASON, StepKind.HAND_OVER)
 
 
 def substance_of(plan: Plan) -> str:
-    """A digest of what the plan does to which servers, of its hooks and templates, and of its weakest moment.
+    """A digest of what the plan does to which servers, of its inventory, hooks and templates, and of its weakest moment.
 
     It stays the same if another server leads, so that the order of the steps differs, and if a wait has become shorter.
     """
@@ -25,8 +25,8 @@ def substance_of(plan: Plan) -> str:
         "members after": plan.final.lines,
         "actions": sorted(actions),
         "differences": sorted(msgspec.json.encode(difference) for difference in plan.differences),
-        # the inventory stands for the differences that are too many to list
-        "further differences": plan.inventory_digest if plan.differences_left_out else "",
+        # the differences lack hidden values, the settings of joiners, and where a release comes from
+        "inventory": plan.inventory_digest,
         "tolerates": plan.forecast.tolerates if plan.forecast else None,
         "hooks and templates": plan.templates_digest,
         "kept side": sorted(server.name for server in plan.split.kept.servers) if plan.split else None,

@@ -15,6 +15,7 @@ from tests.support.guarded_tree import SUPER, Client, Ensemble
 from tests.support.receivers import hook_fixture  # noqa: F401
 from tests.unit.ensemble.ledger.test_protection import ROOT_USER, ledger, ours
 from tests.unit.plan.test_time_window import ADD, ROLL, rolling
+from tests.unit.project.test_hidden_values import PIN, inventory_with
 from tests.unit.runbooks.test_resumed import Stand, opens
 from tests.unit.runbooks.test_runs import PASS, WINDOW, outcomes, steps
 from zkprov.cli import zkprov as command
@@ -33,7 +34,7 @@ from zkprov.runbooks.notification import message_of
 from zkprov.runbooks.record import Outcome, State
 from zkprov.runbooks.runner import RunbookRunner
 from zkprov.runbooks.select_run import digest_of
-from zkprov.runbooks.shared_request import LedgerAccess
+from zkprov.runbooks.shared_request import LedgerAccess, ledger_access
 from zkprov.runbooks.substance import substance_of
 from zkprov.system.subprocesses import ProgramResult
 
@@ -59,6 +60,7 @@ class Office(Stand):
         self.operator = self.ensemble.client(SUPER, ROOT_USER)
         self.session = self.operator
         self.is_down = False
+        self.plan_after_change: Plan | None = None
 
     def runner(self, text: str, **more: bool) -> RunbookRunner:
         made = super().runner(text, **more)
@@ -71,6 +73,7 @@ class Office(Stand):
             plan = load_plan(Path(words[-1]))
             self.applied.append(plan.id)
             self.began(plan, 1, state=RunState.DONE)
+            self.plan = self.plan_after_change or self.plan
             return ProgramResult(0)
         if self.plan is None:
             return ProgramResult(0)
@@ -249,6 +252,69 @@ class TestChangedPlan:
         assert len(set(map(substance_of, plans))) == len(plans)
 
 
+class TestEditedInventory:
+    @pytest.mark.parametrize(
+        "variables",
+        [
+            lambda value: {"zkprov_settings": {PIN: value}},
+            lambda value: {"zkprov_archive": f"https://{value}.example/zk.tgz"},
+        ],
+    )
+    @pytest.mark.parametrize(("later", "applied"), [("a", ["ab3000"]), ("b", [])])
+    def test_only_an_edit_asks_again(self, office, variables, later, applied):
+        def plan_with(value: str) -> None:
+            digest = inventory_with(**variables(value)).stored_digest
+            office.plan = msgspec.structs.replace(office.plan, inventory_digest=digest)
+
+        plan_with("a")
+        office.at_each_request(lambda: (office.answer(), plan_with(later)))
+        ended = office.go(steps(GO, RESTART))
+        assert office.applied == applied and bool(ended.steps[0].request.again) == (not applied)
+
+
+class TestConditions:
+    PROBE = "{name: look, probe: {command: ['true']}}"
+    FAILING_PROBE = "{name: look, probe: {command: ['false']}, on_failure: continue}"
+    SECOND = "{name: second, approve: {within: 10m}, when: {step: look, outcome: failed}}"
+    FIX = "{name: fix, restart: {}, when: {step: look, outcome: failed}}"
+
+    @pytest.mark.parametrize("skipped", [SECOND, FIX])
+    def test_the_request_shows_the_plan_behind_a_step_that_may_be_skipped(self, office, skipped):
+        office.at_each_request(office.answer)
+        assert office.go(steps(GO, self.PROBE, skipped, RESTART)).state is State.DONE
+        roll = office.asked[0].steps[-1]
+        assert roll.name == "roll" and "2000 → 3000" in "".join(roll.lines) and "not covered" not in office.text
+
+    @pytest.mark.parametrize("skipped", [SECOND, FIX])
+    def test_a_skipped_step_lets_no_other_plan_run(self, office, skipped):
+        office.at_each_request(office.approve_and_change, lambda: office.answer("bob"))
+        ended = office.go(steps(GO, self.PROBE, skipped, RESTART))
+        [roll] = office.asked[-1].steps
+        assert "2000 → 4000" in "".join(roll.lines) and not roll.after
+        assert office.applied == ["ab4000"] and ended.steps[0].approved_by == "bob"
+
+    def test_a_conditional_approval_that_runs_decides(self, office):
+        office.at_each_request(office.approve_and_change, lambda: office.answer("bob"))
+        ended = office.go(steps(GO, self.FAILING_PROBE, self.SECOND, RESTART))
+        assert [request.step for request in office.asked] == ["go", "second"]
+        assert ended.state is State.DONE and office.applied == ["ab4000"]
+
+    def test_a_change_behind_one_that_has_run_needs_no_second_approval(self, office):
+        office.plan_after_change = setting("4000")
+        office.at_each_request(office.answer)
+        assert office.go(steps(GO, self.FAILING_PROBE, self.FIX, RESTART)).state is State.DONE
+        assert office.applied == ["ab3000", "ab4000"] and "If fix runs, you approve" in office.text
+
+    def test_a_runbook_whose_only_approval_is_skipped_runs(self, office):
+        assert office.go(steps(self.PROBE, self.SECOND, RESTART)).state is State.DONE
+        assert office.applied == ["ab3000"]
+
+    def test_asking_again_removes_the_answer_that_an_older_zkprov_would_use(self, office):
+        office.at_each_request(office.approve_and_change)
+        ended = office.go(steps(GO, RESTART))
+        assert office.records.approval(ended.id, "go") is None
+
+
 class TestLedger:
     LONG = steps("{name: go, approve: {within: 12h}}", RESTART, top=WINDOW)
 
@@ -277,8 +343,50 @@ class TestLedger:
         approvals = ledger(office.operator).approvals
         [seen] = approvals.all()
         office.answer("bob", yes=False)
-        with pytest.raises(StaleError, match="answered or withdrawn"):
+        with pytest.raises(StaleError, match="already refused by bob"):
             approvals.answer(seen, office.approval(seen.request))
+
+    def open_next_window_without_ledger(self, office, *, down_s: float) -> None:
+        office.clock.at = opens(1)
+        office.is_down = True
+        office.clock.at_each_wait.append(lambda clock: setattr(office, "is_down", clock.at < opens(1) + down_s))
+
+    def test_a_failed_read_after_the_time_limit_loses_no_approval(self, office):
+        office.go(self.LONG)
+        office.answer()
+        self.open_next_window_without_ledger(office, down_s=45)
+        assert office.go(self.LONG).state is State.DONE
+
+    def test_a_ledger_that_stays_unreadable_is_named_as_the_cause(self, office):
+        office.go(self.LONG)
+        office.answer()
+        self.open_next_window_without_ledger(office, down_s=9999)
+        ended = office.go(self.LONG)
+        assert ended.exit_code == 4 and "the ledger could not be read" in ended.why and "not approved" not in ended.why
+        assert office.clock.at < opens(1) + 600
+
+    @pytest.mark.parametrize(("down_s", "applied"), [(45, []), (9999, ["ab3000"])])
+    def test_an_approval_on_this_machine_waits_a_while_for_the_ledger(self, office, down_s, applied):
+        office.go(self.LONG)
+        office.answer(yes=False)
+        office.records.approve(office.approval(office.request, "bob"))
+        self.open_next_window_without_ledger(office, down_s=down_s)
+        office.go(self.LONG)
+        assert office.applied == applied and ("a refusal in the ledger is not seen" in office.text) == bool(applied)
+
+    def test_a_request_that_never_reached_the_ledger_does_not_wait_for_it(self, office):
+        office.is_down = True
+        office.at_each_request(lambda: office.records.approve(office.approval(office.request)))
+        assert office.go(steps(GO)).state is State.DONE and office.clock.at < opens(0) + 5
+
+    def test_a_typed_approval_does_not_replace_a_refusal(self, office):
+        def type_yes_too_late(_is_first: bool) -> bool:
+            office.answer(yes=False)
+            return True
+
+        runner = office.runner(steps(GO, RESTART))
+        runner.ask = type_yes_too_late
+        assert runner.run(office.begin(runner)).why == "go: refused by ann" and not office.applied
 
     def test_a_client_without_rights_cannot_answer(self, office):
         office.go(self.LONG)
@@ -350,6 +458,7 @@ class TestCommands:
     def zkprov(self, office, monkeypatch):
         office.go(TestLedger.LONG)
         monkeypatch.setattr("zkprov.cli.runbook.approve.time", office.clock)
+        monkeypatch.setattr("zkprov.runbooks.shared_request.ledger_access", lambda *_: office._open_ledger())
         office.clock.time = office.clock.now
         return lambda *words: CliRunner().invoke(
             command, ["--journal", str(office.records.journal.path), "runbook", *words]
@@ -371,3 +480,34 @@ class TestCommands:
         office.clock.at = request.until + 1
         assert "has expired" in str(zkprov("approve", "--request", request.id).exception)
         assert office.records.approval(request.run, "go") is None
+
+    @pytest.mark.parametrize("is_down", [False, True])
+    def test_a_second_answer_is_an_error_that_names_the_first(self, office, zkprov, is_down):
+        approve = ("approve", "--request", office.request.id)
+        office.is_down = is_down
+        refused = zkprov(*approve, "--refuse", "--as", "ann")
+        assert refused.exit_code == 0 and ("the ledger could not be used" in refused.output) == is_down
+        error = zkprov(*approve, "--as", "bob").exception
+        assert error.exit_code == 2 and "already refused by ann" in str(error)
+        office.clock.at = opens(1)
+        assert office.go(TestLedger.LONG).why == "go: refused by ann"
+
+    def test_an_answer_on_this_machine_does_not_replace_one_in_the_ledger(self, office, zkprov):
+        request = office.request
+        office.answer(yes=False)
+        assert "already refused by ann" in str(zkprov("approve", "--request", request.id, "--as", "bob").exception)
+        office.is_down = True
+        office.clock.at = opens(1)
+        assert office.go(TestLedger.LONG).why == "go: refused by ann"
+
+    def test_an_answer_on_this_machine_is_written_into_the_ledger(self, office, zkprov):
+        zkprov("approve", "--request", office.request.id, "--refuse", "--as", "ann")
+        [entry] = ledger(office.operator).approvals.all()
+        assert (entry.answer.who, entry.answer.yes) == ("ann", False)
+
+    def test_an_answer_is_stored_although_the_inventory_of_the_run_is_gone(self, office, zkprov, monkeypatch):
+        monkeypatch.setattr("zkprov.runbooks.shared_request.ledger_access", ledger_access)
+        monkeypatch.chdir(office.folder)
+        done = zkprov("approve", "--request", office.request.id, "--as", "ann")
+        assert done.exit_code == 0 and "the ledger could not be used" in done.output
+        assert office.records.approval(office.request.run, "go").who == "ann"

@@ -21,7 +21,10 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.reports.terminal import say
 from zkprov.runbooks.approval_request import request_heading, request_lines
 from zkprov.runbooks.commands import command_to_type
-from zkprov.runbooks.record import Records, RunbookRecord
+from zkprov.runbooks.record import Records, RunbookRecord, StepRecord
+from zkprov.runbooks.shared_request import OpenLedger, SharedRequest
+from zkprov.runbooks.verbs import Approvers
+from zkprov.system.clock import SystemClock
 
 
 class Answer(NamedTuple):
@@ -49,34 +52,84 @@ class Wanted(NamedTuple):
         return all(wanted in ("", value) for wanted, value in zip(self, values, strict=True))
 
 
-def answer_in_journal(records: Records, record: RunbookRecord, wanted: Wanted, answer: Answer) -> None:
-    """Show the request, and answer it. Raises `BadInput` if the step does not wait, and `StaleError` for an old request."""
+def answer_in_journal(
+    records: Records, record: RunbookRecord, wanted: Wanted, answer: Answer, open_access: OpenLedger
+) -> None:
+    """Show the request, and answer it. If the request is in the ledger, the answer is written there too.
+
+    Raises `BadInput` if the step does not wait or has an answer, and `StaleError` for an old request.
+    """
     status = command_to_type(["runbook", "status"], records.journal.path)
     step = wanted.step or record.steps[record.shown_position - 1].name
+    first = records.approval(record.id, step)
     if not record.awaits_approval(step):
-        raise BadInput(f"no run {record.id} waits for {step!r}", place=str(records.journal.path), remedy=status)
+        problem = f"no run {record.id} waits for {step!r}"
+        if first is not None:
+            problem += f"; it was already {first.verdict} by {first.who}"
+        raise BadInput(problem, place=str(records.journal.path), remedy=status)
     request = record.step(step).request
+    _check_can_answer(record.step(step), wanted, status)
+
+    if request is not None:
+        _print_request(request)
+    else:
+        say(f"{step} has not asked yet, so there is no plan to show")
+    if first is not None and request is not None and not first.is_for(request):
+        first = None
+    if answer.dry_run:
+        if first is not None:
+            say(_already_answered(first))
+        return
+
+    approval = answer.to(record.id, step, request.id if request else "")
+    first = first or _store(approval, records, record.step(step), open_access)
+    if first != approval:
+        raise BadInput(f"{_already_answered(first)}; the first answer counts", remedy=status)
+    plans = "".join(f", {one.name}: {one.said}" for one in record.steps if one.plan and one.verb == "plan")
+    say(f"{record.runbook}: {step} {approval.verdict} (run {record.id}{plans})")
+
+
+def _check_can_answer(step: StepRecord, wanted: Wanted, status: str) -> None:
+    """Raises an error if the step's request is another one, has expired, or is being replaced.
+
+    `status`: the command that shows the run
+    """
+    request = step.request
     if wanted.request and (request is None or request.id != wanted.request):
-        problem = f"{wanted.request} is not the present request of {step}, which may have asked again"
+        problem = f"{wanted.request} is not the present request of {step.name}, which may have asked again"
         raise StaleError(problem, remedy=Suggestion(status, "shows the present request"))
 
     if request is not None and time.time() > request.until:
         raise BadInput(
             f"request {request.id} has expired", remedy="run the runbook until it fails, and then with --retry"
         )
-    if request is None and record.step(step).said:
-        raise BusyError(f"{step} will ask again, because a plan has changed", remedy=status)
+    if request is None and step.said:
+        raise BusyError(f"{step.name} will ask again, because a plan has changed", remedy=status)
 
-    if request is not None:
-        _print_request(request)
-    else:
-        say(f"{step} has not asked yet, so there is no plan to show")
-    if answer.dry_run:
-        return
-    approval = answer.to(record.id, step, request.id if request else "")
-    records.approve(approval)
-    plans = "".join(f", {one.name}: {one.said}" for one in record.steps if one.plan and one.verb == "plan")
-    say(f"{record.runbook}: {step} {approval.verdict} (run {record.id}{plans})")
+
+def _store(approval: Approval, records: Records, step: StepRecord, open_access: OpenLedger) -> Approval:
+    """Store the answer, unless the ledger or the journal has one. Returns the first answer."""
+    request = step.request
+    if request is not None and step.shared_with:
+        trusts_any_client = step.shared_with == Approvers.ANY_CLIENT
+        with SharedRequest(request, open_access, SystemClock(), trusts_any_client=trusts_any_client) as shared:
+            first = shared.offer(approval)
+        if first is not None:
+            # the journal keeps it for a time when the ledger cannot be read
+            records.approve(first)
+            return first
+        if shared.problem:
+            warn(f"the ledger could not be used, so an earlier answer there is not seen: {shared.problem}")
+
+    first = records.approve(approval)
+    if request is not None and not first.is_for(request):
+        records.keep_decision(approval)
+        return approval
+    return first
+
+
+def _already_answered(first: Approval) -> str:
+    return f"{first.step} was already {first.verdict} by {first.who}"
 
 
 def answer_in_ledger(ensemble: Ensemble, wanted: Wanted, answer: Answer) -> None:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import getpass
 import os
+import threading
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
@@ -24,6 +26,7 @@ from zkprov.model.inventory.sources import joined_sources, sources_of
 
 if TYPE_CHECKING:
     from zkprov.cli.runbook.approve import Wanted
+    from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.inventory.hosts import Inventory
     from zkprov.runbooks.document import Runbook
     from zkprov.runbooks.record import Records, RunbookRecord
@@ -221,7 +224,7 @@ class RunbookApproveArguments(NamedTuple):
     "--run",
     "run_id",
     metavar="ID",
-    help="Answer only for this run. On its machine, FILE and the inventory are not read.",
+    help="Answer only for this run. On its machine, FILE and -i are not needed.",
 )
 @click.option("--refuse", is_flag=True, help="Reject the step, which then fails.")
 @click.option("--dry-run", is_flag=True, help="Show the request; answer nothing.")
@@ -240,6 +243,7 @@ def approve(args: RunbookApproveArguments) -> None:
     from zkprov.cli.running.journal import open_journal
     from zkprov.ensemble.operator import operator_name
     from zkprov.runbooks.record import Records
+    from zkprov.runbooks.shared_request import ledger_access
 
     if args.file is not None and args.step is None:
         raise click.UsageError("name the approve step after FILE, or leave FILE out")
@@ -255,7 +259,8 @@ def approve(args: RunbookApproveArguments) -> None:
     with open_journal() as journal:
         records = Records(journal)
         if (record := _run_here(records, wanted, inventory)) is not None:
-            answer_in_journal(records, record, wanted, answer)
+            new_ensemble = partial(_ensemble_of_run, record, args.timeout_s)
+            answer_in_journal(records, record, wanted, answer, partial(ledger_access, new_ensemble, threading.Event()))
             return
 
     inventory = inventory or inventory_of(args.selection)
@@ -268,6 +273,11 @@ def approve(args: RunbookApproveArguments) -> None:
         # the operator has probably meant a run on this machine
         problem = f"no run on this machine waits for {args.step!r}, and the ledger cannot be used: {error.problem}"
         raise BadInput(problem, remedy="zkprov runbook status") from None
+
+
+def _ensemble_of_run(record: RunbookRecord, timeout_s: float) -> Ensemble:
+    inventory = inventory_of(InventoryOptions(record.inventory, record.ensemble))
+    return surroundings().ensemble(inventory, timeout_s)
 
 
 def _run_here(records: Records, wanted: Wanted, inventory: Inventory | None) -> RunbookRecord | None:

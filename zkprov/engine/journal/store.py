@@ -416,6 +416,10 @@ class Journal:
         """Stores a document of `kind` under `key`, and replaces an earlier one."""
         self._write("INSERT OR REPLACE INTO document VALUES (?,?,?)", kind, key, document)
 
+    def keep_first(self, kind: str, key: str, document: bytes) -> None:
+        """Like `keep`, but an earlier document stays."""
+        self._write("INSERT OR IGNORE INTO document VALUES (?,?,?)", kind, key, document)
+
     def drop(self, kind: str, key: str) -> None:
         self._write("DELETE FROM document WHERE kind=? AND key=?", kind, key)
 

@@ -19,6 +19,7 @@ from zkprov.ensemble.ledger.requests import LedgerRequests, LedgerZnode
 from zkprov.model.approval import Approval, ApprovalRequest
 from zkprov.model.errors import BadInput, StaleError
 from zkprov.model.security.acls import Identity, is_open
+from zkprov.model.text.printable import printable
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
@@ -118,7 +119,9 @@ class LedgerApprovals:
             # after a lost connection, the write was sent twice
             now = self.read(entry.request.id)
             if now is None or now.answer != answer:
-                problem = "the request was answered or withdrawn in the meantime"
+                problem = "the request was withdrawn or replaced in the meantime"
+                if now is not None and now.answer is not None:
+                    problem = f"the request was already {now.answer.verdict} by {printable(now.answer.who)}"
                 raise StaleError(problem, place=path, remedy="zkprov runbook approve --dry-run") from None
 
     def is_closed(self, ours: Set[Identity]) -> bool:

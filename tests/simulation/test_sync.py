@@ -59,3 +59,8 @@ def test_a_saved_plan_is_out_of_date_after_an_edit_that_it_would_undo() -> None:
 def test_a_new_heap_is_shown_without_the_rest_of_the_command_line() -> None:
     plan = Scene("healthy 3", "edit zk1 heap=2g").play("zkprov plan sync").plan
     assert _differences(plan) == {("~", "unit ExecStart", "… -Xmx1g …", "… -Xmx2g …", ("zk1",))}
+
+
+def test_drift_is_not_searched_while_a_joiner_is_unfinished() -> None:
+    scene = Scene("healthy 3", "spare zk4, zk5", "sync", "at after start zk4: kill", "wait 15s")
+    assert scene.play("zkprov sync --detailed-exitcode").exit_code == ExitCode.BUSY

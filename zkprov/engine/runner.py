@@ -15,7 +15,6 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.plan.parts import part_at
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.admission.fenced_hosts import check_no_other_fence
 from zkprov.engine.admission.open_run import (
@@ -57,6 +56,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import RESUME, STATUS, Suggestion, suggestion_lines
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.options import check_options
+from zkprov.plan.parts import part_at
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
 from zkprov.plan.time_window import leaves_server_unfinished

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
@@ -11,8 +11,13 @@ from zkprov.cli.common.step_options import drain_option, no_backup_option, no_ha
 from zkprov.cli.running.change_command import ChangeDefinition
 from zkprov.cli.running.plan_output import exit_nothing_to_do
 from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
-from zkprov.cli.running.unfinished_run import check_no_unfinished_run
+from zkprov.cli.running.unfinished_run import check_no_unfinished_run, open_run_of
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.rules import Rule
 from zkprov.reports.terminal import say
+
+if TYPE_CHECKING:
+    from zkprov.plan.plan import Refusal
 
 _options = with_options(
     click.option(
@@ -37,6 +42,7 @@ class SyncArguments(NamedTuple):
 
 def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
     from zkprov.operations.sync.request import InSync, request_sync
+    from zkprov.plan.plan import Refusal
 
     options = change.options(
         soak_s=args.soak_s, drain_s=args.drain_s, handover=not args.no_handover, backup=not args.no_backup
@@ -45,6 +51,8 @@ def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
         raise click.BadParameter('a downgrade needs a reason: add --reason "…"', param_hint="--allow-downgrade")
 
     outcome = request_sync(change.ensemble, options, change.made_by, allows_downgrade=args.allow_downgrade)
+    if isinstance(outcome, Refusal):
+        return _busy_if_unfinished(outcome, change)
     if not isinstance(outcome, InSync):
         return outcome
     for note in outcome.notes:
@@ -54,6 +62,15 @@ def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
         check_no_unfinished_run(change.ensemble, plan=None, needs_lock_now=False)
         exit_nothing_to_do(change.ensemble, change.output, change.unchanged, remarks=outcome.notes)
     return None
+
+
+def _busy_if_unfinished(refusal: Refusal, change: ChangeInput) -> Refusal:
+    """A joiner of an unfinished run looks like a host that is not empty. A scheduled job must see that as busy, not as unsafe."""
+    import msgspec
+
+    if refusal.rule != Rule.EMPTY_JOINER or open_run_of(change.ensemble) is None:
+        return refusal
+    return msgspec.structs.replace(refusal, exit_code=ExitCode.BUSY)
 
 
 _definition = ChangeDefinition(

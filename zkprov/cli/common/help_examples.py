@@ -89,8 +89,6 @@ EXAMPLES = {
             "zkprov sync -i hosts.yml --detailed-exitcode",
         "Sync all ensembles of the inventory, the canary ensemble first.":
             "zkprov sync -i fleet.yml --all",
-        "Return to the older release in the inventory.":
-            "zkprov sync -i hosts.yml --allow-downgrade --reason 'clients fail with 3.9'",
     },
     "zkprov plan sync": {
         "Show what differs from the inventory, and the steps that correct it.":
@@ -359,8 +357,6 @@ EXAMPLES = {
             "zkprov runbook approve upgrade.yml 'go ahead' -i hosts.yml --refuse",
         "On another machine: show the request that waits, and ask.":
             "zkprov runbook approve -i hosts.yml",
-        "Approve the request that a notification names.":
-            "zkprov runbook approve -i hosts.yml --request 5f0c2a9be417",
     },
     "zkprov runbook schedule": {
         "Print a systemd service and its timer.":

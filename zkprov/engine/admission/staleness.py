@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from zkprov.plan.parts import part_at
 from zkprov.checks.cluster.time_limits import patience_s
 from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.checks.cluster.zoo_cfg_digests import digests, renewed
@@ -18,6 +17,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.already_done import FinalState, find_final_state, other_releases, why_other_history
+from zkprov.plan.parts import part_at
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import StepKind

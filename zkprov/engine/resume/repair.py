@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from zkprov.plan.parts import part_at
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote
 from zkprov.engine.admission.open_run import names_another_run
@@ -23,6 +22,7 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.suggestion import RESUME
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.excused import excused_ids
+from zkprov.plan.parts import part_at
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
 

@@ -17,7 +17,6 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from zkprov.plan.parts import part_at, with_part
 from zkprov.engine.journal.event_kinds import RunBegun, StepBegun, StepDone, Undoing
 from zkprov.engine.journal.events import Event, Events
 from zkprov.engine.journal.progress import Meters, ProgressMeter
@@ -34,6 +33,7 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
 from zkprov.model.suggestion import RESUME, Suggestion
 from zkprov.model.survey.facts import Survey
+from zkprov.plan.parts import part_at, with_part
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step

@@ -25,7 +25,7 @@ def seconds_of(command: str, inventory: Path) -> float:
 
 def main() -> int:
     pairs = int(sys.argv[1]) if len(sys.argv) > 1 else 15
-    lab = Lab.create("bench-sync", 3, spares=0)
+    lab = Lab.create("bench_sync", 3, spares=0)
     try:
         lab.up()
         seconds_of("check", lab.inventory_path)  # fills the inventory's cache

@@ -16,7 +16,9 @@ from zkprov.ensemble.surveys.moved_members import survey_at_present_ports
 from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
+from zkprov.model.errors import BusyError
 from zkprov.model.release.release import Release
+from zkprov.model.suggestion import Suggestion
 from zkprov.operations.add_node.request import check_resolves
 from zkprov.operations.bootstrap.request import request_bootstrap
 from zkprov.operations.configure.plan import Drift
@@ -37,6 +39,7 @@ from zkprov.operations.sync.plan import (
 from zkprov.operations.sync.remaining import refuse_running_absent_host, remaining_notes
 from zkprov.operations.sync.restart_parts import SyncDowngradeRequest, SyncRestartRequest, SyncUpgradeRequest
 from zkprov.operations.sync.settings import NewFiles, new_files
+from zkprov.operations.sync.traits import COMMAND
 from zkprov.operations.sync.wrong_inventory import (
     check_has_voter,
     check_members_fit,
@@ -84,13 +87,16 @@ def request_sync(
     return _request_changes(ensemble, health, comparison, request)
 
 
-def _request_creation(ensemble: Ensemble, health: Health, request: Request) -> Plan | Refusal | InSync:
+def _request_creation(ensemble: Ensemble, health: Health, request: Request) -> Plan | Refusal:
     inventory = ensemble.inventory
     _release_in_inventory(ensemble, health)  # raises if the hosts have different ones
     bootstrap = request_bootstrap(ensemble)
     if bootstrap is None:
-        # another run has completed the ensemble since the survey
-        return request_sync(ensemble, request.options, request.provenance.made_by)
+        remedy = (
+            Suggestion(COMMAND, "again"),
+            Suggestion("zkprov status", "shows the fence of a bootstrap, if one is left"),
+        )
+        raise BusyError("another run has just created the ensemble", place=inventory.ensemble, remedy=remedy)
     if isinstance(bootstrap, Refusal):
         return bootstrap
     if refusal := check_new_hosts(ensemble, (bootstrap.host, *bootstrap.others)):

@@ -221,6 +221,7 @@ def assert_no_secret_is_shown(site: Site, comments: list[str]) -> None:
     assert not [secret for secret in secrets if any(secret.encode() in content for content in shown)]
 
 
+@pytest.mark.changes("create", "sync")
 def test_commits_take_an_ensemble_through_its_life(make_machines: MakeMachines, tmp_path: Path) -> None:
     with ExitStack() as ending:
         site = Site(make_machines(8), tmp_path, ending)

@@ -89,7 +89,7 @@ bench: $(STAMP)
 # Run this after a change of dependencies. Locked versions are kept where possible.
 lock: $(STAMP)
 	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
-	  --no-emit-index-url --no-emit-find-links --extra lab --extra notify --extra kafka --extra report --group dev pyproject.toml -o requirements.lock
+	  --no-emit-index-url --no-emit-find-links --extra lab --extra notify --extra kubernetes --extra kafka --extra report --group dev pyproject.toml -o requirements.lock
 	@$(VENV)/bin/uv pip compile -q --universal --python-version 3.11 --generate-hashes --no-annotate --no-header \
 	  --no-emit-index-url --no-emit-find-links --group mutants -c requirements.lock -o requirements-mutants.lock
 

@@ -129,6 +129,31 @@ class ProcessFacts(msgspec.Struct, frozen=True):
     bytes_read: int | None = None
 
 
+class Recreation(msgspec.Struct, frozen=True):
+    """What a server starts with in a new container, made from the present Compose file, unit or pod template."""
+
+    source: str
+    """What defines the container, such as `/srv/zk/compose.yml` or `statefulset/zk`."""
+    config: ConfigOnDisk | None = None
+    """Its configuration, without members for a standalone server; None if unknown."""
+    why_unknown: str = ""
+    """Why `config` is None, in words."""
+    my_id: int | None = None
+    settings: dict[str, str] = {}
+    """The settings of its zoo.cfg, with only their harmless values."""
+    keeps_config: bool = False
+    """Whether it finds the files that ZooKeeper wrote at the last `reconfig`."""
+    keeps_data: bool = True
+    """Whether it finds the present data."""
+    image: str = ""
+    running_image: str = ""
+    """The image of the present container; empty if there is none."""
+    is_outdated: bool = False
+    """Whether the present container was made from another definition."""
+    is_on_restart: bool = False
+    """Whether a restart by zkprov creates the container again, as it always does for a pod."""
+
+
 class Disk(msgspec.Struct, frozen=True):
     """One server's files."""
 
@@ -200,6 +225,8 @@ class Disk(msgspec.Struct, frozen=True):
     """Set if there is no zoo.cfg, to the text in `problems` that says so."""
     is_myid_unusable: bool = False
     """Whether myid cannot be read or has no server id, which `problems` also says."""
+    recreation: Recreation | None = None
+    """What the server starts with once its container is created again; None if it has no container."""
 
     @property
     def unexpected_problems(self) -> tuple[str, ...]:

@@ -1,0 +1,1 @@
+"""Containers, and what their images make ZooKeeper start with."""

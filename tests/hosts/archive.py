@@ -14,7 +14,7 @@ from zkprov.lab.provision import DEFAULT_RELEASE, provision
 
 _README = "ZooKeeper {release} for tests: the jars of a release, without the scripts of one.\n"
 # As the release's own: to the console, which under systemd is the journal.
-_LOGBACK = """<configuration>
+LOGBACK = """<configuration>
   <appender name="CONSOLE" class="ch.qos.logback.core.ConsoleAppender">
     <encoder>
       <pattern>%d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] - %m%n</pattern>
@@ -35,7 +35,7 @@ def archive(release: str = DEFAULT_RELEASE) -> tuple[Path, str]:
     files = {
         f"{top}/README.md": _README.format(release=release).encode(),
         f"{top}/bin/README.txt": _README.format(release=release).encode(),
-        f"{top}/conf/logback.xml": _LOGBACK.encode(),
+        f"{top}/conf/logback.xml": LOGBACK.encode(),
         f"{top}/conf/zoo_sample.cfg": _SAMPLE.encode(),
     }
     # Jars were compared with their recorded hashes by `provision`; their names tell which they are.

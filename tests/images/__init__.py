@@ -1,0 +1,1 @@
+"""Container images for tests. They are built on this machine, so no registry is needed."""

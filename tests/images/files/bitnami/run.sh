@@ -1,0 +1,2 @@
+#!/bin/bash
+exec /opt/bitnami/zookeeper/bin/zkServer.sh start-foreground "$@"

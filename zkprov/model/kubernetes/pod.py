@@ -1,0 +1,195 @@
+"""A pod or a pod template, and which of its containers runs ZooKeeper."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+
+from zkprov.model.kubernetes.documents import Document, Metadata, Part, convert
+
+REVISION_LABEL = "controller-revision-hash"
+
+_ELECTION_PORT = 3888
+_CLIENT_PORT = 2181
+_SERVER_NAME = re.compile(r"zookeeper|keeper|(?<![a-z])zk(?![a-z])")
+_SIDECAR_NAME = re.compile(r"exporter|metrics|jmx|proxy|backup|agent")
+
+
+class NoZooKeeperContainer(ValueError):
+    """zkprov cannot determine which container of a pod runs ZooKeeper."""
+
+
+class KeySelector(Part, frozen=True):
+    name: str = ""
+    key: str = ""
+    optional: bool = False
+
+
+class FieldSelector(Part, frozen=True):
+    field_path: str = ""
+
+
+class ValueSource(Part, frozen=True):
+    config_map_key_ref: KeySelector | None = None
+    secret_key_ref: KeySelector | None = None
+    field_ref: FieldSelector | None = None
+
+
+class Variable(Part, frozen=True):
+    name: str
+    value: str = ""
+    value_from: ValueSource | None = None
+
+    def __repr__(self) -> str:
+        return f"Variable(name={self.name!r})"
+
+
+class Item(Part, frozen=True):
+    """A key of a ConfigMap or a Secret, and the path of its file in a volume."""
+
+    key: str
+    path: str
+
+
+class ObjectSource(Part, frozen=True):
+    """A ConfigMap or a Secret as a source of variables or files. A volume names a Secret by `secret_name`."""
+
+    name: str = ""
+    secret_name: str = ""
+    optional: bool = False
+    items: tuple[Item, ...] = ()
+
+
+class VariablesSource(Part, frozen=True):
+    prefix: str = ""
+    config_map_ref: ObjectSource | None = None
+    secret_ref: ObjectSource | None = None
+
+
+class Projection(Part, frozen=True):
+    config_map: ObjectSource | None = None
+    secret: ObjectSource | None = None
+
+
+class Projected(Part, frozen=True):
+    sources: tuple[Projection, ...] = ()
+
+
+class Claim(Part, frozen=True):
+    claim_name: str = ""
+
+
+class Volume(Part, frozen=True):
+    """A volume. If none of these fields is set, it is of a kind that zkprov does not know."""
+
+    name: str
+    config_map: ObjectSource | None = None
+    secret: ObjectSource | None = None
+    projected: Projected | None = None
+    persistent_volume_claim: Claim | None = None
+    empty_dir: dict[str, Any] | None = None
+    host_path: dict[str, Any] | None = None
+    nfs: dict[str, Any] | None = None
+    ephemeral: dict[str, Any] | None = None
+
+
+class VolumeMount(Part, frozen=True):
+    name: str
+    mount_path: str
+    sub_path: str = ""
+    sub_path_expr: str = ""
+    read_only: bool = False
+
+
+class Port(Part, frozen=True):
+    container_port: int
+    name: str = ""
+
+
+class Container(Part, frozen=True):
+    name: str
+    image: str = ""
+    command: tuple[str, ...] = ()
+    args: tuple[str, ...] = ()
+    env: tuple[Variable, ...] = ()
+    env_from: tuple[VariablesSource, ...] = ()
+    volume_mounts: tuple[VolumeMount, ...] = ()
+    ports: tuple[Port, ...] = ()
+    readiness_probe: dict[str, Any] | None = None
+
+    def __repr__(self) -> str:
+        return f"Container(name={self.name!r})"
+
+
+class PodSpec(Part, frozen=True):
+    containers: tuple[Container, ...]
+    init_containers: tuple[Container, ...] = ()
+    volumes: tuple[Volume, ...] = ()
+    hostname: str = ""
+    subdomain: str = ""
+    host_network: bool = False
+    has_full_hostname: bool = msgspec.field(default=False, name="setHostnameAsFQDN")
+    node_name: str = ""
+    service_account_name: str = ""
+
+
+class PodTemplate(Part, frozen=True):
+    spec: PodSpec
+    metadata: Metadata = Metadata()
+
+
+class PodStatus(Part, frozen=True):
+    pod_ip: str = msgspec.field(default="", name="podIP")
+    host_ip: str = msgspec.field(default="", name="hostIP")
+
+
+class Pod(Part, frozen=True):
+    spec: PodSpec
+    metadata: Metadata = Metadata()
+    status: PodStatus = PodStatus()
+
+    @property
+    def revision(self) -> str:
+        """The revision of the StatefulSet that the pod was made from."""
+        return self.metadata.labels.get(REVISION_LABEL, "")
+
+
+def read_pod(document: Document) -> Pod:
+    """Raises `MalformedObject`."""
+    return convert(document, Pod)
+
+
+def zookeeper_container(spec: PodSpec, name: str = "") -> Container:
+    """The container that runs ZooKeeper, or the one called `name`. Raises `NoZooKeeperContainer`."""
+    names = ", ".join(container.name for container in spec.containers) or "none"
+    if name:
+        for container in spec.containers:
+            if container.name == name:
+                return container
+        raise NoZooKeeperContainer(f"the pod has no container {name} (it has: {names})")
+
+    signs: tuple[Callable[[Container], bool], ...] = (
+        lambda container: _has_port(container, _ELECTION_PORT),
+        lambda container: not _SIDECAR_NAME.search(f"{container.name} {_image_name(container)}"),
+        lambda container: _has_port(container, _CLIENT_PORT),
+        lambda container: bool(_SERVER_NAME.search(_image_name(container))),
+        lambda container: bool(_SERVER_NAME.search(container.name)),
+    )
+    candidates = list(spec.containers)
+    for has_sign in signs:
+        candidates = [container for container in candidates if has_sign(container)] or candidates
+    if len(candidates) != 1:
+        raise NoZooKeeperContainer(f"cannot determine which container runs ZooKeeper (the pod has: {names})")
+    return candidates[0]
+
+
+def _has_port(container: Container, number: int) -> bool:
+    return any(port.container_port == number for port in container.ports)
+
+
+def _image_name(container: Container) -> str:
+    """The name of the image without its registry, its folders and its tag."""
+    return re.split("[:@]", container.image.rpartition("/")[2])[0]

@@ -13,6 +13,7 @@ import msgspec
 from zkprov.inventory import host_variables
 from zkprov.inventory.validators import READERS
 from zkprov.model.cluster.server import Role
+from zkprov.model.inventory.container import Runtime
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
 
@@ -31,6 +32,7 @@ KINDS = {
     "_further_addresses": "list of `HOST` or `HOST:PORT:PORT`",
     "_folder": "absolute path",
     "_folders": "absolute path, or a list of them",
+    "_compose_files": "absolute path, or a list of them",
     "_java": "program or absolute path",
     "_classpath": "list of absolute paths",
     "_flags": "list of JVM flags",
@@ -56,6 +58,8 @@ FIELD_KINDS = {
     "super_dn": "subject (RFC 2253)",
     "quorum_sasl_user": "name",
     "sasl_user": "name",
+    "container_runtime": _choices(Runtime),
+    **dict.fromkeys(("container_name", "compose_service", "compose_project"), "name"),
     "backup_keep": "1 to 1000",
     "quorum_group": "0 to 1000000",
     "quorum_weight": "0 to 1000000",
@@ -97,6 +101,8 @@ DEFAULTS = {
     "zkprov_backup_dir": "`zkprov_data_dir` + `.backups`",
     "zkprov_quorum_weight": "`1`",
     "zkprov_state": "`present`",
+    "zkprov_compose_project": "that of the present container, otherwise Compose's default",
+    "zkprov_compose_env_file": "that of the present container, otherwise `.env`",
 }
 """Defaults that the field itself does not have."""
 
@@ -280,6 +286,27 @@ SECTIONS = (
                 "If you run [a playbook](hosts.md#playbooks-of-your-own-and-hooks) manually, the server has this long "
                 "to stop before it is killed. zkprov's commands do not use this value."
             ),
+        },
+    ),
+    Section(
+        "Describe servers in containers",
+        (
+            "`zkprov discover` finds these values. The folder variables name the paths on the host to which the "
+            "container's mounts lead, and the port variables name the ports that it publishes."
+        ),
+        {
+            "zkprov_container": (
+                "The server runs in the container of this name. Without `zkprov_compose_file`, the unit `zkprov_unit` "
+                "starts the container."
+            ),
+            "zkprov_container_runtime": "This program runs the container.",
+            "zkprov_compose_file": (
+                "Compose starts the container from these files on the host. List override files too, in the order of "
+                "Compose's `-f` options."
+            ),
+            "zkprov_compose_service": "This service of the Compose file is the server.",
+            "zkprov_compose_project": "Compose gets this project name, as with `-p`.",
+            "zkprov_compose_env_file": "Compose reads its variables from this file, as with `--env-file`.",
         },
     ),
     Section(

@@ -23,7 +23,7 @@ PREFIX = "zkprov_"
 DECRYPTED = "decrypted by Ansible"
 """Key among a host's variables: the names of those that have a `!vault` value."""
 
-_OTHER_NAMES = {"is_absent": STATE}
+_OTHER_NAMES = {"is_absent": STATE, "container_name": "zkprov_container", "compose_files": "zkprov_compose_file"}
 FIELDS = {_OTHER_NAMES.get(field, f"{PREFIX}{field}"): field for field in READERS}
 """Every variable of a host, and the field of `InventoryHost` that it sets."""
 
@@ -48,7 +48,17 @@ _OF_GROUP = (
 VARIABLES = frozenset({*FIELDS, *_OF_PLAYBOOKS, *_OF_GROUP})
 
 _COMMANDS = ("start_command", "stop_command", "is_active_command")
-_STRUCTURED = ("settings", "kept_settings", "releases", "jvm_flags", "classpath", "other_servers", "further_addresses")
+_STRUCTURED = (
+    "settings",
+    "kept_settings",
+    "releases",
+    "jvm_flags",
+    "classpath",
+    "other_servers",
+    "further_addresses",
+    "compose_files",
+)
+_OF_COMPOSE = ("zkprov_compose_file", "zkprov_compose_service", "zkprov_compose_project", "zkprov_compose_env_file")
 _MAY_BE_EMPTY = (*_COMMANDS, "jvm_flags", "classpath", "client_host", "admin_address", "admin_port")
 
 
@@ -117,6 +127,7 @@ def host_of(name: str, variables: Mapping[str, Any], path: str, plugins: Collect
             fields["access"] = access_of(name, variables)
         except ValueError as error:
             errors.append(BadInput(str(error), place=place, remedy="correct it, or set the option in ~/.ssh/config"))
+    errors += _container_errors(place, variables, connection)
     errors += _release_errors(place, fields, local=connection == "local")
     raise_all(errors)
     raise_all([*_tls_errors(place, fields), *_sasl_errors(place, fields)])
@@ -159,6 +170,28 @@ def _command_errors(place: str, variables: Mapping[str, Any]) -> Iterator[BadInp
         what = f"zkprov_{commands[0]} is set, but not all three commands"
         remedy = "set all of zkprov_start_command, zkprov_stop_command and zkprov_is_active_command, or none"
         yield BadInput(what, place=place, remedy=remedy)
+
+
+def _container_errors(place: str, variables: Mapping[str, Any], connection: str) -> Iterator[BadInput]:
+    """Check that the variables name one container, and one way to start it."""
+    of_compose = [name for name in _OF_COMPOSE if variables.get(name) is not None]
+    if variables.get("zkprov_container") is None:
+        # the runtime alone is harmless, and often set for a group of which only some hosts have containers
+        if of_compose:
+            remedy = "set it to the name of the container, as `docker ps` shows it"
+            yield BadInput(f"{_are_set(of_compose)}, but zkprov_container is not", place=place, remedy=remedy)
+        return
+
+    if connection_kind(connection) is not ConnectionKind.SSH:
+        what = f"zkprov_container is set, but ansible_connection is {connection}"
+        yield BadInput(what, place=place, remedy="reach the container's host over SSH, even if it is this machine")
+    if variables.get("zkprov_start_command"):
+        what = "zkprov_container and zkprov_start_command are both set"
+        yield BadInput(what, place=place, remedy="remove the three commands: Compose or zkprov_unit starts a container")
+    missing = [name for name in ("zkprov_compose_file", "zkprov_compose_service") if name not in of_compose]
+    if of_compose and missing:
+        what = f"{_are_set(of_compose)}, but not {' and '.join(missing)}"
+        yield BadInput(what, place=place, remedy="name both the Compose file and the server's service in it")
 
 
 def _check_folders(host: InventoryHost, place: str) -> None:

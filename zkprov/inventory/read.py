@@ -142,6 +142,16 @@ def _digest(group: str, hosts: Sequence[InventoryHost], variables: VariablesByHo
     return hashlib.sha256(msgspec.json.encode((group, described), order="sorted")).hexdigest()
 
 
+_OF_CONTAINER = (
+    "container_name",
+    "container_runtime",
+    "compose_files",
+    "compose_service",
+    "compose_project",
+    "compose_env_file",
+)
+
+
 def _digested_fields(host: InventoryHost, variables: Mapping[str, Any]) -> dict[str, Any]:
     fields: dict[str, Any] = msgspec.to_builtins(host)
     fields["access"] = digested(host.name, variables) if host.access else None
@@ -151,6 +161,9 @@ def _digested_fields(host: InventoryHost, variables: Mapping[str, Any]) -> dict[
             del fields[later_field]
     if fields["further_addresses"] is None:
         del fields["further_addresses"]
+    if host.container is None:
+        for field in _OF_CONTAINER:
+            del fields[field]
     return fields
 
 
@@ -342,8 +355,18 @@ class _Claims:
                 remedy = "give each host its own zkprov_config_file"
                 yield BadInput(f"{owner} also uses {host.config_file} on {machine}", place=place, remedy=remedy)
 
+        folders = [host.config_dir, host.data_dir, host.data_log_dir, host.backups]
+        if host.container:
+            owner = self._paths.setdefault((machine, host.container.name), host.name)
+            if owner != host.name:
+                what = f"{owner} also uses the container {host.container.name} on {machine}"
+                yield BadInput(what, place=place, remedy="give each host its own zkprov_container")
+            if host.config_dir == InventoryHost(host.name, host.address).config_dir:
+                # without a mount for it, the configuration has no folder on the host
+                folders.remove(host.config_dir)
+
         remedy = "give each host its own zkprov_config_dir, zkprov_data_dir, zkprov_data_log_dir and zkprov_backup_dir"
-        for folder in dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir, host.backups)):
+        for folder in dict.fromkeys(folders):
             owner = self._paths.setdefault((machine, folder), host.name)
             if owner != host.name:
                 yield BadInput(f"{owner} also uses {folder} on {machine}", place=place, remedy=remedy)

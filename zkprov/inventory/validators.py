@@ -13,6 +13,7 @@ from zkprov.inventory.text_values import truth_of, unquoted
 from zkprov.model.cluster.server import Role, ServerAddress
 from zkprov.model.cluster.server_ids import HIGHEST_ID
 from zkprov.model.disclosure import passes_password, public_text
+from zkprov.model.inventory.container import Runtime
 from zkprov.model.inventory.hosts import ABSENT, PRESENT, STOPPED, ReleaseSource, further_address
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.text.saved_text import odd_character
@@ -328,6 +329,14 @@ def _folders(value: object) -> tuple[str, ...]:
     return tuple(_folder(unquoted(folder)) for folder in folders)
 
 
+def _compose_files(value: object) -> tuple[str, ...]:
+    if files := _folders(value):
+        return files
+    raise ValueError("is empty")
+
+
+_CONTAINER_NAME = r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,199}"
+
 READERS: dict[str, Callable[[object], Any]] = {
     "id": _number(0, HIGHEST_ID, f"not an id: ids are from 0 to {HIGHEST_ID}"),
     "address": address_of,
@@ -380,6 +389,12 @@ READERS: dict[str, Callable[[object], Any]] = {
     "quorum_weight": _seat,
     "further_addresses": _further_addresses,
     "is_absent": _is_absent,
+    "container_name": _matching(_CONTAINER_NAME, "not the name of a container"),
+    "container_runtime": _one_of(Runtime, "not a container runtime"),
+    "compose_files": _compose_files,
+    "compose_service": _matching(_CONTAINER_NAME, "not the name of a service"),
+    "compose_project": _matching(_CONTAINER_NAME, "not the name of a project"),
+    "compose_env_file": _folder,
 }
 """Field of `InventoryHost` → the function that reads its value, or raises ValueError."""
 
@@ -402,6 +417,12 @@ REMEDIES = {
     "archive": "write a URL, or an absolute path on this machine",
     "archive_sha512": "copy it from the .sha512 file that comes with the archive",
     **dict.fromkeys(("unit", "user"), "write a name like zookeeper"),
+    "container_name": "write the name that `docker ps` or `podman ps` shows",
+    "container_runtime": f"write {' or '.join(Runtime)}",
+    "compose_files": "write the absolute path on the host, or a list of them",
+    "compose_service": "write the key below `services:` in the Compose file",
+    "compose_project": "write the name that Compose gets with -p",
+    "compose_env_file": "write the absolute path on the host",
     "heap": "write a size like 512m or 4g",
     "posture": f"write one of {', '.join(TlsMode)}",
     "super_dn": "write the certificate's subject in the order of RFC 2253, like CN=zkprov,O=Example",

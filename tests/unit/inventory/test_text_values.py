@@ -70,6 +70,12 @@ WITH_OTHERS = {  # not valid alone in this plain host; their kinds are those of 
     "super_dn",
     "enforce_auth",
     "sasl_users",
+    "container",
+    "container_runtime",
+    "compose_file",
+    "compose_service",
+    "compose_project",
+    "compose_env_file",
 }
 
 

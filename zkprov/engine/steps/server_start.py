@@ -251,7 +251,9 @@ class ProcessWatch:
 
 def log_advice(host: InventoryHost) -> str:
     """Where to find the log of a server that does not start."""
-    if host.has_unit:
+    if host.container:
+        advice = f"see its log: {host.container.log_command} on {host.name}"
+    elif host.has_unit:
         journalctl = shell_command("journalctl -u {}", host.unit)
         advice = f"see its log: {journalctl} on {host.name}"
     else:

@@ -14,6 +14,7 @@ from zkprov.model.cluster.server import WILDCARDS, ClientAddress, HostPort, Role
 from zkprov.model.config import jaas
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.disclosure import public_flag, public_text, public_url, public_value, slow_digest
+from zkprov.model.inventory.container import HostContainer, Runtime
 from zkprov.model.inventory.dependents import Dependent
 from zkprov.model.security import sasl
 from zkprov.model.security.tls_mode import NETTY, SUPER_DN, X509, ClientFiles, TlsMode
@@ -133,6 +134,8 @@ class InventoryHost(msgspec.Struct, frozen=True):
         zoo.cfg; otherwise empty
     `kept_settings`: the lines of zoo.cfg whose values are not in the inventory, but stay as the servers have them
     `is_absent`: whether its server should not be a member (`zkprov_state: absent`)
+    `container_name`, `container_runtime`, `compose_…`: see `container`. With a container, the folders are still those on
+        the host, where its mounts lead, and the ports are those that it publishes
     """
 
     name: str
@@ -189,6 +192,27 @@ class InventoryHost(msgspec.Struct, frozen=True):
     further_addresses: tuple[str, ...] | None = None
     kept_settings: tuple[str, ...] = ()
     is_absent: bool = False
+    container_name: str = ""
+    container_runtime: Runtime = Runtime.DOCKER
+    compose_files: tuple[str, ...] = ()
+    compose_service: str = ""
+    compose_project: str = ""
+    compose_env_file: str = ""
+
+    @property
+    def container(self) -> HostContainer | None:
+        """The container of its server, with what starts it; None if the server runs on the host itself."""
+        if not self.container_name:
+            return None
+        return HostContainer(
+            name=self.container_name,
+            runtime=self.container_runtime,
+            compose_files=self.compose_files,
+            service=self.compose_service,
+            project=self.compose_project,
+            env_file=self.compose_env_file,
+            unit="" if self.compose_files else self.unit,
+        )
 
     @property
     def public(self) -> InventoryHost:
@@ -245,7 +269,12 @@ class InventoryHost(msgspec.Struct, frozen=True):
     @property
     def has_unit(self) -> bool:
         """Whether systemd starts its server."""
-        return not self.is_local and not self.start_command
+        return not self.is_local and not self.start_command and not self.compose_files
+
+    @property
+    def has_image(self) -> bool:
+        """Whether an image brings Java, the release and the user of its server. The operator's definition starts it."""
+        return bool(self.container_name)
 
     @property
     def is_child_process(self) -> bool:
@@ -268,6 +297,8 @@ class InventoryHost(msgspec.Struct, frozen=True):
 
         Empty if nothing in the inventory prevents it.
         """
+        if self.container:
+            return f"the image in {self.container.definition} decides its release"
         if self.start_command:
             return "zkprov_start_command starts it, so zkprov cannot choose its release"
         if not self.is_local and self.classpath:

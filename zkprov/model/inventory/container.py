@@ -1,0 +1,51 @@
+"""The container of a server on an SSH host, and what starts it."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Any
+
+import msgspec
+
+from zkprov.model.text.shell import shell_command
+
+
+class Runtime(StrEnum):
+    """The program that runs containers."""
+
+    DOCKER = "docker"
+    PODMAN = "podman"
+
+
+class HostContainer(msgspec.Struct, frozen=True):
+    """A container that either Compose or a systemd unit starts.
+
+    `compose_files`: as Compose takes them with `-f`; none if a unit starts the container
+    `project`, `env_file`: Compose's `-p` and `--env-file`; empty if the inventory does not name them
+    `unit`: without `.service`; empty if Compose starts the container
+    """
+
+    name: str
+    runtime: Runtime = Runtime.DOCKER
+    compose_files: tuple[str, ...] = ()
+    service: str = ""
+    project: str = ""
+    env_file: str = ""
+    unit: str = ""
+
+    @property
+    def definition(self) -> str:
+        """What defines the container, for messages."""
+        return " and ".join(self.compose_files) or f"{self.unit}.service"
+
+    @property
+    def log_command(self) -> str:
+        """The command that shows the server's log on its host. A unit may remove the container, with its log."""
+        if self.unit:
+            return shell_command("journalctl -u {}", self.unit)
+        return shell_command("{} logs {}", self.runtime.value, self.name)
+
+    @property
+    def arguments(self) -> dict[str, Any]:
+        """The container as the functions of `remote/container/` take it."""
+        return {**msgspec.structs.asdict(self), "runtime": self.runtime.value, "compose_files": [*self.compose_files]}

@@ -1,0 +1,1 @@
+"""Servers in containers of Docker or podman. `container` is always a `HostContainer.arguments`."""

@@ -1,0 +1,82 @@
+"""Asks Docker or podman about containers, images and volumes. Their answers have the environment, with its secrets."""
+
+import json
+import subprocess
+
+from ..problem import BECOME_ROOT, Problem
+from ..process.programs import run_program
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional
+
+QUERY_S = 20.0
+LISTINGS = {
+    "container": ["ps", "--all", "--format", "{{.Names}}"],
+    "image": ["images", "--quiet"],
+    "volume": ["volume", "ls", "--quiet"],
+}
+"""Kind of object → the arguments that list such objects."""
+
+
+def output_of(words: "List[str]", timeout_s: float = QUERY_S) -> str:
+    """The output of a command of the runtime or of Compose. Raises `Problem` if it fails."""
+    name = " ".join(words[:2])
+    try:
+        done = run_program(words, timeout_s)
+    except FileNotFoundError:
+        remedy = "install it, or correct zkprov_container_runtime"
+        raise Problem("unhealthy", f"{words[0]} is not installed", remedy) from None
+    except OSError as error:
+        raise Problem("unhealthy", f"{words[0]}: {error.strerror}", BECOME_ROOT) from None
+    except subprocess.TimeoutExpired:
+        raise Problem("unhealthy", f"{name} did not answer within {timeout_s:.0f} s") from None
+    if done.returncode != 0:
+        raise Problem("unhealthy", f"{name}: {last_error(done)}")
+    return done.stdout.decode("utf-8", "replace")
+
+
+def last_error(done: "subprocess.CompletedProcess[bytes]") -> str:
+    lines = done.stderr.decode("utf-8", "replace").strip().splitlines()
+    return lines[-1].strip()[:300] if lines else f"exit status {done.returncode}"
+
+
+def inspect(runtime: str, kind: str, name: str) -> "Optional[Dict[str, Any]]":
+    """What the runtime knows about a `container`, an `image` or a `volume`; None if there is none of this name.
+
+    Raises `Problem` if the runtime does not answer.
+    """
+    try:
+        answer = output_of([runtime, kind, "inspect", "--", name])
+    except Problem:
+        # the exit status is the same for a missing object and a stopped daemon, so ask for a list
+        names = output_of([runtime, *LISTINGS[kind]]).split()
+        if name in names:
+            raise
+        return None
+    try:
+        found = dict(json.loads(answer)[0])
+    except (ValueError, LookupError, TypeError):
+        raise Problem("unhealthy", f"{runtime} {kind} inspect: invalid answer") from None
+    # the runtime also takes a name as the beginning of an id
+    is_other_container = kind == "container" and name_of(found) != name and found.get("Id") != name
+    return None if is_other_container else found
+
+
+def inspect_container(container: "Dict[str, Any]") -> "Optional[Dict[str, Any]]":
+    """The present container of a server, whether it runs or not; None if there is none. Raises `Problem`."""
+    return inspect(container["runtime"], "container", container["name"])
+
+
+def name_of(inspected: "Dict[str, Any]") -> str:
+    return str(inspected.get("Name", "")).lstrip("/")
+
+
+def labels_of(inspected: "Optional[Dict[str, Any]]") -> "Dict[str, str]":
+    return dict(((inspected or {}).get("Config") or {}).get("Labels") or {})
+
+
+def is_running(inspected: "Optional[Dict[str, Any]]") -> bool:
+    """Whether the container runs, is paused, or is about to be started again by its restart policy."""
+    state = (inspected or {}).get("State") or {}
+    return any(state.get(key) for key in ("Running", "Paused", "Restarting"))

@@ -8,9 +8,19 @@ from typing import TYPE_CHECKING
 
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import FactOutcome
 
 if TYPE_CHECKING:
     from zkprov.connect.ssh.connections import Connections
+
+
+class TunnelBroken(OSError):
+    """An open tunnel has failed. REFUSED means only that nothing listens at its far end."""
+
+    def __init__(self, outcome: FactOutcome, detail: str) -> None:
+        super().__init__(detail)
+        self.outcome = outcome
+        self.detail = detail
 
 
 class Tunnels:

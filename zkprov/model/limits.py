@@ -94,6 +94,12 @@ _ONLY_OWN_FILES = "name a folder with only your playbooks and the files that the
 OWN_FOLDER = Limit("a folder of templates or playbooks", 20 * MB, remedy=_ONLY_OWN_FILES)
 OWN_FILES = Limit("the files in a folder of templates or playbooks", 2000, "files", remedy=_ONLY_OWN_FILES)
 CONNECT = Limit("the list of `--connect`", 1000, "servers", remedy="name a few members; they name the others")
+KUBECONFIG = Limit("a kubeconfig", 16 * MB)
+
+# What Kubernetes has.
+REPLICAS = Limit("the pods of a StatefulSet", 255, "pods", remedy="check that this is the StatefulSet of ZooKeeper")
+KUBERNETES_ANSWER = Limit("an answer of Kubernetes, or the files of a pod", 32 * MB)
+POD_LOG = Limit("the end of a pod's log", 1 * MB)
 
 # What servers and hosts have.
 SETTINGS = Limit("the settings of `zoo.cfg`", 10_000, "settings", remedy="check what wrote this file")

@@ -1,0 +1,1 @@
+"""The connection to Kubernetes. Only this package imports the official client, and only when it is needed."""

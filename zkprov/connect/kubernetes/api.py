@@ -1,0 +1,196 @@
+"""What zkprov asks of Kubernetes, within one namespace."""
+
+from __future__ import annotations
+
+import json
+import socket
+from collections.abc import Sequence
+from enum import Enum, auto
+from http import HTTPStatus
+from typing import TYPE_CHECKING, NamedTuple
+from urllib.parse import quote
+
+from zkprov.connect.kubernetes import channels, forward
+from zkprov.connect.kubernetes.channels import Executed
+from zkprov.connect.kubernetes.errors import ApiError, Failure, message_in, rejected
+from zkprov.connect.kubernetes.resources import Object, Permission, Resource
+from zkprov.connect.kubernetes.wire import Answer, Query, Wire
+from zkprov.debug_log import Exchange, Shown, exit_text
+from zkprov.model.limits import KUBERNETES_ANSWER, POD_LOG
+from zkprov.model.survey.facts import FactOutcome
+from zkprov.system.waiting import Deadline
+
+if TYPE_CHECKING:
+    from websocket import WebSocket
+
+REQUEST_S = 20.0
+"""The time limit of a request. An API server that accepts no connection gets half of it."""
+_ACCESS_REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+
+
+class EvictionOutcome(Enum):
+    EVICTED = auto()
+    BLOCKED = auto()
+    """A disruption budget does not allow it now, or the API server is overloaded. It may be tried again."""
+    GONE = auto()
+    """No pod has this name."""
+    REPLACED = auto()
+    """Another pod has this name by now, and was left alone."""
+
+
+class Eviction(NamedTuple):
+    """`message`: that of the API server."""
+
+    outcome: EvictionOutcome
+    message: str = ""
+
+
+class KubernetesApi:
+    """Thread-safe. Each method has a time limit, and raises `ApiError` if its request fails.
+
+    The debug log gets names and outcomes, never the content of an object or of a command.
+    """
+
+    def __init__(self, wire: Wire, namespace: str, timeout_s: float = REQUEST_S) -> None:
+        self.wire = wire
+        self.namespace = namespace
+        self._timeout_s = timeout_s
+
+    def get(self, resource: Resource, name: str) -> Object | None:
+        """None if there is no such object."""
+        answer = self._request(f"get {resource.plural}/{name}", self._path(resource, name))
+        if answer.status == HTTPStatus.NOT_FOUND:
+            return None
+        return self._object_in(answer, Permission("get", resource))
+
+    def list(self, resource: Resource, selector: str = "") -> Sequence[Object]:
+        """The objects with the labels of `selector`, such as `app=zk`."""
+        query = [("labelSelector", selector)] if selector else []
+        answer = self._request(f"list {resource.plural}", resource.path_in(self.namespace), query)
+        return self._object_in(answer, Permission("list", resource)).get("items") or []
+
+    def log(self, pod: str, container: str, *, previous: bool = False, lines: int = 200) -> str:
+        """The end of a container's output, which may have secrets. `previous`: that before its last restart."""
+        query = [("container", container), ("tailLines", str(lines)), ("limitBytes", str(POD_LOG.most))]
+        if previous:
+            query.append(("previous", "true"))
+        answer = self._request(f"read the log of {pod}", self._path(Resource.POD, pod, "log"), query)
+        self._check(answer, Permission("get", Resource.POD, "log"))
+        return answer.body.decode(errors="replace")
+
+    def execute(
+        self, pod: str, container: str, command: Sequence[str], *, limit: int = KUBERNETES_ANSWER.most
+    ) -> Executed:
+        """Run a program in a container, without input. The audit log of the cluster gets all words of `command`."""
+        deadline = Deadline(self._timeout_s)
+        query = [("container", container), ("stdout", "true"), ("stderr", "true")]
+        query += [("command", word) for word in command]
+        with Exchange(pod, f"exec {command[0]} in {container}", Shown.IF_CHANGED) as logged:
+            websocket = self._open(pod, "exec", query, self._timeout_s)
+            try:
+                executed = channels.await_program(websocket, command[0], deadline, limit)
+            finally:
+                channels.close(websocket)
+            logged.answer(exit_text(executed.exit_code), f"{len(executed.output)} bytes")
+        return executed
+
+    def forward(
+        self, pod: str, port: int, timeout_s: float, explain: forward.Explain = lambda failure: failure
+    ) -> socket.socket:
+        """A connection to a port of the pod that has this name now. The caller closes it. See `ForwardedSocket`."""
+        with Exchange(pod, f"forward port {port}", Shown.DETAIL):
+            websocket = self._open(pod, "portforward", [("ports", str(port))], timeout_s)
+        return forward.as_socket(websocket, explain)
+
+    def evict(self, pod: str, uid: str, *, dry_run: bool = False) -> Eviction:
+        """Evict the pod, if it is still the one with this `uid`."""
+        options: Object = {"preconditions": {"uid": uid}}
+        if dry_run:
+            options["dryRun"] = ["All"]
+        eviction = {
+            "apiVersion": "policy/v1",
+            "kind": "Eviction",
+            "metadata": {"name": pod, "namespace": self.namespace},
+            "deleteOptions": options,
+        }
+        question = f"evict {pod} (dry run)" if dry_run else f"evict {pod}"
+        answer = self._request(question, self._path(Resource.POD, pod, "eviction"), body=eviction)
+
+        if answer.is_success:
+            return Eviction(EvictionOutcome.EVICTED)
+        message = message_in(answer.body)
+        if answer.status == HTTPStatus.TOO_MANY_REQUESTS:
+            return Eviction(EvictionOutcome.BLOCKED, _cause_in(answer) or message)
+        if answer.status == HTTPStatus.NOT_FOUND:
+            return Eviction(EvictionOutcome.GONE, message)
+        if answer.status == HTTPStatus.CONFLICT:
+            return Eviction(self._outcome_of_conflict(pod, uid), message)
+        raise rejected(answer.status, answer.body, Permission("create", Resource.POD, "eviction"), self.namespace)
+
+    def _outcome_of_conflict(self, pod: str, uid: str) -> EvictionOutcome:
+        """A conflict is also reported if the pod or its budget was written at the same moment."""
+        present = self.get(Resource.POD, pod)
+        if present is None:
+            return EvictionOutcome.GONE
+        return EvictionOutcome.BLOCKED if present["metadata"]["uid"] == uid else EvictionOutcome.REPLACED
+
+    def may(self, verb: str, resource: Resource, subresource: str = "", *, name: str = "") -> bool | None:
+        """Whether zkprov has a permission, for all objects or for that with `name`; None if the cluster does not tell."""
+        attributes = {
+            "namespace": self.namespace,
+            "verb": verb,
+            "group": resource.group,
+            "resource": resource.plural,
+            "subresource": subresource,
+            "name": name,
+        }
+        review = {
+            "apiVersion": "authorization.k8s.io/v1",
+            "kind": "SelfSubjectAccessReview",
+            "spec": {"resourceAttributes": attributes},
+        }
+        permission = Permission(verb, resource, subresource)
+        answer = self._request(f"may zkprov {permission}", _ACCESS_REVIEWS, body=review)
+        if not answer.is_success:
+            return None
+        return bool(self._object_in(answer, permission).get("status", {}).get("allowed"))
+
+    def _path(self, resource: Resource, name: str, subresource: str = "") -> str:
+        path = f"{resource.path_in(self.namespace)}/{quote(name, safe='')}"
+        return f"{path}/{subresource}" if subresource else path
+
+    def _request(self, question: str, path: str, query: Query = (), body: Object | None = None) -> Answer:
+        shown = Shown.IF_CHANGED if body is None else Shown.ALWAYS
+        with Exchange(self.wire.login.server, question, shown) as logged:
+            answer = self.wire.request(path, query, self._timeout_s, body)
+            logged.answer(f"HTTP {answer.status}", f"{len(answer.body)} bytes")
+        return answer
+
+    def _open(self, pod: str, subresource: str, query: Query, timeout_s: float) -> WebSocket:
+        opened = self.wire.open_websocket(self._path(Resource.POD, pod, subresource), query, timeout_s)
+        if isinstance(opened, Answer):
+            raise rejected(opened.status, opened.body, Permission("get", Resource.POD, subresource), self.namespace)
+        return opened
+
+    def _check(self, answer: Answer, needed: Permission) -> None:
+        if not answer.is_success:
+            raise rejected(answer.status, answer.body, needed, self.namespace)
+
+    def _object_in(self, answer: Answer, needed: Permission) -> Object:
+        self._check(answer, needed)
+        try:
+            found = json.loads(answer.body)
+        except (ValueError, RecursionError):
+            found = None
+        if not isinstance(found, dict) or "kind" not in found:
+            problem = f"{self.wire.login.server} does not answer like an API server"
+            raise ApiError(Failure.OTHER, problem, remedy="correct the kubeconfig", outcome=FactOutcome.JUNK)
+        return found
+
+
+def _cause_in(answer: Answer) -> str:
+    """The sentence that names the disruption budget; empty if there is none."""
+    try:
+        return message_in(json.dumps(json.loads(answer.body)["details"]["causes"][0]).encode())
+    except (ValueError, LookupError, TypeError, RecursionError):
+        return ""

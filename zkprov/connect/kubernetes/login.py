@@ -1,0 +1,165 @@
+"""Finds the API server and the credentials for it: in the kubeconfig, or else in the pod in which zkprov runs."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import os
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+from urllib.parse import urlsplit
+
+from zkprov.connect.kubernetes.errors import ApiError, Failure, short_text
+from zkprov.debug_log import Exchange
+from zkprov.limited_read import read_bytes
+from zkprov.model.errors import BadInput
+from zkprov.model.limits import KUBECONFIG
+
+DEFAULT_FILE = "~/.kube/config"
+INSTALL = "pip install 'zkprov[kubernetes]'"
+
+
+class Login:
+    """`configuration`: the client's. `context`: its name in the kubeconfig; empty within a pod."""
+
+    def __init__(self, configuration: Any, context: str = "") -> None:
+        self.configuration = configuration
+        self.context = context
+        self._renewing = threading.Lock()
+
+    @property
+    def server(self) -> str:
+        """The host and port of the API server, for messages."""
+        return short_text(urlsplit(self.configuration.host).netloc.rpartition("@")[2])
+
+    def headers(self) -> dict[str, str]:
+        """The header with the token, which is renewed if it has expired. Raises `ApiError`."""
+        with self._renewing, _failures_of_plugins():
+            try:
+                settings = self.configuration.auth_settings()
+            except Exception as error:  # each provider of tokens has its own exceptions
+                raise _no_credentials(type(error).__name__) from None
+        return {setting["key"]: setting["value"].strip() for setting in settings.values() if setting["value"]}
+
+
+def log_in(context: str = "") -> Login:
+    """The login that kubectl would use. `context`: empty for the current one. Raises `BadInput` and `ApiError`."""
+    named = os.environ.get("KUBECONFIG", "")
+    paths = [Path(path).expanduser() for path in (named or DEFAULT_FILE).split(os.pathsep) if path]
+    files = [path for path in paths if os.path.exists(path)]  # noqa: PTH110 — Path raises for a closed folder
+    is_in_pod = bool(os.environ.get("KUBERNETES_SERVICE_HOST"))
+    if not files and (named or context or not is_in_pod):
+        raise BadInput(
+            f"no kubeconfig: {named or DEFAULT_FILE} does not exist",
+            place="--statefulset",
+            remedy="set KUBECONFIG to the file that kubectl uses",
+        )
+
+    with Exchange("this machine", "load the Kubernetes client"):
+        try:
+            from kubernetes.client import Configuration
+        except ImportError:
+            raise BadInput("the Kubernetes client is not installed", place="--statefulset", remedy=INSTALL) from None
+    if not files:
+        return _from_service_account(Configuration())
+    return _from_kubeconfig(Configuration(), files, context)
+
+
+def _from_service_account(configuration: Any) -> Login:
+    from kubernetes.config import ConfigException, load_incluster_config
+
+    try:
+        load_incluster_config(client_configuration=configuration)
+    except (ConfigException, OSError) as error:
+        raise BadInput(
+            f"no kubeconfig, and this pod has no usable service account: {short_text(error)}",
+            place="--statefulset",
+            remedy="set serviceAccountName and automountServiceAccountToken: true",
+        ) from None
+    return Login(configuration)
+
+
+def _from_kubeconfig(configuration: Any, files: list[Path], context: str) -> Login:
+    from kubernetes.config import ConfigException, load_kube_config
+
+    # kubectl skips an empty file, which the client rejects
+    documents = {file: document for file in files if (document := _read_kubeconfig(file))}
+    place = os.pathsep.join(map(str, files))
+    context = _chosen_context(list(documents.values()), context, place)
+
+    with Exchange(place, f"load the context {context}"), _failures_of_plugins():
+        try:
+            load_kube_config(os.pathsep.join(map(str, documents)), context, client_configuration=configuration)
+        except Exception as error:  # the client does not check the file, and raises whatever follows from that
+            why = _without_values(error) if isinstance(error, ConfigException | OSError) else type(error).__name__
+            remedy = "check it with: kubectl config view"
+            raise BadInput(f"the context {context} cannot be used: {why}", place=place, remedy=remedy) from None
+    return Login(configuration, context)
+
+
+def _without_values(error: Exception) -> str:
+    """The client's message. It may continue with a whole entry of the kubeconfig, which has secrets."""
+    return short_text(str(error).partition("{")[0].rstrip("/"))
+
+
+def _read_kubeconfig(file: Path) -> dict[str, Any]:
+    """The content; empty for an empty file. Raises `BadInput`."""
+    import yaml
+
+    try:
+        document = yaml.safe_load(read_bytes(file, KUBECONFIG)) or {}
+    except OSError as error:
+        raise BadInput(f"cannot be read: {error.strerror}", place=str(file), remedy="correct KUBECONFIG") from None
+    except (yaml.YAMLError, ValueError, RecursionError):
+        document = None
+    if not isinstance(document, dict):
+        raise BadInput("not a kubeconfig", place=str(file), remedy="set KUBECONFIG to the file that kubectl uses")
+    return document
+
+
+def _chosen_context(documents: list[dict[str, Any]], wanted: str, place: str) -> str:
+    """Of several files, the first one decides, as for kubectl. The client would obey the last one."""
+    current = (str(document["current-context"]) for document in documents if document.get("current-context"))
+    context = wanted or next(current, "")
+
+    names = []
+    for document in documents:
+        entries = document.get("contexts")
+        if isinstance(entries, list):
+            names += [str(entry.get("name")) for entry in entries if isinstance(entry, dict)]
+    if context in names:
+        return context
+    problem = f"no context {short_text(context)}" if context else "no context is the current one"
+    remedy = f"add --context with one of: {short_text(', '.join(names))}" if names else "log in to the cluster"
+    raise BadInput(problem, place=place, remedy=remedy)
+
+
+class _Recorder(logging.Handler):
+    def __init__(self) -> None:
+        super().__init__(logging.ERROR)
+        self.messages: list[str] = []
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if record.name == "root" and record.thread == threading.get_ident():
+            self.messages.append(record.getMessage())
+
+
+@contextlib.contextmanager
+def _failures_of_plugins() -> Iterator[None]:
+    """Raises `ApiError` if a credential plugin fails. The client only logs that, and continues as an anonymous user."""
+    recorder = _Recorder()
+    logging.getLogger().addHandler(recorder)
+    try:
+        yield
+    finally:
+        logging.getLogger().removeHandler(recorder)
+    if recorder.messages:
+        raise _no_credentials(short_text(recorder.messages[0]))
+
+
+def _no_credentials(why: str) -> ApiError:
+    return ApiError(
+        Failure.UNAUTHORIZED, f"the kubeconfig gives no credentials: {why}", remedy="log in to the cluster again"
+    )

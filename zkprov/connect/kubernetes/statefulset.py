@@ -1,0 +1,69 @@
+"""One StatefulSet in a cluster, and its pods."""
+
+from __future__ import annotations
+
+from functools import cache
+
+from zkprov.connect.kubernetes.api import KubernetesApi
+from zkprov.connect.kubernetes.errors import ApiError, Failure
+from zkprov.connect.kubernetes.login import log_in
+from zkprov.connect.kubernetes.resources import Object, Resource
+from zkprov.connect.kubernetes.wire import Wire
+from zkprov.model.errors import BadInput
+from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.kubernetes.statefulset import read_statefulset
+from zkprov.model.limits import REPLICAS
+
+MOST_NAMES_SHOWN = 10
+
+
+class StatefulSetAccess:
+    """Each method asks the API server again, and raises `ApiError` if that fails."""
+
+    def __init__(self, name: StatefulSetName, api: KubernetesApi) -> None:
+        self.name = name
+        self.api = api
+
+    def read(self) -> Object:
+        """The StatefulSet. Raises `BadInput` if it does not exist."""
+        statefulset = self.api.get(Resource.STATEFULSET, self.name.name)
+        if statefulset is None:
+            context = self.api.wire.login.context
+            where = f"the context {context}" if context else "this cluster"
+            raise BadInput(f"no StatefulSet {self.name} in {where}", place="--statefulset", remedy=self._how_to_find())
+        return statefulset
+
+    def _how_to_find(self) -> str:
+        try:
+            names = [other["metadata"]["name"] for other in self.api.list(Resource.STATEFULSET)]
+        except ApiError as error:
+            if error.kind is not Failure.FORBIDDEN:
+                raise
+            names = []
+        if names:
+            return f"the namespace has: {', '.join(names[:MOST_NAMES_SHOWN])}"
+        return self.name.kubectl("get statefulsets --all-namespaces")
+
+    def pods(self, statefulset: Object) -> dict[str, Object]:
+        """Name → pod, for those of its pods that exist, by rising ordinal.
+
+        A pod counts by its name. It may have lost its labels and its owner, and still run a member.
+        """
+        parsed = read_statefulset(statefulset)
+        selector = ",".join(f"{key}={value}" for key, value in parsed.selector.items())
+        by_ordinal = {}
+        for pod in self.api.list(Resource.POD, selector):
+            ordinal = self.name.ordinal_of(pod["metadata"]["name"])
+            if ordinal is not None:
+                by_ordinal[ordinal] = pod
+        REPLICAS.check(parsed.replicas, "--statefulset")
+        for ordinal in parsed.ordinals:
+            if ordinal not in by_ordinal and (unlabelled := self.api.get(Resource.POD, self.name.pod(ordinal))):
+                by_ordinal[ordinal] = unlabelled
+        return {self.name.pod(ordinal): by_ordinal[ordinal] for ordinal in sorted(by_ordinal)}
+
+
+@cache
+def access_to(name: StatefulSetName) -> StatefulSetAccess:
+    """The access that all parts of this process share. Raises `BadInput`, and `ApiError` without credentials."""
+    return StatefulSetAccess(name, KubernetesApi(Wire(log_in(name.context)), name.namespace))

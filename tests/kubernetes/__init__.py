@@ -1,0 +1,1 @@
+"""zkprov on a real Kubernetes of one node."""

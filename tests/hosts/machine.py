@@ -51,6 +51,8 @@ class Machine:
         self._deaf: set[str] | None = set()
         self._mute: set[str] | None = set()
         self._base = Path()
+        self._more_options: list[str] = []
+        self._more_environment: dict[str, str] = {}
 
     def __repr__(self) -> str:
         return f"{self.name} ({self.address})"
@@ -248,6 +250,16 @@ class Machine:
             for path in (home / ".ssh", home / ".ssh/authorized_keys"):
                 os.chown(path, owner.st_uid, owner.st_gid)
 
+    def allow_containers(self) -> None:
+        """Gives it what Docker and podman need; run once, before it is first on. `keep_disk` does not keep their storage."""
+        # Their storage is an overlay, which cannot be on the machine's own overlay.
+        for name in ("docker", "containers"):
+            storage = self.root.parent / name
+            storage.mkdir()
+            self._more_options.append(f"--bind={storage}:/var/lib/{name}")
+        self._more_options += ["--capability=CAP_NET_ADMIN", "--system-call-filter=add_key keyctl bpf"]
+        self._more_environment["SYSTEMD_NSPAWN_API_VFS_WRITABLE"] = "network"
+
     def _mount(self) -> None:
         """Its own layer over the base that all share."""
         disk = self.root.parent
@@ -272,6 +284,7 @@ class Machine:
             *("--register=no", "--keep-unit", f"--machine={self.namespace}", f"--hostname={self.name}"),
             *(f"--network-namespace-path=/run/netns/{self.namespace}", "--resolv-conf=off", "--timezone=off"),
             *("--link-journal=no", "--console=read-only"),
+            *self._more_options,
         ]
         environment = {
             **os.environ,
@@ -279,6 +292,7 @@ class Machine:
             "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY": "1",
             # Debian's /tmp is a part of the disk.
             "SYSTEMD_NSPAWN_TMPFS_TMP": "0",
+            **self._more_environment,
         }
         with self.console.open("ab") as console:
             return subprocess.Popen(

@@ -116,8 +116,12 @@ class Machines:
         for machine in self:
             host_key, public = _new_key()
             machine.add_disk(root, hosts=self.hosts(), host_key=host_key, public_key=logs_in)
+            self._prepare(machine)
             known.append(f"{machine.address},{machine.name} {public}")
         self.known_hosts.write_text("".join(known))
+
+    def _prepare(self, machine: Machine) -> None:
+        """For subclasses: changes a machine that has its disk, before its first boot."""
 
     def _cut_all(self) -> None:
         for machine in self:

@@ -1,0 +1,105 @@
+"""The state of a shell that zkprov follows."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from zkprov.model.container.script.files import ContainerFiles
+from zkprov.model.container.script.tree import Node
+from zkprov.model.container.script.unknown import NotUnderstood, is_unknown, unknown
+from zkprov.model.container.spec import ContainerSpec
+
+LONGEST_VALUE = 200_000
+MOST_STEPS = 20_000
+
+Status = bool | None
+"""Whether a command succeeds; None if unknown."""
+
+
+class Attempt:
+    """One way through a script. Where a condition is unknown, it takes `choices` in order, and after them False."""
+
+    def __init__(self, spec: ContainerSpec, choices: Sequence[bool]) -> None:
+        self.spec = spec
+        self.files = ContainerFiles(spec)
+        self.choices = list(choices)
+        self._made = 0
+        self._steps = 0
+
+    def decide(self, status: Status) -> bool:
+        if status is not None:
+            return status
+        if self._made == len(self.choices):
+            self.choices.append(False)
+        self._made += 1
+        return self.choices[self._made - 1]
+
+    def count_step(self) -> None:
+        self._steps += 1
+        if self._steps > MOST_STEPS:
+            raise NotUnderstood("its start script is too long to follow")
+
+
+@dataclass
+class Shell:
+    """`arguments` begins with `$0`. `output` collects what commands print; `input` is what they read."""
+
+    attempt: Attempt
+    variables: dict[str, str]
+    exported: set[str]
+    arguments: list[str] = field(default_factory=lambda: ["sh"])
+    functions: dict[str, Node] = field(default_factory=dict)
+    arrays: dict[str, list[str]] = field(default_factory=dict)
+    output: list[str] = field(default_factory=list)
+    input: str = ""
+
+    @property
+    def files(self) -> ContainerFiles:
+        return self.attempt.files
+
+    def subshell(self) -> Shell:
+        """A copy whose variables do not reach this shell. It prints to the same place."""
+        return replace(
+            self,
+            variables=dict(self.variables),
+            exported=set(self.exported),
+            functions=dict(self.functions),
+            arrays=dict(self.arrays),
+        )
+
+    def child(self, arguments: Sequence[str]) -> Shell:
+        """The shell of a program that this one starts. It gets only the exported variables."""
+        variables = {name: value for name, value in self.variables.items() if name in self.exported}
+        return Shell(self.attempt, variables, set(variables), list(arguments), output=self.output, input=self.input)
+
+    def value(self, name: str) -> str | None:
+        """The value of a variable or parameter; None if it is not set."""
+        if name.isdecimal():
+            return self.arguments[int(name)] if int(name) < len(self.arguments) else None
+        if name in ("@", "*"):
+            return " ".join(self.arguments[1:])
+        if name == "#":
+            return str(len(self.arguments) - 1)
+        if name in self.variables:
+            return self.variables[name]
+        if name in ("?", "$", "!", "-", "RANDOM", "PWD"):
+            return unknown(f"the variable {name}")
+        return unknown("variables from a source that was not read") if self.attempt.spec.has_unknown_names else None
+
+    def assign(self, name: str, value: str) -> None:
+        if name == "IFS":
+            raise NotUnderstood("its start script sets IFS")
+        self.variables[name] = limited(value)
+
+    def path(self, name: str) -> str:
+        """The full path of a file."""
+        path = name if name.startswith("/") else f"{self.value('PWD')}/{name}"
+        return path if is_unknown(path) else "/" + posixpath.normpath(path).lstrip("/")
+
+
+def limited(text: str) -> str:
+    if len(text) > LONGEST_VALUE:
+        raise NotUnderstood("its start script makes a text that is too long to follow")
+    return text

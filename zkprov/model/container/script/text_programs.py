@@ -1,0 +1,121 @@
+"""What the programs print with which start scripts compute a server's id and its members.
+
+Each function gets the shell and the arguments, all of them known. It returns None for a use that it does not know.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Callable
+
+from zkprov.model.container.script import patterns
+from zkprov.model.container.script.arithmetic import calculate
+from zkprov.model.container.script.shell import Shell, limited
+
+_LONGEST_SEQUENCE = 1000
+
+
+def _hostname(shell: Shell, arguments: list[str]) -> str | None:
+    spec = shell.attempt.spec
+    full_name = f"{spec.hostname}.{spec.domain}" if spec.hostname and spec.domain else ""
+    by_option = {"": spec.hostname, "-s": spec.hostname.partition(".")[0], "-d": spec.domain, "-f": full_name}
+    name = by_option.get("".join(arguments))
+    return f"{name}\n" if name else None
+
+
+def _seq(_shell: Shell, arguments: list[str]) -> str | None:
+    if len(arguments) not in (1, 2) or not all(re.fullmatch(r"[0-9]{1,9}", number) for number in arguments):
+        return None
+    first = int(arguments[0]) if len(arguments) == 2 else 1
+    numbers = range(first, int(arguments[-1]) + 1)
+    return "".join(f"{number}\n" for number in numbers) if len(numbers) <= _LONGEST_SEQUENCE else None
+
+
+def _expr(shell: Shell, arguments: list[str]) -> str | None:
+    text = " ".join(arguments)
+    return calculate(shell, text) + "\n" if re.fullmatch(r"\d+( [-+*] \d+)*", text) else None
+
+
+def _cut(shell: Shell, arguments: list[str]) -> str | None:
+    options = re.fullmatch(r"-d(.)-f([1-9]\d?)|-f([1-9]\d?)-d(.)", "".join(arguments))
+    if not options:
+        return None
+    separator = options[1] or options[4]
+    number = int(options[2] or options[3])
+    printed = ""
+    for line in shell.input.splitlines():
+        chosen = line.split(separator)[number - 1 : number] if separator in line else [line]
+        printed += "".join(chosen) + "\n"
+    return printed
+
+
+def _awk(shell: Shell, arguments: list[str]) -> str | None:
+    """Only `awk -F- '{print $NF}'`, also with the number of a field and with a number added."""
+    use = re.fullmatch(r"-F([-.:,_])\{\s*print\s+\$(NF|[1-9])\s*(?:\+\s*(\d{1,9}))?\s*\}", "".join(arguments))
+    if not use:
+        return None
+    separator, which, added = use.groups()
+    printed = ""
+    for line in shell.input.splitlines():
+        fields = line.split(separator)
+        chosen = fields[-1] if which == "NF" else "".join(fields[int(which) - 1 : int(which)])
+        if added and not re.fullmatch(r"[0-9]{1,9}", chosen):
+            return None
+        printed += f"{int(chosen) + int(added)}\n" if added else f"{chosen}\n"
+    return printed
+
+
+def _rev(shell: Shell, arguments: list[str]) -> str | None:
+    return None if arguments else "".join(f"{line[::-1]}\n" for line in shell.input.splitlines())
+
+
+def _tr(shell: Shell, arguments: list[str]) -> str | None:
+    """Only for one character."""
+    characters = [argument.replace("\\n", "\n") for argument in arguments]
+    match characters:
+        case ["-d", old] if len(old) == 1:
+            return shell.input.replace(old, "")
+        case [old, new] if len(old) == len(new) == 1:
+            return shell.input.replace(old, new)
+    return None
+
+
+def _dirname(_shell: Shell, arguments: list[str]) -> str | None:
+    return (posixpath.dirname(arguments[0].rstrip("/")) or ".") + "\n" if len(arguments) == 1 else None
+
+
+def substituted(script: str, text: str, *, is_extended: bool) -> str | None:
+    """What `sed` makes of `text`, if `script` is one substitution. Otherwise None."""
+    command = re.fullmatch(r"s([/|#@,])((?:\\.|(?!\1)[^\\])+)\1((?:\\.|(?!\1)[^\\])*)\1(g?)", script)
+    if not command:
+        return None
+    delimiter, pattern, replacement, everywhere = command.groups()
+    if delimiter == "|" and "\\|" in pattern:
+        return None
+    regex = patterns.of_regex(pattern, is_extended=is_extended)
+    parts = re.findall(r"\\.|.", replacement, re.DOTALL)
+    groups = {"&": 0} | {f"\\{number}": number for number in range(1, regex.groups + 1)}
+    if any(re.fullmatch(r"\\\w", part) and part not in groups and part != "\\n" for part in parts):
+        return None
+
+    def replace(match: re.Match[str]) -> str:
+        replaced = ""
+        for part in parts:
+            if part in groups:
+                replaced += match[groups[part]] or ""
+            else:
+                replaced += "\n" if part == "\\n" else part[-1]
+        return limited(replaced)
+
+    lines = [regex.sub(replace, patterns.subject(line), count=0 if everywhere else 1) for line in text.splitlines()]
+    return limited("".join(f"{line}\n" for line in lines))
+
+
+READ_NO_INPUT: dict[str, Callable[[Shell, list[str]], str | None]] = {
+    "hostname": _hostname,
+    "seq": _seq,
+    "expr": _expr,
+    "dirname": _dirname,
+}
+FILTERS: dict[str, Callable[[Shell, list[str]], str | None]] = {"cut": _cut, "awk": _awk, "rev": _rev, "tr": _tr}

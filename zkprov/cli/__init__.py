@@ -18,6 +18,7 @@ from zkprov import __version__
 from zkprov.cli.common.interrupted import INTERRUPTED, exit_interrupted, on_signal, raise_on_signal
 from zkprov.cli.common.repeated_options import refuse_repeated
 from zkprov.cli.common.shared_options import HELP_OPTIONS, HelpContext, prepare
+from zkprov.cli.common.statefulset_options import add_statefulset_options
 from zkprov.cli.common.sudo_option import sudo_option
 from zkprov.cli.common.suggested import completed, sources_option, target_option
 from zkprov.cli.common.surroundings import KEY, Surroundings
@@ -240,6 +241,7 @@ def zkprov(ctx: click.Context, inventory: str | None, ensemble: str | None, jour
         use_defaults(ctx, ctx.invoked_subcommand)
 
 
+add_statefulset_options(zkprov, ())
 add_verbose_option(zkprov)
 
 

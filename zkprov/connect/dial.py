@@ -10,6 +10,7 @@ import asyncio
 import errno
 import ipaddress
 import os
+import re
 import socket
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -23,7 +24,7 @@ from zkprov.connect import answer_size
 from zkprov.connect.logged_answers import connect_text, place_and_question, summary_of
 from zkprov.connect.threads import CallQueue, in_thread
 from zkprov.connect.tls import Tls, untrusted
-from zkprov.connect.tunnels import NO_TUNNELS, Tunnels
+from zkprov.connect.tunnels import NO_TUNNELS, TunnelBroken, Tunnels
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import UnreachableError
@@ -143,6 +144,10 @@ class Dialer:
         """Record how long a server took for a short answer over an open connection."""
         self._slowest_answer_s = max(self._slowest_answer_s, seconds)
 
+    def ends_late(self, at: HostPort) -> bool:
+        """Whether a connection to `at` ends only a while after the server has closed it."""
+        return self._tunnels.ends_late and at in self._tunnels
+
     def at_least(self, usual_s: float) -> float:
         """`usual_s` for one short question, or more if servers are slow."""
         return max(usual_s, 4 * self._slowest_answer_s)
@@ -235,9 +240,10 @@ class Dialer:
 
         async with self.limits.sockets:
             is_tunnelled = at in self._tunnels
+            tunnel = self._tunnels.way if is_tunnelled else ""
             # the line of the question tells enough about a plain connection
             shown = Shown.IF_CHANGED if context or is_tunnelled else Shown.DETAIL
-            with Exchange(at, connect_text(has_tls=bool(context), is_tunnelled=is_tunnelled), shown):
+            with Exchange(at, connect_text(has_tls=bool(context), tunnel=tunnel), shown):
                 if is_tunnelled:
                     reader, writer = await self._open_through_tunnel(at, context)
                 else:
@@ -256,8 +262,7 @@ class Dialer:
         try:
             sock = await in_thread(partial(self._tunnels.open_connection, at, left_s), self.limits.threads)
         except UnreachableError as problem:
-            remedy = f" ({problem.remedy})" if problem.remedy else ""
-            raise Unanswered(FactOutcome(problem.outcome), f"over SSH: {problem.problem}{remedy}") from None
+            raise Unanswered(FactOutcome(problem.outcome), self._tunnels.describe(problem)) from None
         try:
             return await asyncio.open_connection(sock=sock, ssl=context, server_hostname=at.host if context else None)
         except ssl.SSLError as refused:
@@ -332,6 +337,8 @@ class Dialer:
 
 def _explain(error: Exception) -> Unanswered:
     """The outcome that an exception during a question stands for."""
+    if isinstance(error, TunnelBroken):
+        return Unanswered(error.outcome, error.detail)
     if isinstance(error, ConnectionError | asyncio.IncompleteReadError):
         return Unanswered(FactOutcome.TRUNCATED, "the connection was cut")
     if isinstance(error, ssl.SSLError):
@@ -349,8 +356,13 @@ def unanswered(error: ssl.SSLError) -> Unanswered:
     return Unanswered(FactOutcome.DENIED, why) if why else Unanswered(FactOutcome.JUNK, NO_TLS)
 
 
-async def read_all(reader: asyncio.StreamReader, cap: int = answer_size.MAX_ANSWER) -> bytes:
-    """Everything up to the end of the stream. Raises `Unanswered` (TOO_LARGE) beyond `cap` bytes."""
+async def read_all(
+    reader: asyncio.StreamReader, cap: int = answer_size.MAX_ANSWER, last_lines: re.Pattern[bytes] | None = None
+) -> bytes:
+    """Everything up to the end of the stream. Raises `Unanswered` (TOO_LARGE) beyond `cap` bytes.
+
+    `last_lines`: matches the end of a complete answer, after which the end of the stream is not waited for
+    """
     parts: list[bytes] = []
     size = 0
     while part := await reader.read(65536):
@@ -358,4 +370,6 @@ async def read_all(reader: asyncio.StreamReader, cap: int = answer_size.MAX_ANSW
         if size > cap:
             raise Unanswered(FactOutcome.TOO_LARGE, f"more than {cap} bytes")
         parts.append(part)
+        if last_lines is not None and last_lines.search(part):
+            break
     return b"".join(parts)

@@ -113,7 +113,8 @@ class KazooHandler(SequentialThreadingHandler):  # type: ignore[misc]  # kazoo h
     ) -> LimitedSocket:
         tunnelled = self._numbered.get((address[0], address[1]))
         server = str(tunnelled or HostPort(address[0], address[1]))
-        question = connect_text(has_tls=self._tls is not None, is_tunnelled=tunnelled is not None)
+        tunnel = self._tunnels.way if tunnelled and self._tunnels else ""
+        question = connect_text(has_tls=self._tls is not None, tunnel=tunnel)
         with Exchange(server, f"{question} for changes", Shown.IF_CHANGED):
             opened = self._open_to(address, hostname, timeout or 10.0)
         self.server = server

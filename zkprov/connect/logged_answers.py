@@ -26,10 +26,10 @@ _QUESTIONS = {
 _RUNNING = {True: "a server runs", False: "no server runs", None: ""}
 
 
-def connect_text(*, has_tls: bool, is_tunnelled: bool) -> str:
-    """How a connection is made."""
+def connect_text(*, has_tls: bool, tunnel: str) -> str:
+    """How a connection is made. `tunnel`: what it leads through, if anything."""
     text = "connect with TLS" if has_tls else "connect"
-    return f"{text} through SSH" if is_tunnelled else text
+    return f"{text} through {tunnel}" if tunnel else text
 
 
 def place_and_question(source: str) -> tuple[str, str]:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from zkprov.model.cluster.server import HostPort
+from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import FactOutcome
 
@@ -26,6 +27,11 @@ class TunnelBroken(OSError):
 class Tunnels:
     """The tunnels of `hosts`. `connections` is called when one is opened."""
 
+    way = "SSH"
+    """What they lead through, for the debug log."""
+    ends_late = False
+    """Whether a connection ends here only a while after the server has closed it."""
+
     def __init__(self, hosts: Sequence[InventoryHost], connections: Callable[[], Connections]) -> None:
         self._connections = connections
         self._hosts = {at: host for host in hosts for at in host.tunnels}
@@ -37,6 +43,11 @@ class Tunnels:
         """A socket that leads to `at`. This blocks. Raises `UnreachableError`."""
         host = self._hosts[at]
         return self._connections().forward(host, host.tunnels[at], timeout_s=timeout_s)
+
+    def describe(self, problem: UnreachableError) -> str:
+        """Why a tunnel was not opened, as the detail of a fact."""
+        remedy = f" ({problem.remedy})" if problem.remedy else ""
+        return f"over SSH: {problem.problem}{remedy}"
 
 
 def _no_connections() -> Connections:

@@ -24,6 +24,7 @@ from zkprov.hosts.host import Host
 from zkprov.inventory.sasl_users import sasl_of
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.inventory.statefulset_source import StatefulSetName, statefulset_of
 from zkprov.model.security.sasl import Sasl
 from zkprov.model.security.tls_mode import ClientFiles
 from zkprov.model.survey.facts import Survey
@@ -83,15 +84,31 @@ class Ensemble:
         self.clock: Clock = clock or SYSTEM_CLOCK
         self.ids = ids or SYSTEM_IDS
         self.tasks: Tasks = tasks or THREADS
-        self.machines = machines or RealMachines(inventory)
-        self.tunnels = Tunnels(inventory.hosts, lambda: self.machines.connections)
+        self.machines: Machines
+        self.tunnels: Tunnels
+        self.hosts: EnsembleHosts
+        if machines is None and (statefulset := statefulset_of(inventory.path)):
+            self._use_pods(inventory, statefulset)
+        else:
+            self.machines = machines or RealMachines(inventory)
+            self.tunnels = Tunnels(inventory.hosts, lambda: self.machines.connections)
+            self.hosts = EnsembleHosts(inventory, self.machines, self.play_settings)
 
-        self.hosts: EnsembleHosts = EnsembleHosts(inventory, self.machines, self.play_settings)
         self.credentials: OwnCredentials = OwnCredentials(self.hosts, tls, sasl, last_survey=lambda: self.surveys.last)
         self.servers: Servers = servers or self._network_servers(loop)
         self.clients: ChangeClients = ChangeClients(self.servers, self.credentials)
         self.probes = ServerProbes(self.hosts, self.servers, self.tasks, timeout_s)
         self.surveys: Surveys = self._new_surveys()
+
+    def _use_pods(self, inventory: Inventory, statefulset: StatefulSetName) -> None:
+        from zkprov.ensemble.kubernetes.pod_machines import PodMachines
+        from zkprov.ensemble.kubernetes.pod_tunnels import PodTunnels
+        from zkprov.ensemble.kubernetes.pods import pods_of
+
+        pods = pods_of(statefulset)
+        self.machines = machines = PodMachines(inventory, pods)
+        self.tunnels = PodTunnels(pods, lambda: self.inventory)
+        self.hosts = EnsembleHosts(inventory, machines, self.play_settings, read_again=machines.present_inventory)
 
     def _network_servers(self, loop: Loop | None) -> NetworkServers:
         sessions = Sessions(

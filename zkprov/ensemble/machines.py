@@ -136,7 +136,7 @@ def over_ssh(host: InventoryHost) -> bool:
 
 def is_accessible(host: InventoryHost) -> bool:
     """Whether zkprov can read and change files over the host's connection type."""
-    return host.is_local or over_ssh(host)
+    return host.is_local or host.is_pod or over_ssh(host)
 
 
 def why_inaccessible(host: InventoryHost) -> str:

@@ -77,6 +77,8 @@ class Discovery:
         asked = self._targets[by].client
         here = asked is not None and loopback(asked.host)
         for server in members.servers:
+            if self._targets[by].is_isolated and loopback(server.address.host):
+                continue
             # a loopback address in the configuration of a server on this machine means this machine
             if not means_itself(server, members) or (here and loopback(server.address.host)):
                 await self._ask_member(in_network_of(asked, server, members), by)

@@ -16,7 +16,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.config.dynamic_config import parse_members
 from zkprov.model.errors import ZkprovError
-from zkprov.model.survey.facts import ClientSession, Conf, Fact, FactOutcome, Mode, Srvr
+from zkprov.model.survey.facts import KEEPER, ClientSession, Conf, Fact, FactOutcome, Mode, Srvr
 from zkprov.observe.cache import cached
 
 T = TypeVar("T")
@@ -24,6 +24,17 @@ T = TypeVar("T")
 NOT_SERVING = "This ZooKeeper instance is not currently serving requests"
 VALUE = re.compile(r"^(zk_[^\t\n]*)\t([^\n]*)\n", re.MULTILINE)
 NOT_LISTED = re.compile(r"\A\w{4} is not executed because it is not in the whitelist\.\s*\Z")
+_INSTEAD = rb"not currently serving requests\n|not in the whitelist\.\n"
+LAST_LINES = {
+    word: re.compile(rb"(?:%s)\Z" % b"|".join((*ends, _INSTEAD)))
+    for word, ends in {
+        "srvr": (rb"\nNode count: [0-9]+\n", rb"\nProposal sizes last/min/max: .*\n"),
+        "conf": (rb"\nversion=0", rb"\nversion=[0-9a-f]+\n"),
+        "cons": (rb"\)\n\n",),
+        "mntr": (),
+    }.items()
+}
+"""How a complete answer ends. A port-forward reports the end of a connection a second late. `mntr` has no end mark."""
 MAX_LONG = (1 << 63) - 1
 
 
@@ -42,6 +53,8 @@ def _could_begin_with(text: str, head: str) -> bool:
 
 def parse_srvr(text: str) -> Srvr:
     """Raises Incomplete for a truncated answer, ReadOnly, and ValueError for any other text."""
+    if text.startswith("ClickHouse Keeper version"):
+        raise ValueError(KEEPER)
     if not _could_begin_with(text, "Zookeeper version: "):
         raise ValueError(f"not an answer to srvr: {excerpt(text)}")
     complete_lines = text.split("\n")[:-1]  # a line without its end may be truncated
@@ -202,7 +215,7 @@ async def ask(dialer: Dialer, at: HostPort, word: str, parse: Callable[[str], T]
             # exactly four bytes: if the server left one unread, it would reset the connection
             asked = dialer.since()
             writer.write(word.encode("ascii"))
-            answer = await read_all(reader)
+            answer = await read_all(reader, last_lines=LAST_LINES.get(word) if dialer.ends_late(at) else None)
             if word == "srvr":
                 dialer.note_response_time(dialer.since() - asked)
         return parse_or_raise(word, answer.decode("utf-8", "replace"), parse)

@@ -21,6 +21,7 @@ from zkprov.connect.dial import Dialer, Unanswered, unanswered
 from zkprov.connect.digest_md5 import NOT_KNOWN, DigestMd5, Refused
 from zkprov.connect.keyring import NO_KEYS, Keyring
 from zkprov.connect.logged_requests import request_text
+from zkprov.connect.tunnels import TunnelBroken
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import unsigned
@@ -128,6 +129,8 @@ class Session:
             self._fail(Unanswered(FactOutcome.TIMEOUT, "the server stopped answering"))
         except ssl.SSLError as error:
             self._fail(unanswered(error))
+        except TunnelBroken as broken:
+            self._fail(Unanswered(broken.outcome, broken.detail))
         except (OSError, asyncio.IncompleteReadError):
             if self._opened.is_set():
                 self._fail(Unanswered(FactOutcome.TRUNCATED, "the connection was cut"))

@@ -10,6 +10,7 @@ from zkprov.cli.common.arguments import root_options
 from zkprov.cli.common.options import with_options
 from zkprov.cli.common.repeated_options import only_value
 from zkprov.cli.common.selected_ensemble import inventory_path, named_inventory, naming_origin
+from zkprov.cli.common.statefulset_options import refuse_beside_statefulset
 from zkprov.cli.common.target_options import TargetOptions
 
 if TYPE_CHECKING:
@@ -45,6 +46,7 @@ def selected_fleet(target: TargetOptions, selection: FleetSelection) -> Fleet:
     from zkprov.inventory.fleet import read_fleet
     from zkprov.lab.fleet import labs_in, own_labs, read_labs
 
+    refuse_beside_statefulset("--all and --limit", is_typed=True)
     if group := target.selection.ensemble or root_options().ensemble:
         raise click.UsageError(f"--all and --limit select several ensembles, but -E {group} selects one: leave one out")
     if target.connect:

@@ -18,6 +18,7 @@ from zkprov.cli.common.arguments import root_options
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.command_path import command_path
 from zkprov.cli.common.config_file import configured_value, path_in_use
+from zkprov.cli.common.statefulset_options import refuse_beside_statefulset, selected_statefulset
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.common.target_options import InventoryOptions, TargetOptions
 from zkprov.model.errors import BadInput
@@ -28,6 +29,7 @@ from zkprov.model.text.shell import shell_command
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.inventory.hosts import Inventory
+    from zkprov.model.inventory.statefulset_source import StatefulSetName
 
 
 ONLY_READ = ("backup list", "backup fetch", "retired list", "salvage from", "salvage compare", "runbook validate")
@@ -40,6 +42,7 @@ class NoEnsemble(BadInput):
 
 def ensemble_of(target: TargetOptions) -> Ensemble:
     """The ensemble of `--connect`, otherwise that of the inventory. Raises `BadInput`."""
+    refuse_beside_statefulset("--connect", is_typed=bool(target.connect))
     if target.connect:
         return target.connect.ensemble(target.timeout_s)
     inventory = inventory_of(target.selection)
@@ -55,6 +58,8 @@ def inventory_of(selection: InventoryOptions, *, check_passwords: bool = True) -
 
 
 def _read_selected(selection: InventoryOptions, *, check_passwords: bool) -> Inventory:
+    if statefulset := selected_statefulset():
+        return _read_statefulset(statefulset, selection)
     from zkprov.inventory.read import read_inventory
 
     group = _named_ensemble(selection.ensemble)
@@ -63,6 +68,18 @@ def _read_selected(selection: InventoryOptions, *, check_passwords: bool) -> Inv
         group = configured_value(click.get_current_context(), "ensemble")
     with naming_origin(selection.inventory):
         return read_inventory(inventory_path(selection.inventory, group), group, check_passwords=check_passwords)
+
+
+def _read_statefulset(name: StatefulSetName, selection: InventoryOptions) -> Inventory:
+    """It overrides the environment, the configuration file and a running lab."""
+    from zkprov.ensemble.kubernetes.pods import pods_of
+    from zkprov.live.line import working
+
+    before_command = root_options()
+    typed = (*selection, before_command.inventory, before_command.ensemble)
+    refuse_beside_statefulset("-i and -E", is_typed=any(typed))
+    with working("reading the StatefulSet"):
+        return pods_of(name).first_inventory()
 
 
 @contextmanager

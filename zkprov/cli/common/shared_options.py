@@ -7,6 +7,7 @@ from weakref import WeakSet
 
 import click
 
+from zkprov.cli.common.statefulset_options import add_statefulset_options
 from zkprov.cli.common.verbose_option import add_verbose_option
 
 HELP_OPTIONS = ["-h", "--help"]
@@ -23,10 +24,10 @@ class HelpContext(click.Context):
 
 def prepare(command: click.Command, path: tuple[str, ...]) -> click.Command:
     """Prepare the command and all commands below it, each only once. `path`: its words after `zkprov`."""
-    for _, below in with_subcommands(command, path):
+    for words, below in with_subcommands(command, path):
         if below not in _prepared:
             _prepared.add(below)
-            _prepare_one(below)
+            _prepare_one(below, words)
     return command
 
 
@@ -41,9 +42,10 @@ def with_subcommands(command: click.Command, path: tuple[str, ...]) -> Iterator[
             yield from with_subcommands(below, (*path, name))
 
 
-def _prepare_one(command: click.Command) -> None:
+def _prepare_one(command: click.Command, path: tuple[str, ...]) -> None:
     """The place for everything that each command gets."""
     command.context_class = HelpContext
     # Click keeps the help option of a command's first context, and one without a parent would lack `-h`.
     command.get_help_option(click.Context(command, help_option_names=HELP_OPTIONS))
+    add_statefulset_options(command, path)
     add_verbose_option(command)

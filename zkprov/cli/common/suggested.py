@@ -25,7 +25,17 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., Any])
 T = TypeVar("T")
 _TYPED = "zkprov.target"
-_TARGETS = {"inventory", "ensemble", "connect", "ca_file", "cert_file", "key_file", "sasl_user", "sasl_password_file"}
+_TARGETS = {
+    "inventory",
+    "ensemble",
+    "statefulset",
+    "connect",
+    "ca_file",
+    "cert_file",
+    "key_file",
+    "sasl_user",
+    "sasl_password_file",
+}
 # A command is the whole text, or its end after a colon; a variable may stand before it. Two blanks separate it from its purpose.
 _COMMAND = re.compile(r"(?:^|(?<=: ))(?:[A-Z_]+=\S+ )?zkprov((?: [^\s;]*[^\s,;:])+)$")
 
@@ -70,9 +80,9 @@ def _typed() -> dict[str, str]:
 
 
 def typed_target() -> str:
-    """`-i` and `-E` as they were typed, with a blank before each; empty if neither was."""
+    """`-i` and `-E`, or the StatefulSet, as they were typed, with a blank before each; empty if none was."""
     typed = _typed()
-    return "".join(typed.get(name, "") for name in ("inventory", "ensemble"))
+    return "".join(typed.get(name, "") for name in ("inventory", "ensemble", "statefulset", "context"))
 
 
 def completed(text: str) -> str:

@@ -13,6 +13,7 @@ from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import output_option
 from zkprov.cli.common.output import print_json
 from zkprov.cli.common.param_type import ParamType
+from zkprov.cli.common.statefulset_options import ensemble_in_journal
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.running.journal import journal_path
 from zkprov.model.errors import BadInput
@@ -121,6 +122,7 @@ def history(args: HistoryArguments) -> None:
 
     A plan that was applied again keeps its id. Its state is the last one, as in `done (aborted before)`.
     """
+    args = args._replace(ensemble=ensemble_in_journal(args.ensemble))
     journal = surroundings().journal(journal_path(), create=False)
     if args.run is not None:
         _print_events(journal, args.run, args)

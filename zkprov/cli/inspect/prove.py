@@ -15,6 +15,7 @@ from zkprov.cli.common.duration_types import Duration
 from zkprov.cli.common.options import output_option
 from zkprov.cli.common.output import exit_with
 from zkprov.cli.common.selected_ensemble import ensemble_of
+from zkprov.cli.common.statefulset_options import refuse_beside_statefulset
 from zkprov.cli.common.sudo_option import sudo_option
 from zkprov.cli.common.target_options import (
     Connect,
@@ -70,7 +71,7 @@ def prove(args: ProveArguments) -> None:
 
     If so, zkprov prints which servers could elect them, and the files that allow it. Exit codes: 0 safe, 3 unsafe, 4 unknown.
 
-    Without DIR, zkprov asks the servers of the inventory or of --connect.
+    Without DIR, zkprov asks the servers of the inventory, of --statefulset or of --connect.
 
     With DIR, it reads copies of their files instead. DIR has one folder for each server, with zoo.cfg, myid,
     zoo.cfg.dynamic.<hex> and zoo.cfg.dynamic.next. Add version-2 to show whether a server is empty.
@@ -80,6 +81,7 @@ def prove(args: ProveArguments) -> None:
 
     search_s = SEARCH_S if args.timeout_s is None else args.timeout_s
     if args.folder is not None:
+        refuse_beside_statefulset("DIR", is_typed=True)
         if args.connect or args.selection.inventory or args.selection.ensemble:
             raise click.UsageError("use only one of DIR, --connect, and -i with -E")
         with working("proving"):

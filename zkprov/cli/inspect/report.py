@@ -10,6 +10,7 @@ import click
 from zkprov.cli.common.arguments import pass_arguments
 from zkprov.cli.common.options import output_option
 from zkprov.cli.common.output import print_document, replace_file
+from zkprov.cli.common.statefulset_options import ensemble_in_journal
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BadInput
 
@@ -50,7 +51,7 @@ def report(args: ReportArguments) -> None:
     if args.md and prints_json:
         raise BadInput("both print to stdout", place="--md, --output json", remedy="use only one of them")
     with open_journal() as journal:
-        record = journal.with_actual_state(journal.find_run(args.run, args.ensemble))
+        record = journal.with_actual_state(journal.find_run(args.run, ensemble_in_journal(args.ensemble)))
         document = run_report(record, journal.events(record.id), str(journal.path))
 
     if args.html is not None:

@@ -37,6 +37,7 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.sources import joined_sources
+from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.model.survey.server_settings import leads_without_clients
 from zkprov.observe.session import NO_NODE, ZooKeeperError
@@ -495,7 +496,7 @@ class NumberedWrites:
 
 def _unique_name(inventory: Inventory) -> str:
     """The ensemble's name with a checksum of its inventory's path, because several inventories may use one name."""
-    sources = joined_sources(absolute_sources(inventory.path))
+    sources = inventory.path if statefulset_of(inventory.path) else joined_sources(absolute_sources(inventory.path))
     return f"{inventory.ensemble}-{zlib.crc32(sources.encode()):08x}"
 
 

@@ -17,7 +17,14 @@ from zkprov.model.survey.facts import Fact
 class EnsembleHosts:
     """`ensemble.hosts`. A method that takes a name raises `BadInput` if the inventory has no such host."""
 
-    def __init__(self, inventory: Inventory, machines: Machines, play_settings: Callable[[], PlaySettings]) -> None:
+    def __init__(
+        self,
+        inventory: Inventory,
+        machines: Machines,
+        play_settings: Callable[[], PlaySettings],
+        read_again: Callable[[], Inventory] | None = None,
+    ) -> None:
+        """`read_again`: for an inventory whose hosts come and go without an edit by the operator, as pods do."""
         self.inventory = inventory
         self.endpoints: tuple[HostPort, ...] = ()
         """The addresses that the operator has named with `--connect`, in place of an inventory."""
@@ -25,6 +32,12 @@ class EnsembleHosts:
         """Host → where its server is, if that differs from the inventory because its address is being changed."""
         self._machines = machines
         self._play_settings = play_settings
+        self._read_again = read_again
+
+    def renew(self) -> None:
+        """Make `inventory` have the hosts of this moment."""
+        if self._read_again is not None:
+            self.inventory = self._read_again()
 
     def named(self, name: str) -> InventoryHost:
         """The host as the inventory describes it."""

@@ -32,6 +32,8 @@ class SurveyTargets:
 
     def of_hosts(self, names: Sequence[str] | None) -> list[Target]:
         """The hosts in `names` (None: all of the inventory), and the addresses of `--connect`."""
+        if names is None:
+            self._hosts.renew()
         read_disk = self._machines.disk_reader()
         hosts = [host for host in self._hosts.inventory.hosts if names is None or host.name in names]
         targets = [self._of_host(self._hosts.located(host), read_disk) for host in hosts]
@@ -57,7 +59,8 @@ class SurveyTargets:
             known_as=("inventory", MARKED_ABSENT) if host.is_absent else ("inventory",),
             disk=partial(read_disk, host),
             address=host.server_address if is_hidden else None,
-            tunnel_host=host.access.host if host.access and is_tunneled else "",
+            tunnel_host=(host.access.host if host.access else host.address) if is_tunneled else "",
+            is_isolated=host.is_pod,
             admin_access=AdminAccess.of(host.effective),
             disk_here=host.is_local,
             start=partial(self._recent_starts.of, host.name) if self.reads_next_starts else None,

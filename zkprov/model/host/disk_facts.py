@@ -150,6 +150,8 @@ class Recreation(msgspec.Struct, frozen=True):
     """The image of the present container; empty if there is none."""
     is_outdated: bool = False
     """Whether the present container was made from another definition."""
+    revision: str = ""
+    """Identifies the present definition, and changes with it. It has no secret. Empty if unknown."""
     is_on_restart: bool = False
     """Whether a restart by zkprov creates the container again, as it always does for a pod."""
 

@@ -16,6 +16,7 @@ from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.disclosure import public_flag, public_text, public_url, public_value, slow_digest
 from zkprov.model.inventory.container import HostContainer, Runtime
 from zkprov.model.inventory.dependents import Dependent
+from zkprov.model.inventory.statefulset_source import POD
 from zkprov.model.security import sasl
 from zkprov.model.security.tls_mode import NETTY, SUPER_DN, X509, ClientFiles, TlsMode
 
@@ -267,14 +268,19 @@ class InventoryHost(msgspec.Struct, frozen=True):
         return self.connection == "local"
 
     @property
+    def is_pod(self) -> bool:
+        """Whether the host is a pod of a StatefulSet. Its folders are then those in its container."""
+        return self.connection == POD
+
+    @property
     def has_unit(self) -> bool:
         """Whether systemd starts its server."""
-        return not self.is_local and not self.start_command and not self.compose_files
+        return not (self.is_local or self.is_pod or self.start_command or self.compose_files)
 
     @property
     def has_image(self) -> bool:
         """Whether an image brings Java, the release and the user of its server. The operator's definition starts it."""
-        return bool(self.container_name)
+        return bool(self.container_name) or self.is_pod
 
     @property
     def is_child_process(self) -> bool:
@@ -297,6 +303,8 @@ class InventoryHost(msgspec.Struct, frozen=True):
 
         Empty if nothing in the inventory prevents it.
         """
+        if self.is_pod:
+            return "the image in its StatefulSet decides its release"
         if self.container:
             return f"the image in {self.container.definition} decides its release"
         if self.start_command:
@@ -406,7 +414,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
 
     @property
     def tunnels(self) -> dict[HostPort, HostPort]:
-        """Endpoint as known on this machine → endpoint on the host, for those that are reached only over SSH.
+        """Endpoint as known on this machine → endpoint on the host, for those that are reached only through a tunnel.
 
         A port that listens only on the host's loopback is known by the host's address, because
         `127.0.0.1` means this machine here.
@@ -420,7 +428,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
         tunnels = {}
         for host, port in listening:
             is_loopback_only = host is not None and loopback(host)
-            if self.tunnel or is_loopback_only:
+            if self.tunnel or self.is_pod or is_loopback_only:
                 on_host = LOCAL if host is None or host in WILDCARDS else host
                 tunnels[self._reachable_at(host, port)] = HostPort(on_host, port)
         return tunnels

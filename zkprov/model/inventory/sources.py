@@ -25,10 +25,24 @@ def joined_sources(paths: Iterable[str]) -> str:
 
 def inventory_options(path: str) -> str:
     """`-i a.yml -i b.yml`, for a command of Ansible or zkprov that the operator pastes into a shell."""
+    if statefulset := _statefulset_options(path):
+        return statefulset
     return " ".join(shell_command("-i {:text}", source) for source in sources_of(path))
 
 
 def ensemble_options(path: str, ensemble: str) -> str:
     """`-i a.yml -E GROUP`, for a command that the operator pastes. `path` is empty for a lab, which needs no `-i`."""
+    if statefulset := _statefulset_options(path):
+        return statefulset
     group = shell_command("-E {:text}", ensemble)
     return f"{inventory_options(path)} {group}" if path else group
+
+
+def _statefulset_options(path: str) -> str:
+    """Empty if the inventory comes from files."""
+    if not path.startswith("statefulset:"):
+        return ""  # every command line passes here, and the import takes time
+    from zkprov.model.inventory.statefulset_source import statefulset_of
+
+    statefulset = statefulset_of(path)
+    return statefulset.options if statefulset else ""

@@ -26,6 +26,8 @@ NO_RIGHT = "not allowed to read it"
 """In the detail of a fact: the ACL of a znode forbids zkprov to read it."""
 CONNECTED = "connected to "
 """Begins an entry of `known_as` for a server that was found by its connection to the server named there."""
+KEEPER = "ClickHouse Keeper is not supported"
+"""The detail of `srvr` for a server that is Keeper, and not ZooKeeper."""
 MARKED_ABSENT = "marked absent"
 """An entry of `known_as` for a host with `zkprov_state: absent`."""
 

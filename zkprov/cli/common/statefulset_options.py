@@ -1,0 +1,115 @@
+"""`--statefulset` and `--context`, which select an ensemble on Kubernetes. A command's function does not get their values."""
+
+from __future__ import annotations
+
+import shlex
+from typing import TYPE_CHECKING
+
+import click
+
+from zkprov.cli.common.suggested import remember
+from zkprov.model.errors import BadInput
+from zkprov.model.suggestion import manual_step
+
+if TYPE_CHECKING:
+    from zkprov.model.inventory.statefulset_source import StatefulSetName
+
+COMMANDS = (
+    "status",
+    "check",
+    "prove",
+    "ok-to-stop",
+    "restart",
+    "plan restart",
+    "apply",
+    "resume",
+    "abort",
+    "pause",
+    "unpause",
+    "history",
+    "report",
+)
+"""The commands that work with a StatefulSet. All others refuse the options."""
+
+_VALUES = "zkprov.statefulset"
+_HELP = {
+    "--statefulset": ("NAMESPACE/NAME", "The StatefulSet of an ensemble on Kubernetes, in place of an inventory."),
+    "--context": ("NAME", "With --statefulset: the context of the kubeconfig. [default: the current one]"),
+}
+_WITH_A_MANIFEST = "change the manifest, and check it: zkprov check --manifest FILE"
+_INSTEAD = {
+    **dict.fromkeys(("add-node", "remove-node", "replace-node", "set-role", "set-address"), _WITH_A_MANIFEST),
+    **dict.fromkeys(("ok-to-remove", "sync"), _WITH_A_MANIFEST),
+    **dict.fromkeys(
+        ("upgrade", "downgrade"), "apply a manifest with the other image and OnDelete, then: zkprov restart"
+    ),
+}
+
+
+def add_statefulset_options(command: click.Command, path: tuple[str, ...]) -> None:
+    """Gives the command both options. `path`: its words after `zkprov`; empty for `zkprov` itself.
+
+    A command that does not work with a StatefulSet hides them, and says so if they are typed.
+    """
+    is_supported = not path or " ".join(path) in COMMANDS
+    # it may share its list with another command
+    command.params = [param for param in command.params if param.opts[0] not in _HELP]
+    for name, (metavar, text) in _HELP.items():
+        option = click.Option(
+            [name],
+            metavar=metavar,
+            expose_value=False,
+            hidden=not is_supported,
+            is_eager=not is_supported,
+            callback=_store if is_supported or isinstance(command, click.Group) else _refuse,
+            help=text,
+        )
+        command.params.insert(_place_among(command.params), option)
+
+
+def _place_among(params: list[click.Parameter]) -> int:
+    """After the other options that select an ensemble."""
+    places = [place for place, param in enumerate(params) if param.name in ("ensemble", "statefulset")]
+    return places[-1] + 1 if places else len(params)
+
+
+def _store(ctx: click.Context, param: click.Parameter, value: str | None) -> None:
+    if value:
+        ctx.meta.setdefault(_VALUES, {})[param.name] = remember(ctx, param, value)
+
+
+def _refuse(ctx: click.Context, param: click.Parameter, value: str | None) -> None:
+    """Raises `BadInput` if the option stands before the command or after it."""
+    _store(ctx, param, value)
+    values = ctx.meta.get(_VALUES, {})
+    if ctx.resilient_parsing or "statefulset" not in values or ctx.command.name in ("help", "version"):
+        return
+    words = ctx.command_path.partition(" ")[2]
+    instead = _INSTEAD.get(ctx.command.name or "", "these do: status, check, prove, ok-to-stop, restart")
+    raise BadInput(f"{words} does not work with a StatefulSet", place="--statefulset", remedy=manual_step(instead))
+
+
+def selected_statefulset() -> StatefulSetName | None:
+    """The StatefulSet that was typed; None if there is none. Raises `BadInput` and `UsageError`."""
+    ctx = click.get_current_context(silent=True)
+    values = ctx.meta.get(_VALUES, {}) if ctx else {}
+    if not values:
+        return None
+    from zkprov.model.inventory.statefulset_source import StatefulSetName
+
+    if "statefulset" not in values:
+        raise click.UsageError(f"--context {shlex.quote(values['context'])} needs --statefulset")
+    return StatefulSetName.parse(values["statefulset"], values.get("context", ""))
+
+
+def refuse_beside_statefulset(others: str, *, is_typed: bool) -> None:
+    """Raises `UsageError` if both a StatefulSet and `others` are typed."""
+    if selected_statefulset() and is_typed:
+        raise click.UsageError(f"--statefulset selects the ensemble: leave {others} out")
+
+
+def ensemble_in_journal(typed: str | None) -> str | None:
+    """The name of the ensemble whose runs are meant. `typed`: the value of `-E`."""
+    refuse_beside_statefulset("-E", is_typed=bool(typed))
+    statefulset = selected_statefulset()
+    return str(statefulset) if statefulset else typed

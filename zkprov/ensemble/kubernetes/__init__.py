@@ -1,0 +1,1 @@
+"""An ensemble whose servers are the pods of a StatefulSet."""

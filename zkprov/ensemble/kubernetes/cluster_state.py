@@ -1,0 +1,103 @@
+"""What the API server says about a StatefulSet at one moment: its pods, and what each of them would start with."""
+
+from __future__ import annotations
+
+import threading
+from functools import cached_property
+from typing import NamedTuple
+
+import msgspec
+
+from zkprov.connect.kubernetes.errors import ApiError, Failure
+from zkprov.connect.kubernetes.resources import Object, Resource
+from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
+from zkprov.model.container.new_start import NewStart, new_start
+from zkprov.model.container.spec import ContainerSpec
+from zkprov.model.kubernetes.objects import ObjectKind, Objects, Reference, needed_objects
+from zkprov.model.kubernetes.pod import Container, Pod, read_pod, zookeeper_container
+from zkprov.model.kubernetes.pod_state import NO_POD, PodState, pod_state
+from zkprov.model.kubernetes.pod_template import pod_of, spec_in_pod
+from zkprov.model.kubernetes.statefulset import read_statefulset
+from zkprov.observe.host.pod import Expected
+
+MOST_COMPARED_FILES = 20
+_RESOURCES = {ObjectKind.CONFIG_MAP: Resource.CONFIG_MAP, ObjectKind.SECRET: Resource.SECRET}
+
+
+class ExistingPod(NamedTuple):
+    """`container`: that of ZooKeeper."""
+
+    pod: Pod
+    container: Container
+    state: PodState
+
+
+class ClusterState:
+    """Thread-safe. ConfigMaps and Secrets are read when they are needed, each once.
+
+    The constructor and the methods raise `ApiError`, `BadInput`, `MalformedObject` and `NoZooKeeperContainer`.
+    """
+
+    def __init__(self, access: StatefulSetAccess) -> None:
+        document = access.read()
+        self.statefulset = read_statefulset(document)
+        self.pods = {name: _existing_pod(pod) for name, pod in access.pods(document).items()}
+        self._api = access.api
+        self._objects: dict[Reference, Object | None] = {}
+        self._forbidden: dict[Reference, str] = {}
+        self._reading = threading.Lock()
+
+    @cached_property
+    def wanted(self) -> dict[str, Pod]:
+        """Name → the pod that the present template makes, for each pod within `replicas`."""
+        statefulset = self.statefulset
+        return {statefulset.pod_name(ordinal): pod_of(statefulset, ordinal) for ordinal in statefulset.ordinals}
+
+    def state_of(self, name: str) -> PodState:
+        return self.pods[name].state if name in self.pods else NO_POD
+
+    def start_in(self, pod: Pod, cluster_domain: str) -> NewStart:
+        """What ZooKeeper starts with in a new container of `pod`. Secrets are read only if it depends on them."""
+        start = new_start(_spec(pod, self._read_objects(pod, ObjectKind.CONFIG_MAP), cluster_domain))
+        if start.members is None:
+            start = new_start(_spec(pod, self._read_objects(pod, *ObjectKind), cluster_domain))
+        if start.members is not None:
+            return start
+        denials = [self._forbidden[needed] for needed in needed_objects(pod.spec) if needed in self._forbidden]
+        return msgspec.structs.replace(start, why_unknown="; ".join((start.why_unknown, *dict.fromkeys(denials))))
+
+    def expected_in(self, name: str, cluster_domain: str) -> Expected:
+        """What a new container in an existing pod would get from ConfigMaps. The pod's revision does not cover that."""
+        pod = self.pods[name].pod
+        with_maps = _spec(pod, self._read_objects(pod, ObjectKind.CONFIG_MAP), cluster_domain)
+        without = _spec(pod, {}, cluster_domain)
+        variables = {key: value for key, value in with_maps.environment.items() if key not in without.environment}
+        paths = sorted(with_maps.files.keys() - without.files.keys())[:MOST_COMPARED_FILES]
+        return Expected(variables, {path: with_maps.files[path] for path in paths})
+
+    def _read_objects(self, pod: Pod, *kinds: ObjectKind) -> Objects:
+        """Those of these kinds that the pod's server uses, and that zkprov may read."""
+        references = [reference for reference in needed_objects(pod.spec) if reference.kind in kinds]
+        with self._reading:
+            for reference in references:
+                if reference not in self._objects and reference not in self._forbidden:
+                    self._read_object(reference)
+        return {reference: self._objects[reference] for reference in references if reference in self._objects}
+
+    def _read_object(self, reference: Reference) -> None:
+        try:
+            self._objects[reference] = self._api.get(_RESOURCES[reference.kind], reference.name)
+        except ApiError as error:
+            if error.kind is not Failure.FORBIDDEN:
+                raise
+            self._forbidden[reference] = error.problem
+
+
+def _existing_pod(document: Object) -> ExistingPod:
+    pod = read_pod(document)
+    container = zookeeper_container(pod.spec)
+    return ExistingPod(pod, container, pod_state(document, container.name))
+
+
+def _spec(pod: Pod, objects: Objects, cluster_domain: str) -> ContainerSpec:
+    return spec_in_pod(pod, zookeeper_container(pod.spec), objects, cluster_domain)

@@ -1,0 +1,174 @@
+"""Reads the pods of a StatefulSet, as an inventory and as disks."""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+from collections.abc import Iterator
+from functools import cache, partial
+
+from zkprov.connect.kubernetes.errors import ApiError, Failure
+from zkprov.connect.kubernetes.statefulset import StatefulSetAccess, access_to
+from zkprov.ensemble.kubernetes.cluster_state import ClusterState
+from zkprov.ensemble.kubernetes.pod_disks import PodDisks
+from zkprov.inventory.statefulset import PodServer, statefulset_inventory
+from zkprov.model.errors import BadInput, UnreachableError, ZkprovError
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.kubernetes.documents import MalformedObject
+from zkprov.model.kubernetes.pod import NoZooKeeperContainer
+from zkprov.model.kubernetes.statefulset import CLUSTER_DOMAIN
+from zkprov.model.survey.facts import KEEPER, Fact, FactOutcome
+from zkprov.observe.host.pod import PodReading, read_container
+from zkprov.system.tasks import THREADS, at_once
+from zkprov.system.waiting import Deadline, attempts
+
+SHARED_S = 0.25
+"""For how long all questions of a survey share one answer of the API server."""
+CONTROLLER_S = 2.0
+"""How long to wait until Kubernetes has given a changed template its revision."""
+_LASTING_FAILURES = (Failure.FORBIDDEN, Failure.NO_PROGRAM)
+
+
+class Pods:
+    """Thread-safe."""
+
+    def __init__(self, access: StatefulSetAccess) -> None:
+        self.access = access
+        self._cluster_domain = CLUSTER_DOMAIN
+        self._last_read: dict[tuple[str, str], PodServer] = {}
+        """The uid of a pod and its name → what its files said last."""
+        self._names: dict[str, None] = {}
+        """All pods that were ever in the inventory. A run may still name one that is scaled away."""
+        self._state: ClusterState | ZkprovError | None = None
+        self._shared_until = Deadline(0.0)
+        self._asking = threading.Lock()
+
+    def state(self) -> ClusterState:
+        """The present state. Raises `ApiError` and `BadInput`."""
+        with self._asking:
+            if self._state is None or self._shared_until.is_over:
+                try:
+                    self._state = self._read_state()
+                except ZkprovError as error:
+                    self._state = error
+                self._shared_until = Deadline(SHARED_S)
+            if isinstance(self._state, ZkprovError):
+                raise self._state
+            return self._state
+
+    def _read_state(self) -> ClusterState:
+        with self._as_bad_input():
+            for _ in attempts(Deadline(CONTROLLER_S), every_s=0.2):
+                state = ClusterState(self.access)
+                if state.statefulset.is_observed:
+                    break
+        return state
+
+    def first_inventory(self) -> Inventory:
+        """The inventory, by the files of all running pods. Raises `ApiError` and `BadInput`."""
+        state = self.state()
+        with self._as_bad_input():
+            starts = [state.start_in(pod, self._cluster_domain) for pod in state.wanted.values()]
+        if any(start.is_keeper for start in starts):
+            raise BadInput(KEEPER, place=str(self.access.name), remedy="name a StatefulSet that runs ZooKeeper")
+        if not state.wanted and not state.pods:
+            remedy = self.access.name.kubectl("get statefulsets")
+            raise UnreachableError(
+                "it has 0 replicas, and no pod", outcome=FactOutcome.ABSENT, place=str(self.access.name), remedy=remedy
+            )
+
+        running = [name for name, existing in state.pods.items() if existing.state.is_running]
+        at_once(THREADS, self.read_disk, running)
+        return self.inventory(state)
+
+    def inventory(self, state: ClusterState) -> Inventory:
+        """The inventory, by the files that were read last. Raises `ApiError` and `BadInput`."""
+        self._names |= dict.fromkeys((*state.wanted, *state.pods))
+        with self._as_bad_input():
+            servers = {name: self._server_of(name, state) for name in self._names}
+        inventory = statefulset_inventory(self.access.name, state.statefulset, servers, self._cluster_domain)
+        self._names |= dict.fromkeys(host.name for host in inventory.hosts)
+        return inventory
+
+    def _server_of(self, name: str, state: ClusterState) -> PodServer:
+        existing = state.pods.get(name)
+        if existing and (read := self._last_read.get((existing.pod.metadata.uid, name))):
+            return read
+        pod = existing.pod if existing else state.wanted.get(name)
+        if pod is None:
+            return PodServer()
+        start = state.start_in(pod, self._cluster_domain)
+        folders = (start.zoo_cfg, start.data_dir, start.data_log_dir)
+        if start.settings or not (before := self._read_in_former_pod(name)):
+            return PodServer(start.my_id, (start.members,) if start.members else (), start.settings, folders)
+        return before
+
+    def _read_in_former_pod(self, name: str) -> PodServer | None:
+        return next((server for (_, pod), server in list(self._last_read.items()) if pod == name), None)
+
+    def read_disk(self, name: str) -> Fact[Disk]:
+        """Never raises for what the cluster does."""
+        try:
+            with self._as_bad_input():
+                return self._read_disk(name, self.state())
+        except ZkprovError as error:
+            outcome = FactOutcome(error.outcome) if isinstance(error, ApiError) else FactOutcome.JUNK
+            return Fact(f"disk@{name}", outcome, detail=error.problem)
+
+    def _read_disk(self, name: str, state: ClusterState) -> Fact[Disk]:
+        disks = partial(PodDisks, state)
+        existing = state.pods.get(name)
+        if existing is None or not existing.pod.spec.node_name:
+            return disks(self._cluster_domain).of_stopped(name)
+
+        # The kubelet reports a start and an end late. So the container is always tried, and the state explains a failure.
+        expected = state.expected_in(name, self._cluster_domain)
+        try:
+            reading = read_container(self.access.api, name, existing.container.name, expected)
+        except ApiError as error:
+            if self.has_stopped(name, error):
+                return PodDisks(self.state(), self._cluster_domain).of_stopped(name)
+            if error.kind in _LASTING_FAILURES:
+                return disks(self._cluster_domain).of_closed(name, error)
+            raise
+        self._remember(existing.pod.metadata.uid, name, reading)
+        return disks(self._cluster_domain).of_running(name, reading)
+
+    def has_stopped(self, name: str, error: ApiError) -> bool:
+        """Whether a request to a pod has failed because its container does not run. Raises like `state`."""
+        return error.kind is not Failure.UNAUTHORIZED and not self.state().state_of(name).is_running
+
+    def _remember(self, uid: str, name: str, reading: PodReading) -> None:
+        prefix = f"{self.access.name.namespace}.svc."
+        for domain in reading.search_domains:
+            if domain.startswith(prefix):
+                self._cluster_domain = domain.removeprefix(prefix).rstrip(".")
+
+        disk = reading.disk.value if reading.disk else None
+        if disk is None:
+            return
+        configurations = (disk.acting.members,) if disk.acting else ()
+        with self._asking:
+            others = {key: server for key, server in self._last_read.items() if key[1] != name}
+            self._last_read = {
+                **others,
+                (uid, name): PodServer(disk.my_id, configurations, disk.effective, reading.folders),
+            }
+
+    @contextlib.contextmanager
+    def _as_bad_input(self) -> Iterator[None]:
+        try:
+            yield
+        except NoZooKeeperContainer as error:
+            remedy = "name the StatefulSet of ZooKeeper; its container must have the name zookeeper, or the port 3888"
+            raise BadInput(str(error), place=str(self.access.name), remedy=remedy) from None
+        except MalformedObject as error:
+            raise BadInput(f"zkprov cannot read it: {error}", place=str(self.access.name)) from None
+
+
+@cache
+def pods_of(name: StatefulSetName) -> Pods:
+    """The reader that the inventory and the ensemble of a command share. Raises like `access_to`."""
+    return Pods(access_to(name))

@@ -1,0 +1,171 @@
+"""Reads the server in a running container of a pod: its files, its process, and what the container was made from."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+
+import msgspec
+
+from zkprov.connect.kubernetes.api import KubernetesApi
+from zkprov.connect.kubernetes.errors import ApiError, Failure
+from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.config.zoo_cfg import scan_zoo_cfg
+from zkprov.model.errors import BadInput
+from zkprov.model.host.disk_facts import CONFIG_READ_WINDOW_S, MAX_GAP_BETWEEN_CONFIG_WRITES_S, Disk, DiskSpace
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.observe.host.disk import read_host
+from zkprov.observe.host.files import NotRead
+from zkprov.observe.host.pod_files import NotFetched, PodFiles
+from zkprov.observe.host.pod_script import Part, Section, run_script
+
+_ROUNDS = 24
+_TICKS_PER_S = 100
+_START_FIELD = 19
+"""The place of the start time in /proc/PID/stat, counted from the field after the program's name."""
+_ROUNDING_S = 1.0
+"""The time of the boot, and those of files, are whole seconds."""
+
+
+class Expected(msgspec.Struct, frozen=True):
+    """What a new container would get from ConfigMaps. `files`: path → text."""
+
+    variables: Mapping[str, str] = {}
+    files: Mapping[str, str] = {}
+
+    def __repr__(self) -> str:
+        return "Expected(…)"
+
+
+class PodReading(msgspec.Struct, frozen=True):
+    """What was found in a container.
+
+    `disk`: None if no ZooKeeper runs in it, as while its entry point still writes the files
+    `folders`: the paths of zoo.cfg, of dataDir and of dataLogDir
+    `search_domains`: those of its resolver, which tell the DNS domain of the cluster
+    `has_old_objects`: whether a ConfigMap has changed since the server was started
+    """
+
+    disk: Fact[Disk] | None = None
+    folders: tuple[str, str, str] = ("", "", "")
+    search_domains: tuple[str, ...] = ()
+    has_old_objects: bool = False
+
+
+def read_container(api: KubernetesApi, pod: str, container: str, expected: Expected) -> PodReading:
+    """Usually takes one `exec`. Raises `ApiError`."""
+    more = list(expected.files)
+    for _ in range(_ROUNDS):
+        try:
+            return interpret_answer(pod, run_script(api, pod, container, more), expected)
+        except NotFetched as missing:
+            # zoo.cfg names a file in a way that the script does not understand, so ask for it by its path
+            if str(missing) in more:
+                break
+            more.append(str(missing))
+    raise ApiError(Failure.OTHER, "its zoo.cfg names a file that cannot be fetched", outcome=FactOutcome.JUNK)
+
+
+def interpret_answer(pod: str, sections: Sequence[Section], expected: Expected) -> PodReading:
+    """Raises `NotFetched` for a file that must be asked for."""
+    files = PodFiles(sections)
+    by_part = {section.part: section for section in sections}
+    search_domains = _search_domains(files)
+    server = by_part.get(Part.SERVER)
+    if server is None:
+        return PodReading(search_domains=search_domains)
+
+    host = _host_with_folders(pod, server.name, files)
+    disk = read_host(host, files, flags_of(server.text.split("\0")))
+    started_s = _started_s(by_part[Part.STARTED].text)
+    if disk.value is not None:
+        value = msgspec.structs.replace(
+            _with_times(disk.value, server.name, files, started_s),
+            active=True,
+            config_writable=Part.WRITABLE in by_part,
+            rooms=tuple(filter(None, map(_disk_space, sections))),
+        )
+        disk = msgspec.structs.replace(disk, value=value)
+
+    has_old_variables = _has_other_variables(by_part[Part.ENVIRONMENT].text, expected.variables)
+    has_old_files = any(_is_old(Path(path), text, files, started_s) for path, text in expected.files.items())
+    folders = (server.name, host.data_dir, host.data_log_dir)
+    return PodReading(disk, folders, search_domains, has_old_objects=has_old_variables or has_old_files)
+
+
+def _search_domains(files: PodFiles) -> tuple[str, ...]:
+    try:
+        text = files.read(Path("/etc/resolv.conf")).decode(errors="replace")
+    except (OSError, NotRead):
+        return ()
+    return tuple(domain for line in re.findall(r"^search\s(.*)", text, re.MULTILINE) for domain in line.split())
+
+
+def _host_with_folders(pod: str, zoo_cfg: str, files: PodFiles) -> InventoryHost:
+    """A host with the folders that zoo.cfg names. No inventory can name others."""
+    try:
+        settings = scan_zoo_cfg(files.read(Path(zoo_cfg)).decode("latin-1"), zoo_cfg).settings
+    except (OSError, NotRead, BadInput):
+        settings = {}  # `read_host` reports it
+    folder = posixpath.dirname(zoo_cfg)
+    data = posixpath.normpath(posixpath.join(folder, settings.get("dataDir", "")))
+    logs = posixpath.normpath(posixpath.join(folder, settings.get("dataLogDir") or data))
+    return InventoryHost(pod, pod, config_file=zoo_cfg, data_dir=data, data_log_dir=logs)
+
+
+def _started_s(text: str) -> float | None:
+    """When the server was started, in seconds since 1970. `text`: the fields of its process, then the time of the boot."""
+    try:
+        process, boot = text.splitlines()
+        return int(boot) + int(process.split()[_START_FIELD]) / _TICKS_PER_S
+    except (ValueError, IndexError):
+        return None
+
+
+def _is_written_since(written_s: float | None, started_s: float | None) -> bool | None:
+    if written_s is None or started_s is None:
+        return None
+    return written_s > started_s + _ROUNDING_S + CONFIG_READ_WINDOW_S
+
+
+def _with_times(disk: Disk, zoo_cfg: str, files: PodFiles, started_s: float | None) -> Disk:
+    written_s = files.written_s(zoo_cfg)
+    written_since = _is_written_since(written_s, started_s)
+    dynamic_s = files.written_s(disk.acting.source) if disk.acting else None
+    is_together = False
+    if written_s is not None and dynamic_s is not None:
+        is_together = abs(written_s - dynamic_s) <= MAX_GAP_BETWEEN_CONFIG_WRITES_S
+    by_server = bool(written_since) and is_together
+    return msgspec.structs.replace(disk, written_since=written_since, written_by_server=by_server)
+
+
+def _disk_space(section: Section) -> DiskSpace | None:
+    """The space in an answer of `df -Pk`."""
+    if section.part is not Part.SPACE:
+        return None
+    match = re.search(r"\s([0-9]{1,19})\s+[0-9]+\s+([0-9]{1,19})\s+[0-9]+%\s", section.text)
+    if match is None:
+        return None
+    size_kib, free_kib = map(int, match.groups())
+    return DiskSpace(section.name, free=free_kib * 1024, size=size_kib * 1024)
+
+
+def _has_other_variables(environment: str, expected: Mapping[str, str]) -> bool:
+    """An `exec` gets the variables with which the container was made."""
+    present = {name: value for name, _, value in (entry.partition("=") for entry in environment.split("\0"))}
+    return bool(environment) and any(present.get(name) != value for name, value in expected.items())
+
+
+def _is_old(path: Path, text: str, files: PodFiles, started_s: float | None) -> bool:
+    """Whether the server was started with another file. The kubelet replaces it after a while, unless it is a `subPath`."""
+    try:
+        content = files.read(path)
+    except FileNotFoundError:
+        return True
+    except (OSError, NotRead):
+        return False
+    differs = content.decode(errors="backslashreplace") != text
+    return differs or bool(_is_written_since(files.written_s(path), started_s))

@@ -112,7 +112,7 @@ def judge_start(
     disk = facts.disk.value if facts else None
     if disk is not None and any(listener.own for listener in on_host.listeners):
         obstacles += _taken_ports(disk, on_host.listeners)
-    elif facts is not None and facts.serving:
+    elif facts is not None and facts.serving and not on_host.has_own_network:
         unknown.append("the sockets of the server's process cannot be seen")
     return StartVerdict(
         obstacles=tuple(obstacles),

@@ -53,7 +53,7 @@ class PodMachines(RealMachines):
 
     def next_start(self, host: InventoryHost, playbooks: Path | None, change: StartChange) -> Fact[StartFacts]:
         """The image brings all software, and `Disk.recreation` has the rest."""
-        return Fact("next start", FactOutcome.OK, StartFacts())
+        return Fact("next start", FactOutcome.OK, StartFacts(has_own_network=True))
 
     def first_failure(self, host: InventoryHost, within_s: float) -> ServerFailure | None:
         from zkprov.model.host.server_failure import ServerFailure

@@ -52,6 +52,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     `same_jar`: whether the running server has that file open
     `listeners`: those of the host; none if no server is seen to run
     `outdated_drop_in`: whether the drop-in of `zkprov adopt` has a command line, or no longer suits the unit
+    `has_own_network`: whether it starts in a new network namespace, in which no other program has its ports
     """
 
     obstacles: tuple[Obstacle, ...] = ()
@@ -62,6 +63,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     same_jar: bool = False
     listeners: tuple[Listener, ...] = ()
     outdated_drop_in: bool = False
+    has_own_network: bool = False
 
 
 class StartChange(msgspec.Struct, frozen=True):

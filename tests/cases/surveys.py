@@ -30,7 +30,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.config.starting import StartProblem
 from zkprov.model.host.certificates import KeyForm, KeyStore, Stores, TrustStore, tls_settings
-from zkprov.model.host.disk_facts import DiskSpace, FailedWrite, History
+from zkprov.model.host.disk_facts import ConfigOnDisk, DiskSpace, FailedWrite, History, Recreation
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.survey.facts import Digests, Fact, FactOutcome, Mode, Srvr, ZabState
@@ -322,10 +322,82 @@ def _room(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     return made.having(int(rest[0]), disk=msgspec.structs.replace(disk, active="stopped" not in rest))
 
 
+def _list(text: str) -> Members:
+    """`4`: a static configuration of 1 to 4. `1,2,4`: of these. `none`: without servers."""
+    if text == "none":
+        return NOTHING
+    return members(map(int, text.split(",")) if "," in text else range(1, int(text) + 1), version=0)
+
+
+def _lists(_: FakeSurvey, rest: list[str]) -> FakeSurvey:
+    """`lists 4 3 3 4 led 3`: zk1 and zk4 run with a static configuration of four, the others of three, and zk3 leads."""
+    *sizes, _led, leader = rest
+    settings = {"tickTime": "2000"}
+    servers = []
+    for server_id, size in enumerate(sizes, 1):
+        disk = disk_of(server_id, _list(size), settings=settings, written_since=False)
+        one = serving(server_id, _list(size), int(leader))
+        servers.append(msgspec.structs.replace(one, disk=found("disk", disk)))
+    return FakeSurvey(tuple(servers), _list(sizes[int(leader) - 1]))
+
+
+def _edited(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
+    """`edited list=4 1 2`: their zoo.cfg has other members than they run with."""
+    for server_id in _ids(rest):
+        disk = disk_of(server_id, _list(rest[0].removeprefix("list=")), settings={}, written_since=True)
+        made = made.having(server_id, disk=disk)
+    return made
+
+
+def _containers(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
+    """`containers list=4`: what new containers of all servers (or of those named) start with; `list=unknown`.
+
+    `pods`: a restart creates them again. `ephemeral`: without their data. `id=2`: with this id.
+    `image=3.9.6`: the tag, which is 3.9.5 in the present ones. `tickTime=1000`: a setting. `outdated`: for another reason.
+    """
+    given = dict(w.split("=") for w in rest if "=" in w)
+    config = None if given["list"] == "unknown" else ConfigOnDisk(_list(given["list"]), "zk.yml: ZOO_SERVERS")
+    for server in made.servers:
+        disk = server.disk.value
+        server_id = int(server.name.removeprefix("zk"))
+        if disk is None or (_ids(rest) and server_id not in _ids(rest)):
+            continue
+        running_image = f"zookeeper:{server.srvr.value.release if server.srvr.value else '3.9.5'}"
+        image = f"zookeeper:{given['image']}" if "image" in given else running_image
+        settings = {**disk.settings, "tickTime": given.get("tickTime", "2000")}
+        has_other_members = bool(config and disk.acting and config.members.ids != disk.acting.members.ids)
+        recreation = Recreation(
+            source="zk.yml",
+            config=config,
+            why_unknown="" if config else "ZOO_SERVERS comes from a Secret that was not read",
+            my_id=int(given.get("id", server_id)),
+            settings=settings,
+            keeps_data="ephemeral" not in rest,
+            image=image,
+            running_image=running_image,
+            is_outdated="outdated" in rest or has_other_members or image != running_image or "tickTime" in given,
+            revision="rev-2",
+            is_on_restart="pods" in rest,
+        )
+        made = made.having(server.name, disk=msgspec.structs.replace(disk, recreation=recreation))
+    return made
+
+
+def _joined(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
+    """`joined 3m 4 5`: their oldest files are this old."""
+    for server_id in _ids(rest[1:]):
+        made = _history(made, [str(server_id), f"oldest_s={int(made.began - seconds(rest[0]))}"])
+    return made
+
+
 WORDS: dict[str, Callable[[FakeSurvey, list[str]], FakeSurvey]] = {
     "healthy": _healthy,
     "ids": lambda _, rest: ensemble(members(_ids(rest)), int(rest[0])),
     "static": _static,
+    "lists": _lists,
+    "edited": _edited,
+    "containers": _containers,
+    "joined": _joined,
     "groups": _groups,
     "outage": lambda _, rest: outage(),
     "woken": lambda made, rest: woken(made if made.servers else None),

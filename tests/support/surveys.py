@@ -257,8 +257,9 @@ class FakeSurvey(msgspec.Struct, frozen=True):
         **more: Any,
     ) -> FakeSurvey:
         """The ledger, as every member holds it. `young`: for how many seconds each newcomer has voted."""
-        known = {i: LedgerMember(NOW_MS - 10**9, f"disk-{i}", VERSION, True) for i in seasoned}
-        known |= {i: LedgerMember(NOW_MS - int(age * 1000), f"disk-{i}", VERSION) for i, age in (young or {}).items()}
+        version = VERSION if self.live.version else 0
+        known = {i: LedgerMember(NOW_MS - 10**9, f"disk-{i}", version, True) for i in seasoned}
+        known |= {i: LedgerMember(NOW_MS - int(age * 1000), f"disk-{i}", version) for i, age in (young or {}).items()}
         value = msgspec.structs.replace(LedgerEntries("6f1d", known, retired, now_ms=NOW_MS, open=()), **more)
         return self._with(
             tuple(

@@ -18,6 +18,7 @@ class Gate(StrEnum):
     LEDGER = "ledger"
     LEDGER_RIGHTS = "ledger rights"
     MEMBERS_ANSWER = "members answer"
+    NEW_CONTAINER = "new container"
     NEXT_START = "next start"
     NO_INCIDENT = "no incident"
     NO_ROGUE = "no rogue"

@@ -32,6 +32,7 @@ from zkprov.checks.gates.membership import (
     tolerates_failures,
     voting_as_planned,
 )
+from zkprov.checks.gates.new_container import has_containers, new_container
 from zkprov.checks.gates.next_start import next_start
 from zkprov.checks.gates.one_quorum import one_quorum
 from zkprov.checks.incidents.incident import Incident, Observations
@@ -124,6 +125,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
     trees: Compared | None = None,
     shut_s: float = 0.0,
     credentials: bool | None = None,
+    may_change: bool = False,
 ) -> Health:
     """Ask every gate about a survey.
 
@@ -132,10 +134,13 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
     `releases`: id → the releases that a member may run at this moment of an upgrade or downgrade;
         None if all must run the same one
     `credentials`: whether zkprov has any for this ensemble; None if unknown
+    `may_change`: whether a static configuration may be changing by one server, which only restarts can finish
     `earlier`, `confirmed`, `commits`, `trees`, `shut_s`: see `Observations`
     """
     topology = topology_of(survey)
     leaders = leaders_of(topology, earlier)
+    if purpose is Purpose.LOOK or may_change:
+        excused = excused | _removed_server(topology)
 
     # in the order in which they are shown
     results = [
@@ -143,7 +148,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         no_rogue(topology, purpose),
         no_standalone(topology, purpose),
         members_answer(topology, purpose, excused),
-        same_config(topology, purpose, excused),
+        same_config(topology, purpose, excused, may_change=may_change),
         next_start(topology, purpose, excused),
         voting_as_planned(topology, purpose, excused),
         synced(topology, purpose, earlier, excused),
@@ -156,6 +161,8 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         enough_disk_space(topology, purpose, excused),
         one_quorum(topology, purpose),
     ]
+    if has_containers(topology):
+        results.append(new_container(topology, purpose, excused))
     if purpose is Purpose.CHANGE:
         results.append(dynamic(topology, purpose, excused))
         results.append(ledger_read(topology, purpose))
@@ -182,6 +189,15 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         incidents=findings.incidents,
         suspected=bool(findings.suspected),
     )
+
+
+def _removed_server(topology: Topology) -> frozenset[int]:
+    """The id of the server that a change by one removes, if it has stopped serving. It need not come back."""
+    change = topology.change
+    if change is None or not change.shrinks:
+        return frozenset()
+    facts = topology.member(change.extra)
+    return frozenset() if facts is not None and facts.serving else frozenset({change.extra})
 
 
 def _tolerated_failures(topology: Topology, leaders: Sequence[Leader]) -> int:

@@ -14,12 +14,14 @@ class ObservedConfig(msgspec.Struct, frozen=True):
     """A configuration that a server may use. If there is a newer `.next`, both must allow an election.
 
     `source` names file and line, such as `zk1/zoo.cfg:9`.
+    `ignores_reconfig`: whether it stays as it is when the ensemble's configuration changes, like that of a Compose file
     """
 
     members: Members
     source: str
     next: Members | None = None
     next_source: str = ""
+    ignores_reconfig: bool = False
 
     def __post_init__(self) -> None:
         if self.next is not None and self.next.version <= self.members.version:
@@ -56,6 +58,7 @@ class ServerUnderProof(msgspec.Struct, frozen=True):
     `fetch`: the files to look at if it was not seen
     `oracle`: whether it has an `oraclePath`. It can then elect itself as one of two voters, and
         groups and weights do not count
+    `why_unknown`: why it may also start with a configuration or an id that zkprov does not know. No proof is safe then
     """
 
     name: str
@@ -69,6 +72,7 @@ class ServerUnderProof(msgspec.Struct, frozen=True):
     supposed: tuple[ObservedConfig, ...] = ()
     fetch: str = ""
     oracle: bool = False
+    why_unknown: str = ""
 
     def to_fetch(self) -> str:
         return self.fetch or f"{self.name}: zoo.cfg, the dynamic file that it names, and its .next"

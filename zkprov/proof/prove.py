@@ -129,6 +129,11 @@ def _prove(servers: Sequence[ServerUnderProof], budget: Budget) -> Proof:
         verdict = Verdict.UNKNOWN
         reason = f"the search reached its limit ({limit}) after {budget.spent} steps"
 
+    doubts = [f"{server.name}: {server.why_unknown}" for server in servers if server.why_unknown and not server.gone]
+    if doubts and verdict is Verdict.SAFE:
+        verdict = Verdict.UNKNOWN
+        reason = doubts[0]
+
     assumed = witness.assumed if witness else ()
     return Proof(
         verdict=verdict,

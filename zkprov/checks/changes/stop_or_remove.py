@@ -13,14 +13,17 @@ from typing import ClassVar, NamedTuple
 
 import msgspec
 
+from zkprov.checks.changes.stop_during_change import objections_to_stop
 from zkprov.checks.changes.unknown_server import unknown_server
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.server_reports import leads, member_at, own_config
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.configuration import dynamic
+from zkprov.checks.gates.data_consistency import joining_voter
 from zkprov.checks.gates.leaders import number_in, synced_voters_in
 from zkprov.checks.gates.membership import serving_voters
+from zkprov.checks.gates.new_container import losses_in_new_container, recreation_of, why_unknown
 from zkprov.checks.gates.next_start import surveyed_start, why_next_start_fails
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.gates.start_obstacles import StartVerdict
@@ -161,9 +164,14 @@ def ok_to_stop(health: Health, names: Sequence[str]) -> Leave:
     in_sync = voters_in_sync(health)
     staying = in_sync - stopped
     spare_after = tolerated_failures(live.quorums, staying)
-    reasons = [*current_blockers(health), *_configs_without_quorum(topology, live, staying, stopped)]
+    reasons = current_blockers(health)
+    reasons += _reasons_during_change(health, names) or _configs_without_quorum(topology, live, staying, stopped)
+    reasons += _reasons_against_new_containers(topology, leavers)
 
     notes = _notes_on_stop(topology, leavers, staying)
+    if topology.change is not None and not reasons:
+        notes.append(str(topology.change))
+        spare_after = _tolerated_during_change(health, names, spare_after)
     if reasons:
         not_serving = [facts for facts in topology.members if not facts.serving]
         if down := [facts.name for facts in not_serving if topology.member_id(facts) in live.voters - stopped]:
@@ -182,6 +190,49 @@ def ok_to_stop(health: Health, names: Sequence[str]) -> Leave:
     )
 
 
+def _reasons_during_change(health: Health, names: Sequence[str]) -> list[Reason]:
+    """Why a change by one server that is half done forbids the stop. Its extra server counts, member or not."""
+    change = health.topology.change
+    if change is None:
+        return []
+    stopped = change.ids_of(names)
+    objections = objections_to_stop(change, stopped, in_sync_during_change(health), health.newcomers)
+    return [Reason(objection.rule, objection.what, objection.evidence) for objection in objections]
+
+
+def _tolerated_during_change(health: Health, names: Sequence[str], by_leader: int) -> int:
+    """How many failures both configurations tolerate after the stop. `by_leader`: how many the live one does."""
+    change = health.topology.change
+    if change is None or change.is_only_extra_left:
+        return by_leader
+    staying = in_sync_during_change(health) - change.ids_of(names)
+    return min(tolerated_failures(members.quorums, staying) for members in (change.smaller, change.larger))
+
+
+def in_sync_during_change(health: Health) -> frozenset[int]:
+    """`voters_in_sync`, with the extra server of a change by one if it is in sync, although it is no member."""
+    in_sync = voters_in_sync(health)
+    joiner = joining_voter(health.topology)
+    if joiner is None or joiner.id is None:
+        return in_sync
+    return in_sync if joiner.name in _names_behind(health) else in_sync | {joiner.id}
+
+
+def _reasons_against_new_containers(topology: Topology, leavers: Sequence[Leaver]) -> Iterator[Reason]:
+    """A server may come back in a new container. It must be known what that starts with, and a restart must lose nothing."""
+    for leaver in leavers:
+        recreation = recreation_of(topology, leaver.name)
+        if recreation is None or leaver.id is None or not leaver.is_member:
+            continue
+        if recreation.config is None:
+            what = f"cannot determine what {leaver.name} would start with"
+            yield Reason(Rule.ASK_EVERY_SERVER, what, (why_unknown(recreation),))
+        losses = list(losses_in_new_container(topology, leaver.id, recreation))
+        if losses and recreation.is_on_restart:
+            evidence = (*(loss.what for loss in losses), f"first {losses[0].remedy}")
+            yield Reason(Rule.EMPTY_JOINER, f"{leaver.name} would not come back as it is", evidence)
+
+
 def _notes_on_stop(topology: Topology, leavers: Sequence[Leaver], staying: Set[int]) -> list[str]:
     """What the operator should know about each of the servers, whatever the answer is."""
     notes = []
@@ -189,7 +240,10 @@ def _notes_on_stop(topology: Topology, leavers: Sequence[Leaver], staying: Set[i
         leaders = [leaver.name for leaver in leavers if leaver.part == MemberPart.LEADER and leaver.up]
         notes += [f"{name} is the leader: writes pause until the others have elected a new one" for name in leaders]
     notes += [f"{leaver.name} is down already" for leaver in leavers if leaver.is_member and not leaver.up]
+    joiner = joining_voter(topology)
     outsiders = [leaver.name for leaver in leavers if not leaver.is_member]
+    if joiner is not None and joiner.name in outsiders:
+        outsiders.remove(joiner.name)
     notes += [f"{name} is not a member: the ensemble does not need it" for name in outsiders]
     for leaver in leavers:
         notes += [f"{leaver.name} would not start again: {why}" for why in why_next_start_fails(topology, leaver.name)]
@@ -268,11 +322,15 @@ def _notes_on_removal(leavers: Sequence[Leaver]) -> Iterator[str]:
 
 def voters_in_sync(health: Health) -> frozenset[int]:
     """The voters that serve, without those that the gate `synced` has found behind."""
-    synced = health.gate(Gate.SYNCED)
     topology = health.topology
-    names_behind = {evidence.server for evidence in synced.evidence} if synced.verdict is Verdict.FAIL else set()
+    names_behind = _names_behind(health)
     ids_behind = {topology.member_id(facts) for facts in topology.members if facts.name in names_behind}
     return serving_voters(topology) - ids_behind
+
+
+def _names_behind(health: Health) -> set[str]:
+    synced = health.gate(Gate.SYNCED)
+    return {evidence.server for evidence in synced.evidence} if synced.verdict is Verdict.FAIL else set()
 
 
 def why_may_be_up(topology: Topology, leaver: Leaver) -> str:

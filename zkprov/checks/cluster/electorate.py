@@ -12,7 +12,7 @@ from zkprov.checks.cluster.server_seen_twice import distinct_servers
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server, ServerAddress
-from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.disk_facts import Disk, Recreation
 from zkprov.model.release.release import TABLE, Release
 from zkprov.model.survey.facts import Fact, Mode, ServerFacts
 from zkprov.model.survey.ledger_entries import LedgerEntries, Retired
@@ -63,6 +63,8 @@ def _surveyed_servers(topology: Topology, ledger: LedgerEntries | None) -> list[
             continue
         is_member = topology.standing[facts.name] is ServerStanding.MEMBER
         server_id = topology.member_id(facts) if is_member else facts.id
+        if server_id is None and facts.disk.value and facts.disk.value.recreation:
+            server_id = facts.disk.value.recreation.my_id
         if server_id is None:
             server_id = NO_ID - number
         servers.append(_server(facts, server_id, ledger, lowest))
@@ -87,6 +89,9 @@ def _belongs_to_others(disk: Disk | None, live: Members | None) -> bool:
     It then belongs to another ensemble.
     """
     if live is None or disk is None or disk.acting is None:
+        return False
+    recreated = disk.recreation.config if disk.recreation else None
+    if recreated is not None and our_ids_in(recreated.members, live):
         return False
     waiting = disk.next.members if disk.next else None
     return not our_ids_in(disk.acting.members, live) and not our_ids_in(waiting, live)
@@ -177,6 +182,12 @@ def _server(
     obeys_autocreate = release is not None and release.has_autocreate
     is_barred = disk is not None and _may_not_vote(disk) and not facts.serving and obeys_autocreate
     is_seen = disk is not None and disk.acting is not None
+    recreation = disk.recreation if disk else None
+    # its files as a new container would have them
+    recreated = Disk(server_id, recreation.settings) if recreation else None
+    if recreated is not None and (recreated.autocreate or not is_seen):
+        is_barred = False
+    variants = [files for files in (disk, recreated) if files is not None]
     return ServerUnderProof(
         facts.name,
         server_id,
@@ -184,16 +195,40 @@ def _server(
         may_vote=not is_barred,
         # a server whose files were not seen may use any configuration seen, which includes all that
         # it could adopt
-        reconfig_enabled=disk is not None and disk.reconfig_enabled,
+        reconfig_enabled=any(files.reconfig_enabled for files in variants),
         seen=is_seen,
         confirmed=_confirmed_version(server_id, disk, ledger),
         fetch="" if is_seen else _what_is_missing(facts.name, facts.disk),
-        oracle=disk is not None and disk.oracle and (release is None or release.has_oracle),
+        oracle=any(files.oracle for files in variants) and (release is None or release.has_oracle),
+        why_unknown=_why_recreation_unknown(recreation, server_id) if recreation else "",
     )
 
 
+def _why_recreation_unknown(recreation: Recreation, server_id: int) -> str:
+    if recreation.config is None:
+        return f"the members of a new container are unknown: {recreation.why_unknown or 'they were not read'}"
+    if recreation.my_id not in (None, server_id):
+        return f"a new container would vote as server {recreation.my_id}"
+    return ""
+
+
+def _recreated_configs(server_id: int, disk: Disk) -> Iterator[ObservedConfig]:
+    """The configuration of a new container; nothing if the server has no container, or it is unknown."""
+    recreation = disk.recreation
+    if recreation is None or recreation.config is None:
+        return
+    members = recreation.config.members
+    source = f"{recreation.config.source}, in a new container"
+    if not members.servers:
+        yield ObservedConfig(standalone_config(server_id), f"{source} that runs standalone", ignores_reconfig=True)
+    elif recreation.keeps_config:
+        yield _with_next(members, source, disk)
+    else:
+        yield ObservedConfig(members, source, ignores_reconfig=True)
+
+
 def _observed_configs(facts: ServerFacts, server_id: int) -> tuple[ObservedConfig, ...]:
-    """The configurations on the server's disk and in its memory, each once."""
+    """The configurations on the server's disk, in its memory and in a new container, each once."""
     disk = facts.disk.value
     configs = list(configs_on_disk(server_id, disk)) if disk else []
     if facts.srvr.value and facts.srvr.value.mode is Mode.STANDALONE and facts.config.value is None:
@@ -205,6 +240,10 @@ def _observed_configs(facts: ServerFacts, server_id: int) -> tuple[ObservedConfi
         if not any(observed.members.same_config(members) for observed in configs):
             # a .next on disk is in memory too: it was written from there, or read at the start
             configs.append(_with_next(members, f"{facts.name}: {source}", disk))
+
+    for recreated in _recreated_configs(server_id, disk) if disk else ():
+        if not any(observed.content == recreated.content for observed in configs):
+            configs.append(recreated)
     return tuple(configs)
 
 

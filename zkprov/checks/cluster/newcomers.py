@@ -19,7 +19,7 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids
 from zkprov.model.host.disk_facts import History
-from zkprov.model.survey.facts import FactOutcome, Survey
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.ledger_entries import LedgerEntries, LedgerMember
 
 SEASON_S = 900.0
@@ -162,10 +162,45 @@ def newcomers_in(topology: Topology, season_s: float | None = None, now_ms: int 
     `now_ms`: the present time, if known better than by the survey.
     """
     ledger = ledger_in(topology)
-    if topology.live is None or ledger is None:
+    if topology.live is None:
         return ()
-    ledger = msgspec.structs.replace(ledger, now_ms=now_ms or ledger.now_ms)
-    return newcomers(topology.live, ledger, season_s, disks=disks_of(topology), old=old_voters(topology, ledger))
+    ages_s = _ages_of_unrecorded(topology, ledger)
+    period_s = SEASON_S if season_s is None else season_s
+    found = [Newcomer(voter, age_s, period_s - age_s) for voter, age_s in ages_s.items() if age_s < period_s]
+
+    if ledger is not None:
+        ledger = msgspec.structs.replace(ledger, now_ms=now_ms or ledger.now_ms)
+        old = old_voters(topology, ledger) | ages_s.keys()
+        found += newcomers(topology.live, ledger, season_s, disks=disks_of(topology), old=old)
+    return tuple(sorted(found, key=lambda newcomer: newcomer.id))
+
+
+def _ages_of_unrecorded(topology: Topology, ledger: LedgerEntries | None) -> dict[int, float]:
+    """Id → the age of its data in seconds, for voters that were added to a static configuration without zkprov.
+
+    Operators grow such ensembles themselves, so no ledger has the time. The age of the oldest file is the best fact
+    there is. Without a ledger, the first servers are left out: they have files from before the data of any client.
+    """
+    live = topology.live
+    if live is None or live.version or (ledger is not None and ledger.founding):
+        return {}
+    ages_s = {}
+    for facts in topology.members:
+        disk = facts.disk.value
+        voter = topology.member_id(facts)
+        if disk is None or disk.history.oldest_s is None or voter not in live.voters:
+            continue
+        if disk.recreation is None and topology.change is None:
+            continue
+        is_unrecorded = voter not in ledger.members if ledger else _began_after_data(facts, disk.history.oldest_s)
+        if is_unrecorded:
+            ages_s[voter] = max(0.0, topology.survey.began - disk.history.oldest_s)
+    return ages_s
+
+
+def _began_after_data(facts: ServerFacts, began_s: float) -> bool:
+    identity = facts.identity.value
+    return identity is not None and began_s > identity.ctime_ms / 1000
 
 
 def old_voters(topology: Topology, ledger: LedgerEntries) -> frozenset[int]:

@@ -14,9 +14,11 @@ from zkprov.checks.cluster.server_reports import (
     member_at,
     our_ids_in,
     own_config,
+    reported_config,
     same_server,
     two_histories,
 )
+from zkprov.checks.cluster.static_lists import differs_by_one
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.survey.facts import CONNECTED, FactOutcome, ServerFacts, Survey
@@ -177,6 +179,8 @@ class StandingClassifier:
             return False
         if own.same_list(self._live):
             return True
+        if self._has_only_added_itself(facts):
+            return True if self._our_leaders else None
         # an older configuration, or that of an ensemble that began as a copy of ours: unknown while
         # its epoch is our leader's
         may_be_ours = self._has_our_config_or_data(facts) or self._may_lag_behind(facts)
@@ -187,7 +191,12 @@ class StandingClassifier:
     def _has_our_config_or_data(self, facts: ServerFacts) -> bool:
         own = facts.config.value
         has_our_config = own is not None and own.same_list(self._live)
-        return has_our_config or facts.identity.value in self._our_identities
+        return has_our_config or self._has_only_added_itself(facts) or facts.identity.value in self._our_identities
+
+    def _has_only_added_itself(self, facts: ServerFacts) -> bool:
+        """Whether its static configuration is ours with one more server: itself. So it can follow only one of our members."""
+        own = reported_config(facts)
+        return own is not None and own.ids - self._live.ids == {facts.id} and differs_by_one(own, self._live)
 
     def _may_lag_behind(self, facts: ServerFacts) -> bool:
         """Whether it shows another creation of a znode that may be recreated. Either server may then lag behind."""

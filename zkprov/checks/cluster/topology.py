@@ -11,6 +11,7 @@ from functools import cached_property
 
 import msgspec
 
+from zkprov.checks.cluster.change_by_one import ChangeByOne, change_by_one
 from zkprov.checks.cluster.last_result import keeps_last_result
 from zkprov.checks.cluster.live_config import live_config_of
 from zkprov.checks.cluster.server_reports import member_at
@@ -49,6 +50,11 @@ class Topology(msgspec.Struct, frozen=True, dict=True):
     def live_voters(self) -> frozenset[int]:
         """The ids of the voters of the live configuration; none if it is unknown."""
         return self.live.voters if self.live else frozenset()
+
+    @cached_property
+    def change(self) -> ChangeByOne | None:
+        """The change of a static configuration by one server that is half done, if there is one."""
+        return change_by_one(self.survey, self.live)
 
     def live_server(self, server_id: int | None) -> Server | None:
         """The line of the live configuration with this id."""

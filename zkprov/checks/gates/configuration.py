@@ -4,8 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence, Set
 
+import msgspec
+
+from zkprov.checks.cluster.change_by_one import ChangeByOne
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_file, overwritten, second_side
-from zkprov.checks.cluster.server_reports import config_in_force, is_standalone, predates_reconfig, reported_release
+from zkprov.checks.cluster.server_reports import (
+    config_in_force,
+    config_on_disk,
+    is_standalone,
+    predates_reconfig,
+    reported_release,
+)
+from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
@@ -20,11 +30,11 @@ from zkprov.checks.gates.members_to_check import (
     why_unknown,
 )
 from zkprov.checks.gates.own_disk import how_to_find_server, suggest_correcting_id
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
+from zkprov.checks.verdict import Evidence, GateResult, Purpose, failed_gate, gate_result
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 READ_DISKS = manual_step("make configuration and data of every member readable for zkprov (ansible_become)")
@@ -33,14 +43,19 @@ GIVE_CREDENTIALS = manual_step(
 )
 
 
-def same_config(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
+def same_config(
+    topology: Topology, purpose: Purpose, excused: Set[int] = frozenset(), *, may_change: bool = False
+) -> GateResult:
     """Whether every member has the live configuration in memory and on disk, and no `.next` is waiting.
 
     For a status, disks are checked if they could be read. For a change, memory and disk of every
     member are required.
+
+    A change by one server that is half done fails the gate, unless the caller `may_change`, as a restart may.
     """
     live = topology.live
     members = members_to_check(topology, excused)
+    change = topology.change
     objections = Objections(topology)
     if purpose is Purpose.LOOK:
         objections.add(_check_still_dynamic(topology))
@@ -48,17 +63,20 @@ def same_config(topology: Topology, purpose: Purpose, excused: Set[int] = frozen
         if facts is None or live is None:
             objections.unknown.append(not_asked(server))
             continue
-        objections.add(_check_memory(facts, live))
+        objections.add(_check_memory(facts, _expected(config_in_force(facts), live, change)))
         if facts.disk.value is not None:
-            objections.extend(_check_disk(facts.name, server.id, facts.disk.value, live))
+            on_disk = _expected(config_on_disk(facts), live, change)
+            objections.extend(_check_disk(facts.name, server.id, facts.disk.value, on_disk))
         elif purpose is Purpose.CHANGE:
             objections.unknown.append(why_unknown(facts, facts.disk))
 
+    if change is not None and not may_change and not objections.failed:
+        return _change_in_progress(change, purpose)
     return gate_result(
         Gate.SAME_CONFIG,
         objections.failed,
         objections.unknown,
-        passed=_agreement_text(topology, members),
+        passed=_agreement_text(topology, members) if change is None else str(change),
         sources=(
             "/zookeeper/config",
             "before 3.5: zoo.cfg, if it was not written since the start",
@@ -70,6 +88,42 @@ def same_config(topology: Topology, purpose: Purpose, excused: Set[int] = frozen
         if_failed=_how_to_repair(topology, members),
         if_unknown=_how_to_read([facts for _, facts in members if facts is not None]),
     )
+
+
+def _expected(found: Members | None, live: Members, change: ChangeByOne | None) -> Members:
+    """The configuration that a member must have. During a change by one server, it may have either one."""
+    if change is None or found is None:
+        return live
+    is_part_of_change = same_members(found, change.smaller) or same_members(found, change.larger)
+    return found if is_part_of_change else live
+
+
+def _change_in_progress(change: ChangeByOne, purpose: Purpose) -> GateResult:
+    evidence = []
+    for members in (change.smaller, change.larger):
+        if ids := change.using(members):
+            verb = "runs" if len(ids) == 1 else "run"
+            evidence.append(Evidence(change.names_of(ids), f"{verb} with {members.config_text}"))
+    if change.grows and change.extra not in change.running:
+        evidence.append(Evidence(change.name_of(change.extra), "does not run yet"))
+
+    result = failed_gate(Gate.SAME_CONFIG, str(change), evidence=evidence, remedy=_how_to_continue(change))
+    return msgspec.structs.replace(result, required=purpose is Purpose.CHANGE)
+
+
+def _how_to_continue(change: ChangeByOne) -> Suggestions:
+    extra = change.name_of(change.extra)
+    if change.is_only_extra_left:
+        return (
+            manual_step(f"to remove {extra}: stop it for good"),
+            manual_step(f"to add it: give all members {change.larger}, then: zkprov restart"),
+        )
+    if change.target is None:
+        return (manual_step("give all servers the same members, then: zkprov restart"),)
+    finish = Suggestion("zkprov restart", "finishes the change, the leader last")
+    if change.grows and change.extra not in change.running:
+        return manual_step(f"wait until {extra} serves"), finish
+    return (finish,)
 
 
 def _check_still_dynamic(topology: Topology) -> Objection | None:
@@ -109,6 +163,10 @@ def _check_disk(name: str, server_id: int, disk: Disk, live: Members) -> Iterato
     if disk.server_elsewhere:
         # the server does not run on the files that the inventory names
         yield doubt(Evidence(name, disk.server_elsewhere))
+        return
+    if disk.recreation is not None and disk.acting is None and not disk.active:
+        # the files of a container may be readable only while it runs
+        yield doubt(Evidence(name, disk.problems[0] if disk.problems else "its container does not run"))
         return
     for difference in _differences_on_disk(server_id, disk, live):
         yield failure(name, difference)

@@ -57,6 +57,8 @@ def synced(
                 objections.unknown.append(not_asked(server))
             elif facts is not leader:
                 objections.add(_check_follower(facts, leader, topology.survey, earlier))
+        if joiner := joining_voter(topology):
+            objections.add(_check_follower(joiner, leader, topology.survey, earlier))
 
     return gate_result(
         Gate.SYNCED,
@@ -67,6 +69,15 @@ def synced(
         required=purpose is Purpose.CHANGE,
         if_failed=manual_step(f"check disk, load and network of {names_in(objections.failed)}"),
     )
+
+
+def joining_voter(topology: Topology) -> ServerFacts | None:
+    """The extra server of a change by one, if it follows a leader that does not count its vote. Other members do."""
+    change = topology.change
+    if change is None or change.is_only_extra_left:
+        return None
+    joiners = [facts for facts in topology.with_standing(ServerStanding.JOINER) if facts.name not in topology.unclear]
+    return next((facts for facts in joiners if facts.id == change.extra), None)
 
 
 class _Position(NamedTuple):

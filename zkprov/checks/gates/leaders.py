@@ -222,7 +222,12 @@ def _fits_epoch(facts: ServerFacts, leader: ServerFacts, *, is_only_leader: bool
 
 
 def _fits_config(facts: ServerFacts, leader: ServerFacts, topology: Topology) -> bool:
-    """Whether both have the same servers in their configurations, or one of these is unknown."""
+    """Whether both have the same servers in their configurations, or one of these is unknown.
+
+    During a change by one server, both configurations fit the only leader.
+    """
+    if topology.change is not None and {facts.name, leader.name} <= set(topology.change.names.values()):
+        return True
     own = own_config(facts)
     leaders_config = _config_of(leader, topology)
     return own is None or leaders_config is None or own.same_list(leaders_config)

@@ -214,12 +214,16 @@ def state_after_step(servers: Servers, before: Members, after: Members, names: S
         if server.name not in names:
             return server
         configs = [
-            ObservedConfig(after, config.source) if config.members.same_list(before) else config
+            ObservedConfig(after, config.source) if _follows_reconfig(config, before) else config
             for config in server.lists
         ]
         return msgspec.structs.replace(server, lists=tuple(dict.fromkeys(configs)))
 
     return tuple(map(after_step, servers))
+
+
+def _follows_reconfig(config: ObservedConfig, before: Members) -> bool:
+    return config.members.same_list(before) and not config.ignores_reconfig
 
 
 def _with_added_servers(servers: Servers, topology: Topology, members: Members) -> Servers:

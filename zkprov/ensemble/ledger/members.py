@@ -40,6 +40,9 @@ def ensure_ledger(ensemble: Ensemble, ledger: Ledger, plan: Plan, survey: Survey
     season_s = plan.options.season_s
     # an empty server that is allowed to vote is a newcomer, even if the ledger is new (R2)
     seeds = {step.server for step in plan.steps if step.kind is StepKind.SEED}
+    # so is a server that the operator has just added to a static configuration
+    if ledger_of(topology.survey) is None:
+        seeds |= {newcomer.id for newcomer in health.newcomers}
     voting = serving_voters(topology) - seeds
     first = FirstEntries(
         live=live,

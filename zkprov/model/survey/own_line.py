@@ -145,16 +145,24 @@ def _static_configs(facts: ServerFacts) -> Iterator[Members]:
     """The configurations without a version that a server shows."""
     disk = facts.disk.value
     conf = facts.conf.value
+    shown: tuple[Members | None, ...]
     shown = (facts.config.value, conf.members if conf else None, disk.acting.members if disk and disk.acting else None)
+    recreated = disk.recreation.config if disk and disk.recreation else None
+    if recreated is not None:
+        shown += (recreated.members,)
     yield from (members for members in shown if members is not None and members.servers and not members.version)
 
 
 def _same_members(one: Members, other: Members, except_ids: set[int | None]) -> bool:
-    """Whether both name the same members, at the same addresses except for the ids in `except_ids`."""
-    if one.ids != other.ids:
+    """Whether both name the same members, at the same addresses except for the ids in `except_ids`.
+
+    One of them may have one more, as during a change by one server.
+    """
+    if len(one.ids ^ other.ids) > 1:
         return False
-    for mine, theirs in zip(one.servers, other.servers, strict=True):
-        if mine.id in except_ids or means_itself(mine, one) or means_itself(theirs, other):
+    for mine in one.servers:
+        theirs = other.get(mine.id)
+        if theirs is None or mine.id in except_ids or means_itself(mine, one) or means_itself(theirs, other):
             continue
         if not mine.same_place(theirs):
             return False

@@ -1,0 +1,111 @@
+"""The gate `new container`: whether each member would be the same member, with its data, once its container is created again.
+
+Whether new containers could elect a second leader is a question for the gate `one quorum`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Set
+from typing import NamedTuple
+
+from zkprov.checks.cluster.static_lists import same_members
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.members_to_check import members_to_check
+from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
+from zkprov.model.cluster.members import Members
+from zkprov.model.host.disk_facts import Recreation
+from zkprov.model.suggestion import manual_step
+
+
+class Loss(NamedTuple):
+    """What a server loses in a new container, and what prevents that."""
+
+    what: str
+    remedy: str
+
+
+def recreation_of(topology: Topology, name: str) -> Recreation | None:
+    """None if the server has no container, or its disk was not read."""
+    disk = topology.survey.disk(name)
+    return disk.recreation if disk else None
+
+
+def has_containers(topology: Topology) -> bool:
+    return any(recreation_of(topology, facts.name) for facts in topology.members)
+
+
+def new_container(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
+    """For a change, only a container that a restart creates again fails the gate. The others are warnings."""
+    failed = []
+    unknown = []
+    warnings = []
+    remedies = []
+    sources = []
+    for server, facts in members_to_check(topology, excused):
+        recreation = recreation_of(topology, facts.name) if facts else None
+        if facts is None or recreation is None:
+            continue
+        sources.append(recreation.source)
+        if recreation.config is None:
+            unknown.append(Evidence(facts.name, why_unknown(recreation)))
+        for loss in losses_in_new_container(topology, server.id, recreation):
+            if purpose is Purpose.LOOK or recreation.is_on_restart:
+                failed.append(Evidence(facts.name, loss.what))
+                remedies.append(loss.remedy)
+            else:
+                warnings.append(Evidence(facts.name, loss.what))
+
+    result = gate_result(
+        Gate.NEW_CONTAINER,
+        _merged(failed),
+        _merged(unknown),
+        passed="a restart keeps the containers" if warnings else "new containers would keep their ids and their data",
+        sources=tuple(dict.fromkeys(sources)),
+        if_failed=tuple(map(manual_step, list(dict.fromkeys(remedies))[:1])),
+        if_unknown=manual_step("let zkprov read the definition of each container, with its variables and files"),
+    )
+    return result.with_warnings(_merged(warnings))
+
+
+def _merged(evidence: Iterable[Evidence]) -> list[Evidence]:
+    """One line for all servers with the same finding. Their containers often have one definition."""
+    names: dict[str, list[str]] = {}
+    for line in evidence:
+        names.setdefault(line.what, []).append(line.server)
+    return [Evidence(", ".join(servers), what) for what, servers in names.items()]
+
+
+def why_unknown(recreation: Recreation) -> str:
+    return f"cannot determine the members of a new container: {recreation.why_unknown or 'they were not read'}"
+
+
+def losses_in_new_container(topology: Topology, server_id: int, recreation: Recreation) -> Iterator[Loss]:
+    """What the member `server_id` would lose, the worst first."""
+    source = recreation.source
+    if not recreation.keeps_data:
+        yield Loss("a new container would start without its data", f"give the data folders a volume in {source}")
+    if recreation.my_id not in (None, server_id):
+        what = f"a new container would have id {recreation.my_id} instead of {server_id}"
+        yield Loss(what, f"correct the id or the order of the servers in {source}")
+    if topology.live is not None and topology.change is None:
+        yield from _lost_members(recreation, topology.live)
+
+
+def _lost_members(recreation: Recreation, live: Members) -> Iterator[Loss]:
+    config = recreation.config
+    # a dynamic configuration is that of its disk, which the gate `same config` checks
+    if config is None or (recreation.keeps_config and config.members.version) or same_members(config.members, live):
+        return
+
+    write_members = f"write the members {live} into {recreation.source}"
+    if not config.members.servers:
+        yield Loss(f"a new container would run standalone ({config.source})", write_members)
+    elif config.members.ids == live.ids:
+        yield Loss(f"a new container would have other addresses or roles ({config.source})", write_members)
+    elif live.version:
+        what = f"a new container would forget the reconfig to {live}, and start with {config.members} ({config.source})"
+        yield Loss(what, write_members)
+    else:
+        what = f"a new container would start with {config.members} ({config.source}); the ensemble has {live}"
+        yield Loss(what, f"{write_members}; then add or remove one server at a time")

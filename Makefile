@@ -3,7 +3,7 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo check test test-all explore mutants soak series outcomes screens pictures pages lint docs wheel dist bench lock clean
+.PHONY: setup demo check test test-all test-containers test-kubernetes explore mutants soak series outcomes screens pictures pages lint docs wheel dist bench lock clean
 setup: $(STAMP)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
@@ -25,6 +25,14 @@ test: $(STAMP)
 # Runs every test with all of its parameters. This takes hours.
 test-all: $(STAMP)
 	@.ci/test --whole
+
+# Ensembles in Docker and podman, on test machines. It needs root, and installs Debian's packages.
+test-containers: $(STAMP)
+	@.ci/test --whole containers
+
+# Ensembles on a real Kubernetes. It needs root and micromamba, and installs Kubernetes from conda-forge.
+test-kubernetes: $(STAMP)
+	@.ci/test --whole kubernetes
 
 # Simulates every failure of every kind of change. For a sample: SCENARIOS=2000 PAIRS=50 SEED=7 make explore.
 explore: $(STAMP)

@@ -59,6 +59,8 @@ SUITES = (
     Suite("hosts", 20, 240, min(_CORES, 4)),
     Suite("incidents", 1.0, 30, min(_CORES, 4)),
     Suite("dependents", 0, 15, 1),
+    Suite("containers", 0, 45, 1),
+    Suite("kubernetes", 0, 20, 1),
     Suite("soak", 0, 12, 1),
 )
 
@@ -208,12 +210,12 @@ def _leftovers(base: Path) -> dict[int, str]:
 
 
 def print_table(results: list[Result], slowness: float, *, whole: bool) -> None:
-    print(f"\n{'suite':9} {'passed':>7} {'failed':>7} {'skipped':>8} {'time':>9}")
+    print(f"\n{'suite':10} {'passed':>7} {'failed':>7} {'skipped':>8} {'time':>9}")
     for result in results:
         usual = result.suite.whole_minutes if whole else result.suite.minutes
         note = f"  longer than usual ({usual:g} min)" if result.seconds > 60 * usual else ""
         counts = f"{result.passed:>7} {len(result.failed):>7} {len(result.skipped):>8}"
-        print(f"{result.suite.name:9} {counts} {result.seconds:>7.0f} s{note}")
+        print(f"{result.suite.name:10} {counts} {result.seconds:>7.0f} s{note}")
     minutes = sum(result.seconds for result in results) / 60
     print(f"{minutes:.1f} minutes; this machine was {slowness:.1f} times slower than two idle cores when they began")
 

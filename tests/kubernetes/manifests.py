@@ -73,7 +73,7 @@ class Chart:
             "imagePullPolicy": "Never",
             "ports": [{"name": "client", "containerPort": 2181}],
             # Without a request, a pod starves on a busy machine.
-            "resources": {"requests": {"cpu": "200m"}},
+            "resources": {"requests": {"cpu": "100m"}},
             # Like `ruok` in the charts, this probe passes whether or not the server belongs to a quorum.
             "readinessProbe": {"tcpSocket": {"port": 2181}, "periodSeconds": 2, "timeoutSeconds": 10},
             **image[self.kind](namespace),

@@ -58,6 +58,9 @@ class Namespace:
     def apply_chart(self, chart: Chart) -> None:
         """Returns when the controller has seen the new StatefulSet."""
         self.apply(*chart.documents(self.name))
+        self.wait_until_observed()
+
+    def wait_until_observed(self) -> None:
         self.wait_for(self._is_observed, "the controller of the StatefulSet")
 
     def install(self, chart: Chart) -> None:
@@ -85,6 +88,16 @@ class Namespace:
 
     def leaders(self) -> list[str]:
         return [name for name, server in self.servers().items() if server.mode == "leader"]
+
+    def voters(self) -> set[int]:
+        """How many voters each running server counts. One number means that the servers agree."""
+        answers = [self._send(address, "conf") for address in self.addresses().values()]
+        return {len(re.findall(r"^server\.\d+=.*:participant", answer, re.MULTILINE)) for answer in answers}
+
+    def create_znodes(self, parent: str, count: int) -> None:
+        with self.session(f"{NAME}-0") as session:
+            for number in range(count):
+                session.create(f"{parent}/{number}", makepath=True)
 
     def wait_until_serving(self, count: int) -> None:
         """Waits until there are `count` pods, all ready, with one leader and otherwise followers."""
@@ -119,17 +132,21 @@ class Namespace:
             client.close()
 
     def _ask(self, address: str) -> Server:
+        found = re.search(r"version: ([\d.]+).*^Mode: (\w+)", self._send(address, "srvr"), re.DOTALL | re.MULTILINE)
+        return Server(mode=found[2], release=found[1]) if found else Server(mode="", release="")
+
+    def _send(self, address: str, word: str) -> str:
+        """The answer to a four letter word, or nothing."""
         answer = b""
         with (
             self.cluster.pod_network(),
             suppress(OSError),
-            socket.create_connection((address, CLIENT_PORT), patient(2)) as connection,
+            socket.create_connection((address, CLIENT_PORT), patient(5)) as connection,
         ):
-            connection.sendall(b"srvr")
+            connection.sendall(word.encode())
             while part := connection.recv(65536):
                 answer += part
-        found = re.search(r"version: ([\d.]+).*^Mode: (\w+)", answer.decode(), re.DOTALL | re.MULTILINE)
-        return Server(mode=found[2], release=found[1]) if found else Server(mode="", release="")
+        return answer.decode()
 
     def _all_pods(self) -> list[Document]:
         return self.cluster.get(f"/api/v1/namespaces/{self.name}/pods")["items"]

@@ -1,0 +1,20 @@
+# The rights for status, check, prove and ok-to-stop. Apply this in the namespace of the StatefulSet.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: zkprov-look
+rules:
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
+  # Pods may take their members from a ConfigMap.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get]
+  # zkprov asks the servers through port-forward, and reads their files through exec.
+  - apiGroups: [""]
+    resources: [pods/portforward, pods/exec]
+    verbs: [get, create]

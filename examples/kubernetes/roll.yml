@@ -1,0 +1,24 @@
+# The rights for restart, resume and abort, and for looking. Apply this in the namespace of the StatefulSet.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: zkprov-roll
+rules:
+  - apiGroups: [apps]
+    resources: [statefulsets]
+    verbs: [get]
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list]
+  # Pods may take their members from a ConfigMap.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get]
+  # zkprov asks the servers through port-forward, and reads their files through exec.
+  - apiGroups: [""]
+    resources: [pods/portforward, pods/exec]
+    verbs: [get, create]
+  # zkprov replaces a pod by evicting it. It never deletes a pod, and never edits the StatefulSet.
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]

@@ -1,0 +1,60 @@
+"""One cluster for the whole suite. Each test has a namespace of its own."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from tests.debian import Missing
+from tests.images import build
+from tests.kubernetes.cluster import Cluster
+from tests.kubernetes.manifests import NEW, OLD, Document
+from tests.kubernetes.namespace import Namespace
+from tests.kubernetes.user import User, create_account
+from zkprov.model.errors import NotHealthyError
+
+
+@pytest.fixture(scope="session")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """On a machine that cannot run a cluster, the tests are skipped with the reason. In CI they fail."""
+    with ExitStack() as ending:
+        try:
+            images = [build.zookeeper(NEW, kind) for kind in ("official", "bitnami", "confluent", "no-shell")]
+            started = ending.enter_context(Cluster(tmp_path_factory.mktemp("cluster"), [*images, build.zookeeper(OLD)]))
+        except (Missing, NotHealthyError) as problem:
+            if os.environ.get("CI"):
+                raise
+            pytest.skip(str(problem))
+        yield started
+
+
+@pytest.fixture
+def namespace(cluster: Cluster) -> Iterator[Namespace]:
+    """An empty namespace. `namespace.install(Chart())` starts an ensemble in it."""
+    made = Namespace(cluster, f"test-{secrets.token_hex(3)}")
+    made.create()
+    yield made
+    made.delete()
+
+
+@pytest.fixture
+def admin(namespace: Namespace, tmp_path: Path) -> User:
+    return User(namespace, tmp_path / "admin", namespace.cluster.kubeconfig)
+
+
+@pytest.fixture
+def user_with(namespace: Namespace, tmp_path: Path) -> Callable[[Document], User]:
+    """`user_with(role)`: a user who has this Role in the namespace, and no other right."""
+
+    def make(role: Document) -> User:
+        account = create_account(namespace, role)
+        token = namespace.kubectl("create", "token", account, "--duration=6h").strip()
+        kubeconfig = namespace.cluster.write_kubeconfig(tmp_path / f"{account}.kubeconfig", token)
+        return User(namespace, tmp_path / account, kubeconfig)
+
+    return make

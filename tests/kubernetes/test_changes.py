@@ -1,0 +1,147 @@
+"""Growing, shrinking and upgrading an ensemble under writes, by the sequences that zkprov advises."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from tests.kubernetes.manifests import NEW, OLD, Chart, Document, disruption_budget
+from tests.kubernetes.namespace import Namespace
+from tests.kubernetes.user import QUICK, User, documented_role
+from tests.kubernetes.writes import no_write_is_lost
+
+pytestmark = pytest.mark.timeout(600)
+SHORT_NEWCOMER_PERIOD = ("--season", "20s", "--reason", "a test cannot wait for 15 minutes")
+
+
+@pytest.fixture
+def operator(user_with: Callable[[Document], User]) -> User:
+    """Every change is made with the documented Role and no other right."""
+    return user_with(documented_role("roll"))
+
+
+def check_and_apply(operator: User, chart: Chart) -> None:
+    operator.check(chart).expect(0)
+    operator.namespace.apply_chart(chart)
+
+
+def replaced_since(namespace: Namespace, before: dict[str, str]) -> list[str]:
+    """The pods that are not the same as in `before`, in the order of their creation."""
+    new = {name: pod for name, pod in namespace.pods().items() if pod["metadata"]["uid"] != before.get(name)}
+    return sorted(new, key=lambda name: new[name]["metadata"]["creationTimestamp"])
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.long
+def test_grows_from_3_to_7_and_is_upgraded(namespace: Namespace, operator: User) -> None:
+    chart = Chart(release=OLD)
+    namespace.install(chart)
+    namespace.create_znodes("/app", 100)
+    operator.check(replace(chart, replicas=7)).expect(3, "zkprov restart")
+
+    with no_write_is_lost(namespace):
+        for size in range(4, 8):
+            chart = replace(chart, replicas=size)
+            namespace.wait_for(lambda chart=chart: operator.check(chart).code == 0, f"zkprov to accept {size} pods")
+            namespace.apply_chart(chart)
+            namespace.wait_until_serving(size)
+            operator.check(replace(chart, replicas=size + 1)).expect(3)  # this change is only half done
+            operator.restart(*SHORT_NEWCOMER_PERIOD).expect(0)
+            assert namespace.voters() == {size}
+
+        check_and_apply(operator, replace(chart, release=NEW))
+        (leader,) = namespace.leaders()
+        before = namespace.uids()
+        operator.restart().expect(0)
+        assert replaced_since(namespace, before)[6:] == [leader]
+
+    assert {server.release for server in namespace.servers().values()} == {NEW}
+    with namespace.session("zk-6") as session:
+        assert len(session.get_children("/app")) == 100
+    operator("check").expect(0)
+
+
+def test_shrinks_from_4_to_3(namespace: Namespace, operator: User) -> None:
+    namespace.install(Chart(4))
+    operator.check(Chart(3)).expect(3)  # three of four would run, and none of them could be restarted
+
+    with no_write_is_lost(namespace):
+        if namespace.leaders() == ["zk-3"]:
+            operator.restart("zk-3").expect(0)
+        check_and_apply(operator, Chart(4, members=3))
+        operator.restart().expect(0)
+        check_and_apply(operator, Chart(3))
+        namespace.wait_until_serving(3)
+
+    assert namespace.voters() == {3}
+    operator("check").expect(0)
+
+
+@pytest.mark.parametrize("kind", ["bitnami", "confluent"])
+def test_other_images_grow_by_one(namespace: Namespace, operator: User, kind) -> None:
+    namespace.install(Chart(kind=kind))
+    with no_write_is_lost(namespace):
+        check_and_apply(operator, Chart(4, kind=kind))
+        namespace.wait_until_serving(4)
+        operator.restart().expect(0)
+    assert namespace.voters() == {4}
+
+
+def test_a_killed_run_is_resumed(namespace: Namespace, operator: User) -> None:
+    namespace.install(Chart(release=OLD))
+    check_and_apply(operator, Chart(release=NEW))
+    before = namespace.uids()
+
+    with no_write_is_lost(namespace):
+        # The run cannot pass its first pod before the kill, because it must then wait for an hour.
+        running = operator.start("restart", *QUICK, "--settle", "1h")
+        try:
+            namespace.wait_for(lambda: replaced_since(namespace, before), "the first new pod")
+        finally:
+            running.signal(signal.SIGKILL)
+            running.wait()
+        (first,) = replaced_since(namespace, before)
+        uid = namespace.uids()[first]
+        operator("resume", *QUICK, "--settle", "0", "--lock-timeout", "5m", timeout_s=600).expect(0)
+
+    assert namespace.uids()[first] == uid, "no pod is replaced twice"
+    assert {server.release for server in namespace.servers().values()} == {NEW}
+    operator("check").expect(0)
+
+
+def test_a_disruption_budget_is_respected(namespace: Namespace, operator: User) -> None:
+    namespace.install(Chart())
+    namespace.apply(disruption_budget(max_unavailable=0))
+    check_and_apply(operator, Chart(max_clients=100))
+    before = namespace.uids()
+
+    blocked = operator.restart("--step-timeout", "10")
+    assert blocked.code != 0 and "disruption budget" in blocked.said, blocked
+    assert namespace.uids() == before
+
+    namespace.apply(disruption_budget(max_unavailable=1))
+    operator("resume", *QUICK, timeout_s=600).expect(0)
+    assert len(replaced_since(namespace, before)) == 3
+
+
+def test_a_statefulset_that_an_operator_owns_is_not_changed(namespace: Namespace, operator: User) -> None:
+    namespace.install(Chart())
+    namespace.apply_chart(Chart(max_clients=100))
+    # The garbage collector leaves it alone, because it cannot look up an owner of this kind.
+    owner = "{apiVersion: example.org/v1, kind: ZookeeperCluster, name: main, uid: '1', controller: true}"
+    namespace.kubectl("patch", "statefulset", "zk", "--patch", f"metadata: {{ownerReferences: [{owner}]}}")
+    before = namespace.uids()
+
+    operator("status").expect(0)
+    operator.restart().expect(3, "ZookeeperCluster", "main")
+    assert namespace.uids() == before
+
+
+def test_a_rolling_update_is_left_to_kubernetes(namespace: Namespace, operator: User) -> None:
+    namespace.install(Chart(strategy="RollingUpdate"))
+    before = namespace.uids()
+    operator.restart().expect(3, "OnDelete")
+    assert namespace.uids() == before

@@ -1,0 +1,47 @@
+"""Scaling from 3 to 7 pods in one `kubectl apply` creates a second ensemble. zkprov refuses it, and recognises it."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.kubernetes.manifests import Chart
+from tests.kubernetes.namespace import Namespace
+from tests.kubernetes.user import User
+
+pytestmark = pytest.mark.timeout(600)
+
+
+@pytest.mark.parametrize("kind", ["official", "bitnami", "confluent"])
+def test_the_manifest_from_3_to_7_is_refused(namespace: Namespace, admin: User, kind) -> None:
+    installed = Chart(kind=kind, strategy="RollingUpdate")
+    namespace.install(installed)
+    before = namespace.uids()
+
+    admin.check(installed).expect(0)
+    admin.check(Chart(7, kind=kind, strategy="RollingUpdate")).expect(3, "zk-3", "zk-6", "OnDelete", "zkprov restart")
+    admin.check(Chart(7, kind=kind)).expect(3, "zk-3", "zk-6")
+    assert namespace.uids() == before
+
+
+def test_without_zkprov_3_to_7_gives_two_leaders_which_zkprov_recognises(namespace: Namespace, admin: User) -> None:
+    """With `OnDelete` the old pods stay as they are, so the two ensembles last and no timing decides the result."""
+    namespace.install(Chart())
+    namespace.create_znodes("/app", 100)
+
+    namespace.apply_chart(Chart(7))
+    namespace.wait_for(lambda: len(namespace.leaders()) == 2, "a second leader")
+    namespace.wait_for(lambda: namespace.ready_pods() == 7, "7/7 Ready")
+
+    old_leader, new_leader = sorted(namespace.leaders())
+    with namespace.session(old_leader) as old, namespace.session(new_leader) as new:
+        assert len(old.get_children("/app")) == 100
+        assert not new.exists("/app")
+
+    status = admin("status", "-o", "json").json
+    assert "second-leader" in [incident["kind"] for incident in status["incidents"]]
+    admin("check").expect(3, old_leader, new_leader)
+    admin("prove").expect(3)
+    admin("ok-to-stop", "zk-0").expect(3)
+    before = namespace.uids()
+    admin.restart().expect(3)
+    assert namespace.uids() == before

@@ -22,6 +22,8 @@ from zkprov.observe.cache import cached
 T = TypeVar("T")
 
 NOT_SERVING = "This ZooKeeper instance is not currently serving requests"
+OF_KEEPER = re.compile(r"ClickHouse Keeper version|This instance is not currently serving requests")
+"""How ClickHouse Keeper begins its answer to `srvr`, with and without a quorum."""
 VALUE = re.compile(r"^(zk_[^\t\n]*)\t([^\n]*)\n", re.MULTILINE)
 NOT_LISTED = re.compile(r"\A\w{4} is not executed because it is not in the whitelist\.\s*\Z")
 _INSTEAD = rb"not currently serving requests\n|not in the whitelist\.\n"
@@ -53,8 +55,6 @@ def _could_begin_with(text: str, head: str) -> bool:
 
 def parse_srvr(text: str) -> Srvr:
     """Raises Incomplete for a truncated answer, ReadOnly, and ValueError for any other text."""
-    if text.startswith("ClickHouse Keeper version"):
-        raise ValueError(KEEPER)
     if not _could_begin_with(text, "Zookeeper version: "):
         raise ValueError(f"not an answer to srvr: {excerpt(text)}")
     complete_lines = text.split("\n")[:-1]  # a line without its end may be truncated
@@ -194,6 +194,8 @@ def parse_or_raise(word: str, text: str, parse: Callable[[str], T]) -> T:
         raise Unanswered(FactOutcome.TRUNCATED, "closed the connection without an answer")
     if text.strip() == NOT_SERVING:
         raise Unanswered(FactOutcome.NOT_SERVING, "not currently serving requests: it has no quorum")
+    if OF_KEEPER.match(text):
+        raise Unanswered(FactOutcome.JUNK, KEEPER)
     if NOT_LISTED.match(text):
         # CLOSED is about the question, which the server does not allow, and not about the connection
         raise Unanswered(FactOutcome.CLOSED, f"{word} is not in 4lw.commands.whitelist")

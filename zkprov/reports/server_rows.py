@@ -9,7 +9,8 @@ from zkprov.checks.cluster.server_reports import client_of, leads
 from zkprov.checks.cluster.topology import ServerStanding
 from zkprov.checks.health import Health
 from zkprov.model.cluster.server import Server
-from zkprov.model.survey.facts import MARKED_ABSENT, FactOutcome, ServerFacts
+from zkprov.model.host.disk_facts import Recreation
+from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT, FactOutcome, ServerFacts
 from zkprov.model.text.durations import short_duration
 
 KNOWN = (FactOutcome.OK, FactOutcome.ABSENT)
@@ -19,6 +20,7 @@ class ServerRow(msgspec.Struct, frozen=True):
     """One server. `role`: voter, newcomer, observer, joiner, ROGUE, stranger, spare or down. `age_s`: how old its facts are at the end.
 
     `observer_master`: the id of the follower that serves this observer (`observerMasterPort`).
+    `outdated`: whether its container was made from another definition than the present one; null without a container.
     """
 
     id: int | None
@@ -38,6 +40,7 @@ class ServerRow(msgspec.Struct, frozen=True):
     note: str
     unseen: list[str]
     observer_master: int | None = None
+    outdated: bool | None = None
 
 
 def server_row(facts: ServerFacts, health: Health) -> ServerRow:
@@ -52,6 +55,7 @@ def server_row(facts: ServerFacts, health: Health) -> ServerRow:
     latest = max(fact.at for fact in asked)
     unseen = [f"{fact.question}: {fact.detail or fact.outcome}" for fact in asked if fact.outcome not in KNOWN]
     epoch_source = zab or srvr
+    recreation = facts.disk.value.recreation if facts.disk.value else None
     return ServerRow(
         id=member_id if member_id >= 0 else facts.id,
         name=facts.name,
@@ -67,9 +71,10 @@ def server_row(facts: ServerFacts, health: Health) -> ServerRow:
         history=_history(facts),
         clients=len(facts.cons.value) if facts.cons.value is not None else None,
         age_s=round(max(0.0, topology.survey.took - latest), 3),
-        note=_note(facts, health, member_id),
+        note="; ".join(filter(None, (_note(facts, health, member_id), _note_of_container(recreation)))),
         unseen=unseen,
         observer_master=observer_master(facts, topology.survey),
+        outdated=recreation.is_outdated if recreation else None,
     )
 
 
@@ -144,11 +149,19 @@ def _role(facts: ServerFacts, health: Health, member_id: int) -> str:
 def _note(facts: ServerFacts, health: Health, member_id: int) -> str:
     why = health.topology.why[facts.name]
     if health.topology.standing[facts.name] is ServerStanding.MEMBER:
-        notes = [MARKED_ABSENT if facts.is_marked_absent else "", _note_of_member(facts, health, member_id)]
+        absence = next((mark for mark in (BEYOND_REPLICAS, MARKED_ABSENT) if mark in facts.known_as), "")
+        notes = [absence, _note_of_member(facts, health, member_id)]
         return "; ".join(filter(None, notes))
     if facts.up or facts.disk.value:
         return why
     return facts.srvr.detail or why
+
+
+def _note_of_container(recreation: Recreation | None) -> str:
+    if recreation is None or not recreation.is_outdated:
+        return ""
+    has_other_image = recreation.running_image not in ("", recreation.image)
+    return f"outdated: next image {recreation.image}" if has_other_image else "outdated"
 
 
 def _note_of_member(facts: ServerFacts, health: Health, member_id: int) -> str:

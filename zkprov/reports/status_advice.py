@@ -15,7 +15,7 @@ from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.verdict import Verdict
 from zkprov.model.inventory.hosts import ABSENT, STATE
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import FactOutcome, Survey
+from zkprov.model.survey.facts import BEYOND_REPLICAS, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.refusals import start_members
@@ -111,7 +111,8 @@ def _are_all_hosts_empty(survey: Survey) -> bool:
 
 
 def _about_absent_members(topology: Topology) -> list[str]:
-    names = [facts.name for facts in topology.members if facts.is_marked_absent]
+    absent = [facts for facts in topology.members if facts.is_marked_absent]
+    names = [facts.name for facts in absent if BEYOND_REPLICAS not in facts.known_as]
     if not names:
         return []
     return [Suggestion("zkprov plan sync", f"shows the removal of {', '.join(names)} ({STATE}: {ABSENT})").line()]

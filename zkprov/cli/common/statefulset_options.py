@@ -7,42 +7,19 @@ from typing import TYPE_CHECKING
 
 import click
 
+from zkprov.cli.common.command_path import command_path
 from zkprov.cli.common.suggested import remember
 from zkprov.model.errors import BadInput
+from zkprov.model.inventory.statefulset_commands import COMMANDS, instead_of
 from zkprov.model.suggestion import manual_step
 
 if TYPE_CHECKING:
     from zkprov.model.inventory.statefulset_source import StatefulSetName
 
-COMMANDS = (
-    "status",
-    "check",
-    "prove",
-    "ok-to-stop",
-    "restart",
-    "plan restart",
-    "apply",
-    "resume",
-    "abort",
-    "pause",
-    "unpause",
-    "history",
-    "report",
-)
-"""The commands that work with a StatefulSet. All others refuse the options."""
-
 _VALUES = "zkprov.statefulset"
 _HELP = {
     "--statefulset": ("NAMESPACE/NAME", "The StatefulSet of an ensemble on Kubernetes, in place of an inventory."),
     "--context": ("NAME", "With --statefulset: the context of the kubeconfig. [default: the current one]"),
-}
-_WITH_A_MANIFEST = "change the manifest, and check it: zkprov check --manifest FILE"
-_INSTEAD = {
-    **dict.fromkeys(("add-node", "remove-node", "replace-node", "set-role", "set-address"), _WITH_A_MANIFEST),
-    **dict.fromkeys(("ok-to-remove", "sync"), _WITH_A_MANIFEST),
-    **dict.fromkeys(
-        ("upgrade", "downgrade"), "apply a manifest with the other image and OnDelete, then: zkprov restart"
-    ),
 }
 
 
@@ -84,8 +61,8 @@ def _refuse(ctx: click.Context, param: click.Parameter, value: str | None) -> No
     values = ctx.meta.get(_VALUES, {})
     if ctx.resilient_parsing or "statefulset" not in values or ctx.command.name in ("help", "version"):
         return
-    words = ctx.command_path.partition(" ")[2]
-    instead = _INSTEAD.get(ctx.command.name or "", "these do: status, check, prove, ok-to-stop, restart")
+    words = " ".join(command_path(ctx))
+    instead = instead_of(words.removeprefix("plan ").partition(" ")[0])
     raise BadInput(f"{words} does not work with a StatefulSet", place="--statefulset", remedy=manual_step(instead))
 
 

@@ -16,7 +16,8 @@ import click
 from zkprov.cli.common.arguments import arguments_from
 from zkprov.cli.common.command_path import command_path
 from zkprov.model.inventory.sources import inventory_options, joined_sources
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.inventory.statefulset_commands import possible_with_statefulset, suggests_other_command
+from zkprov.model.suggestion import Suggestion, manual_step
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.result import Result
@@ -87,6 +88,8 @@ def typed_target() -> str:
 
 def completed(text: str) -> str:
     """The suggestion, with the typed options that each of its commands has. Text that is not a valid command stays as it is."""
+    if "statefulset" in _typed():
+        text = possible_with_statefulset(text)
     return "".join(_completed_part(part) for part in re.split(r"( {2,})", text))
 
 
@@ -177,9 +180,17 @@ def completed_refusal(refusal: Refusal) -> Refusal:
     import msgspec
 
     suggestions = tuple(
-        Suggestion(as_preview(completed(command)), as_preview(completed(purpose))) for command, purpose in refusal.next
+        Suggestion(as_preview(completed(command)), as_preview(completed(purpose)))
+        for command, purpose in map(_possible, refusal.next)
     )
     return msgspec.structs.replace(refusal, next=suggestions)
+
+
+def _possible(suggestion: Suggestion) -> Suggestion:
+    """The suggestion, or a manual step in its place if its command does not work with the typed StatefulSet."""
+    if "statefulset" in _typed() and suggests_other_command(suggestion.command):
+        return manual_step(possible_with_statefulset(suggestion.command))
+    return suggestion
 
 
 def completed_result(result: Result) -> Result:

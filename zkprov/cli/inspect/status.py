@@ -22,6 +22,7 @@ from zkprov.cli.common.suggested import completed
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.common.target_options import TargetOptions, target_options
 from zkprov.cli.inspect.fleet_status import show_fleet_status
+from zkprov.cli.inspect.statefulset_status import with_kubernetes_advice
 from zkprov.cli.running.monitoring_options import errors_as_plugin_result, metrics_options, notify_option, outlets
 
 if TYPE_CHECKING:
@@ -224,7 +225,8 @@ def _print(
     from zkprov.cli.running.runs_here import runs_here
     from zkprov.reports.documents import status_document
 
-    document = status_document(health, trees, runs_here(health))
+    here = runs_here(health)
+    document = with_kubernetes_advice(status_document(health, trees, here), health, here)
     if (ci_recorder := current_ci_recorder()) is not None:
         ci_recorder.judged(document)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import threading
 from collections.abc import Iterator
-from functools import cache, partial
+from functools import cache
 
 from zkprov.connect.kubernetes.errors import ApiError, Failure
 from zkprov.connect.kubernetes.statefulset import StatefulSetAccess, access_to
@@ -18,6 +18,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.documents import MalformedObject
 from zkprov.model.kubernetes.pod import NoZooKeeperContainer
+from zkprov.model.kubernetes.pod_state import ExecObstacle
 from zkprov.model.kubernetes.statefulset import CLUSTER_DOMAIN
 from zkprov.model.survey.facts import KEEPER, Fact, FactOutcome
 from zkprov.observe.host.pod import PodReading, read_container
@@ -28,7 +29,7 @@ SHARED_S = 0.25
 """For how long all questions of a survey share one answer of the API server."""
 CONTROLLER_S = 2.0
 """How long to wait until Kubernetes has given a changed template its revision."""
-_LASTING_FAILURES = (Failure.FORBIDDEN, Failure.NO_PROGRAM)
+_OBSTACLES = {Failure.FORBIDDEN: ExecObstacle.NO_PERMISSION, Failure.NO_PROGRAM: ExecObstacle.NO_SHELL}
 
 
 class Pods:
@@ -36,6 +37,9 @@ class Pods:
 
     def __init__(self, access: StatefulSetAccess) -> None:
         self.access = access
+        self.last_state: ClusterState | None = None
+        self.obstacles: dict[str, ExecObstacle] = {}
+        """Pod → why its files could not be read the last time."""
         self._cluster_domain = CLUSTER_DOMAIN
         self._last_read: dict[tuple[str, str], PodServer] = {}
         """The uid of a pod and its name → what its files said last."""
@@ -50,7 +54,7 @@ class Pods:
         with self._asking:
             if self._state is None or self._shared_until.is_over:
                 try:
-                    self._state = self._read_state()
+                    self._state = self.last_state = self._read_state()
                 except ZkprovError as error:
                     self._state = error
                 self._shared_until = Deadline(SHARED_S)
@@ -118,25 +122,26 @@ class Pods:
             return Fact(f"disk@{name}", outcome, detail=error.problem)
 
     def _read_disk(self, name: str, state: ClusterState) -> Fact[Disk]:
-        disks = partial(PodDisks, state)
         existing = state.pods.get(name)
         if existing is None or not existing.pod.spec.node_name:
-            return disks(self._cluster_domain).of_stopped(name)
+            return PodDisks(state, self._cluster_domain).of_stopped(name)
 
         # The kubelet reports a start and an end late. So the container is always tried, and the state explains a failure.
         expected = state.expected_in(name, self._cluster_domain)
         try:
             reading = read_container(self.access.api, name, existing.container.name, expected)
         except ApiError as error:
-            if self.has_stopped(name, error):
+            if self._has_stopped(name, error):
                 return PodDisks(self.state(), self._cluster_domain).of_stopped(name)
-            if error.kind in _LASTING_FAILURES:
-                return disks(self._cluster_domain).of_closed(name, error)
+            if error.kind in _OBSTACLES:
+                self.obstacles[name] = _OBSTACLES[error.kind]
+                return PodDisks(state, self._cluster_domain).of_closed(name, error)
             raise
+        self.obstacles.pop(name, None)
         self._remember(existing.pod.metadata.uid, name, reading)
-        return disks(self._cluster_domain).of_running(name, reading)
+        return PodDisks(state, self._cluster_domain).of_running(name, reading)
 
-    def has_stopped(self, name: str, error: ApiError) -> bool:
+    def _has_stopped(self, name: str, error: ApiError) -> bool:
         """Whether a request to a pod has failed because its container does not run. Raises like `state`."""
         return error.kind is not Failure.UNAUTHORIZED and not self.state().state_of(name).is_running
 

@@ -9,8 +9,9 @@ from zkprov.checks.changes.data_size import DataSize, data_size
 from zkprov.checks.cluster.time_limits import QUICK_S, cut_short
 from zkprov.ensemble.parts.targets import SurveyTargets
 from zkprov.ensemble.servers import Questions
+from zkprov.model.errors import BadInput
 from zkprov.model.inventory.dependents import Dependent
-from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.facts import KEEPER, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.questions import WORDS
 from zkprov.system.clock import Clock
@@ -47,11 +48,13 @@ class Surveys:
         """Survey the hosts in `names`. Without names, take a full survey.
 
         `clients`: whether to ask for each server's clients, which no gate needs.
+        A full survey raises `BadInput` if it finds ClickHouse Keeper, and no ZooKeeper.
         """
         survey = self._ask(self.questions(names, clients=clients))
         if names is not None:
             return survey
 
+        _refuse_keeper(survey)
         if not self.accept(survey):
             return self.take(clients=clients)
         self._last_has_clients = clients
@@ -112,6 +115,13 @@ class Surveys:
     def data_size(self) -> DataSize | None:
         """The size of the data in the last full survey in which a server served."""
         return data_size(self._last_with_serving) if self._last_with_serving else None
+
+
+def _refuse_keeper(survey: Survey) -> None:
+    keepers = [facts.name for facts in survey.servers if facts.is_keeper]
+    of_zookeeper = (FactOutcome.OK, FactOutcome.NOT_SERVING, FactOutcome.CLOSED)
+    if keepers and not any(facts.srvr.outcome in of_zookeeper for facts in survey.servers):
+        raise BadInput(KEEPER, place=", ".join(keepers), remedy="name the servers of an Apache ZooKeeper ensemble")
 
 
 def _retired_in(survey: Survey) -> set[Retired]:

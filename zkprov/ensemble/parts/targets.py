@@ -11,7 +11,7 @@ from zkprov.ensemble.parts.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.parts.recent_starts import RecentStarts
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.admin_access import AdminAccess
-from zkprov.model.survey.facts import MARKED_ABSENT
+from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.target import Target
 from zkprov.system.clock import Clock
@@ -56,7 +56,7 @@ class SurveyTargets:
             host.name,
             host.client,
             host.admin,
-            known_as=("inventory", MARKED_ABSENT) if host.is_absent else ("inventory",),
+            known_as=_known_as(host),
             disk=partial(read_disk, host),
             address=host.server_address if is_hidden else None,
             tunnel_host=(host.access.host if host.access else host.address) if is_tunneled else "",
@@ -65,3 +65,9 @@ class SurveyTargets:
             disk_here=host.is_local,
             start=partial(self._recent_starts.of, host.name) if self.reads_next_starts else None,
         )
+
+
+def _known_as(host: InventoryHost) -> tuple[str, ...]:
+    if not host.is_absent:
+        return ("inventory",)
+    return ("inventory", MARKED_ABSENT, BEYOND_REPLICAS) if host.is_pod else ("inventory", MARKED_ABSENT)

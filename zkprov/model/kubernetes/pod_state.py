@@ -22,6 +22,13 @@ class PodPhase(Enum):
     """Its container has run, and does not run now."""
 
 
+class ExecObstacle(Enum):
+    """Why zkprov cannot read the files in a running container, now or later."""
+
+    NO_PERMISSION = auto()
+    NO_SHELL = auto()
+
+
 class PodState(msgspec.Struct, frozen=True):
     """`why`: for a container that does not run, the reason in words."""
 

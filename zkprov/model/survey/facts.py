@@ -30,6 +30,8 @@ KEEPER = "ClickHouse Keeper is not supported"
 """The detail of `srvr` for a server that is Keeper, and not ZooKeeper."""
 MARKED_ABSENT = "marked absent"
 """An entry of `known_as` for a host with `zkprov_state: absent`."""
+BEYOND_REPLICAS = "beyond replicas"
+"""An entry of `known_as`, besides `MARKED_ABSENT`, for a pod that its StatefulSet no longer wants."""
 
 
 class FactOutcome(StrEnum):
@@ -282,6 +284,11 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     dependents: Fact[tuple[DependentState, ...]] = Fact("dependents")
     new_mismatches: Fact[int] = Fact("mismatches")
     start: Fact[StartFacts] = Fact("next start")
+
+    @property
+    def is_keeper(self) -> bool:
+        """Whether ClickHouse Keeper has answered."""
+        return self.srvr.outcome is FactOutcome.JUNK and self.srvr.detail == KEEPER
 
     @property
     def is_marked_absent(self) -> bool:

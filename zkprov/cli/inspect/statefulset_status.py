@@ -1,0 +1,29 @@
+"""Adapts the document of `status` and `check` to a StatefulSet."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from zkprov.cli.common.statefulset_options import selected_statefulset
+
+if TYPE_CHECKING:
+    from zkprov.checks.health import Health
+    from zkprov.reports.documents import StatusDocument
+    from zkprov.reports.run_advice import RunsHere
+
+
+def with_kubernetes_advice(document: StatusDocument, health: Health, here: RunsHere) -> StatusDocument:
+    """The same document without `--statefulset`. The API server is not asked again."""
+    name = selected_statefulset()
+    if name is None:
+        return document
+    from zkprov.ensemble.kubernetes.pods import pods_of
+    from zkprov.reports.statefulset_advice import Workload, for_statefulset
+
+    pods = pods_of(name)
+    state = pods.last_state
+    if state is None:
+        return document
+    states = {pod: state.state_of(pod) for pod in state.wanted}
+    obstacles = frozenset(pods.obstacles[pod] for pod in states.keys() & pods.obstacles.keys())
+    return for_statefulset(document, health, here, Workload(name, state.statefulset, states, obstacles))

@@ -14,6 +14,7 @@ PROGRAMS = {
     "backup_load": "backup.load",
     "boot": "server.boot",
     "capacity": "read.capacity",
+    "container_facts": "container.facts",
     "disk_files": "backup.disk_files",
     "host_actions": "server.host_actions",
     "host_facts": "read.host_facts",

@@ -34,10 +34,11 @@ from zkprov.checks.verdict import Evidence, GateResult, Purpose, failed_gate, ga
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import NarrowSuggestion, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 READ_DISKS = manual_step("make configuration and data of every member readable for zkprov (ansible_become)")
+DISCOVER = NarrowSuggestion("zkprov discover", "shows the variables that describe the servers and their containers")
 GIVE_CREDENTIALS = manual_step(
     "give zkprov credentials that the servers accept: zkprov_auth_file, zkprov_client_sasl or zkprov_cert_file"
 )
@@ -209,6 +210,10 @@ def _how_to_read(members: Sequence[ServerFacts]) -> Suggestion:
         return GIVE_CREDENTIALS
 
     disks = [facts.disk.value for facts in members if facts.disk.value]
+    has_unknown_server = any(facts.disk.outcome is FactOutcome.ANOTHERS for facts in members)
+    if has_unknown_server or any(disk.needs_discovery for disk in disks):
+        return DISCOVER
+
     elsewhere = [disk for disk in disks if disk.server_elsewhere or disk.data_elsewhere]
     if elsewhere:
         with_known_file = next((disk for disk in elsewhere if disk.server_file), None)
@@ -274,5 +279,5 @@ def dynamic(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset(
         passed=f"config {_live_version(topology)} is dynamic",
         sources=("/zookeeper/config version", "reconfigEnabled on disk"),
         if_failed=Suggestion("zkprov adopt", "make the configuration dynamic"),
-        if_unknown=READ_DISKS,
+        if_unknown=_how_to_read(topology.members),
     )

@@ -21,6 +21,7 @@ OLDEST_JAVA = 8
 """A Java without a file `release` is assumed to be at least this one."""
 REMEDIES = {
     StartPart.STARTER: NarrowSuggestion("zkprov discover", "writes the commands that start and stop only the server"),
+    StartPart.DEFINITION: manual_step("correct the Compose file or the unit, or its variables in the inventory"),
     StartPart.MASKED: manual_step("unmask the unit with systemctl unmask"),
     StartPart.FILES: manual_step("restore what is missing, or correct the server's unit or start command"),
     StartPart.JAVA: manual_step("install a suitable Java, or correct its path (unit, JAVA_HOME, zkprov_java)"),
@@ -69,7 +70,7 @@ def sentence_of(obstacle: Obstacle) -> str:
     match obstacle.part:
         case StartPart.RELEASE:
             return f"would start another release: {obstacle.text}"
-        case StartPart.STARTER:
+        case StartPart.STARTER | StartPart.DEFINITION:
             return f"cannot be restarted by zkprov: {obstacle.text}"
         case _:
             return f"would not start again: {obstacle.text}"

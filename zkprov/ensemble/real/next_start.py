@@ -21,6 +21,10 @@ def read_start(
     host: InventoryHost, connections: Callable[[], Connections], playbooks: Path | None, change: StartChange
 ) -> Fact[StartFacts]:
     """`playbooks`: the operator's folder, if there is one."""
+    if host.container:
+        from zkprov.observe.host.container.next_start import read_container_start
+
+        return read_container_start(connections(), host)
     if not host.is_local:
         own_playbook = playbooks is not None and (playbooks / "start.yml").is_file()
         return read_next_start(host, connections, change, own_playbook=own_playbook)

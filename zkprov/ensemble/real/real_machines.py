@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from zkprov.model.host.server_failure import ServerFailure
     from zkprov.model.host.start_facts import StartChange, StartFacts
     from zkprov.model.inventory.hosts import Inventory, InventoryHost
+    from zkprov.observe.host.remote import RemoteHostFacts
 
 T = TypeVar("T")
 
@@ -53,6 +54,7 @@ class RealMachines:
         self._local_disks = LocalDisks([host for host in inventory.hosts if host.is_local])
         self._connections: Connections | None = None
         self._opening = threading.Lock()
+        self._unread_containers = [host for host in inventory.hosts if host.container]
 
     @property
     def connections(self) -> Connections:
@@ -125,6 +127,11 @@ class RealMachines:
     # -- files and processes of hosts
 
     def disk_reader(self) -> DiskReader:
+        if self._unread_containers:
+            from zkprov.observe.host.container.reader import read_ahead
+
+            hosts, self._unread_containers = self._unread_containers, []
+            _on_all(hosts, partial(read_ahead, self.connections))
         return partial(self._read_disk, self._local_disks.new_reader())
 
     def _read_disk(self, local: LocalDiskReader, host: InventoryHost) -> Fact[Disk]:
@@ -132,9 +139,16 @@ class RealMachines:
             return local.read(host)
         if not over_ssh(host):
             return Fact("disk", FactOutcome.NOT_ASKED, detail=why_inaccessible(host))
-        from zkprov.observe.host.remote import read_remote
+        return self._read_remote(host).disk
 
-        return read_remote(self.connections, host)
+    def _read_remote(self, host: InventoryHost) -> RemoteHostFacts:
+        from zkprov.observe.host.remote import read_remote_host
+
+        if host.container is None:
+            return read_remote_host(self.connections, host)
+        from zkprov.observe.host.container.disk import read_container_host
+
+        return read_remote_host(self.connections, host, read_container_host)
 
     def next_start(self, host: InventoryHost, playbooks: Path | None, change: StartChange) -> Fact[StartFacts]:
         from zkprov.ensemble.real.next_start import read_start
@@ -146,9 +160,7 @@ class RealMachines:
 
         if host.is_local:
             return inventory_stores(host)
-        from zkprov.observe.host.remote import read_remote_host
-
-        return read_remote_host(self.connections, host).stores
+        return self._read_remote(host).stores
 
     def installed(self, hosts: Sequence[InventoryHost], seal: Seal) -> dict[str, Fact[Installed]]:
         return _on_all(hosts, partial(self._read_installed, seal=seal))
@@ -156,6 +168,10 @@ class RealMachines:
     def _read_installed(self, host: InventoryHost, *, seal: Seal) -> Fact[Installed]:
         from zkprov.observe.host.installed import read_local_installed, read_remote_installed
 
+        if host.container:
+            from zkprov.observe.host.container.installed import read_container_installed
+
+            return read_container_installed(self.connections, host, seal)
         if not host.is_local:
             return read_remote_installed(self.connections, host, seal)
         from zkprov.hosts.local.host import LocalHost

@@ -34,6 +34,7 @@ class ContainerSpec(msgspec.Struct, frozen=True):
     `hostname`, `domain`: what `hostname -s` and `hostname -d` print in it
     `files`: path in the container → text, for the files that it finds in its mounts, as far as they were read
     `unknown_files`: paths of mounted files and folders that could not be read
+    `user`: as `--user` takes it; empty if that of the image is used
     """
 
     image: str
@@ -47,6 +48,7 @@ class ContainerSpec(msgspec.Struct, frozen=True):
     mounts: tuple[Mount, ...] = ()
     files: dict[str, str] = {}
     unknown_files: frozenset[str] = frozenset()
+    user: str = ""
 
     def __repr__(self) -> str:
         return f"ContainerSpec(image={self.image!r})"

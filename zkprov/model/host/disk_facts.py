@@ -154,6 +154,14 @@ class Recreation(msgspec.Struct, frozen=True):
     """Identifies the present definition, and changes with it. It has no secret. Empty if unknown."""
     is_on_restart: bool = False
     """Whether a restart by zkprov creates the container again, as it always does for a pod."""
+    zoo_cfg: str = ""
+    """Where its host has its zoo.cfg; empty if no mount leads there."""
+    rewrites_config: bool = False
+    """Whether its image writes zoo.cfg at every start, so that no mount can keep a `reconfig`."""
+    to_keep_config: tuple[str, ...] = ()
+    """The lines that `source` needs for `keeps_config`, if there are any."""
+    published: dict[int, int] | None = None
+    """Port in it → port on its host; None if the other servers reach its ports directly."""
 
 
 class Disk(msgspec.Struct, frozen=True):
@@ -229,6 +237,10 @@ class Disk(msgspec.Struct, frozen=True):
     """Whether myid cannot be read or has no server id, which `problems` also says."""
     recreation: Recreation | None = None
     """What the server starts with once its container is created again; None if it has no container."""
+    published: dict[int, int] | None = None
+    """Port of the server → port on its host; None if the other servers reach its ports directly."""
+    needs_discovery: bool = False
+    """Whether the inventory does not describe the server's container, or another one."""
 
     @property
     def unexpected_problems(self) -> tuple[str, ...]:

@@ -6,12 +6,16 @@ from enum import StrEnum
 
 import msgspec
 
+from zkprov.model.host.disk_facts import Recreation
+
 
 class StartPart(StrEnum):
     """What an obstacle is about."""
 
     STARTER = "starter"
     """There is no unit with which zkprov may stop and start the server."""
+    DEFINITION = "definition"
+    """The Compose file or the unit of a container."""
     MASKED = "masked"
     FILES = "files"
     """A script, an agent or another file that the start needs."""
@@ -53,6 +57,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     `listeners`: those of the host; none if no server is seen to run
     `outdated_drop_in`: whether the drop-in of `zkprov adopt` has a command line, or no longer suits the unit
     `has_own_network`: whether it starts in a new network namespace, in which no other program has its ports
+    `recreation`: as in `Disk`, and also for a host without any files; None if it was not read, or there is no container
     """
 
     obstacles: tuple[Obstacle, ...] = ()
@@ -64,6 +69,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     listeners: tuple[Listener, ...] = ()
     outdated_drop_in: bool = False
     has_own_network: bool = False
+    recreation: Recreation | None = None
 
 
 class StartChange(msgspec.Struct, frozen=True):

@@ -57,7 +57,7 @@ def read_remote_installed(connections: Connections, host: InventoryHost, seal: S
     source = f"installed@{host.name}"
     try:
         arguments = {
-            "files": _paths_of(host),
+            "files": paths_of(host),
             "zoo_cfg": host.zoo_cfg,
             "config_dir": host.config_dir,
             "max_bytes": MAX_BYTES,
@@ -78,7 +78,7 @@ def read_local_installed(host: InventoryHost, seal: Seal, command_line: Sequence
     """As `read_remote_installed`, of this machine. `command_line`: of the server that runs here, which zkprov itself started."""
     from zkprov.remote.read.installed import content
 
-    files = {name: _File(**content(path, MAX_BYTES)) for name, path in _paths_of(host).items()}
+    files = {name: _File(**content(path, MAX_BYTES)) for name, path in paths_of(host).items()}
     flags = _flags_of(command_line)
     flags_of_process = flags is not None and files["jvm_flags"].absent
     if flags is not None and flags_of_process:
@@ -101,7 +101,7 @@ def _flags_of(command_line: Sequence[str] | None) -> list[str] | None:
     return None
 
 
-def _paths_of(host: InventoryHost) -> dict[str, str]:
+def paths_of(host: InventoryHost) -> dict[str, str]:
     paths = {name: f"{host.config_dir}/{name}" for name in NAMES}
     return paths | {"myid": f"{host.data_dir}/myid", "zoo.cfg": host.zoo_cfg}
 
@@ -110,7 +110,7 @@ def _content_of(file: _File) -> bytes:
     return base64.b64decode(file.data or "", validate=True)
 
 
-def _decode(name: str, data: bytes) -> str:
+def decode_file(name: str, data: bytes) -> str:
     """Decode a file; Java reads properties such as zoo.cfg as Latin-1."""
     return data.decode("latin-1") if name.startswith("zoo.cfg") else data.decode("utf-8", "replace")
 
@@ -122,7 +122,7 @@ def _seal_files(answer: _Answer, seal: Seal) -> Installed:
         if file.data is None:
             continue
         try:
-            files[name] = seal.text(name, _decode(name, _content_of(file)))
+            files[name] = seal.text(name, decode_file(name, _content_of(file)))
         except BadInput as error:
             unread[name] = error.problem
     unit = _unit_of(answer.unit, seal)
@@ -141,7 +141,7 @@ def _seal_files(answer: _Answer, seal: Seal) -> Installed:
 def _unit_of(unit: _Unit | None, seal: Seal) -> InstalledUnit | None:
     if unit is None:
         return None
-    written = _decode("unit", _content_of(unit.file))
+    written = decode_file("unit", _content_of(unit.file))
     text = None if unit.file.data is None else seal.text("unit", written)
     named = tuple(name for name in NAMES if name in written)
     return InstalledUnit(

@@ -32,4 +32,5 @@ def server_arguments(host: InventoryHost) -> dict[str, Any]:
         "user": "" if host.is_local else host.user,
         "folders": [host.data_dir, host.data_log_dir],
         "unit": host.unit if host.has_unit else "",
+        "container": host.container.arguments if host.container else None,
     }

@@ -9,7 +9,7 @@ from __future__ import annotations
 import base64
 import errno
 import os
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -69,6 +69,7 @@ class RunningServer(msgspec.Struct, frozen=True):
     without secrets, and the names of files with more options. `writes`: see
     `Disk.config_writable`. `path`: the full path of `zoo_cfg`. `displaced`: it runs on the moved
     zoo.cfg, and another program has put a file in the place of the link to that.
+    `contained`: it runs in a container. `mounts_ours`: that container has the host's own zoo.cfg.
     """
 
     pid: int
@@ -83,8 +84,12 @@ class RunningServer(msgspec.Struct, frozen=True):
     path: str = ""
     bytes_read: int | None = None
     displaced: bool = False
+    contained: bool = False
+    mounts_ours: bool = False
 
     def __str__(self) -> str:
+        if self.contained:
+            return f"a ZooKeeper server runs there in a container (process {self.pid})"
         return f"a ZooKeeper server runs there on {self.zoo_cfg} ({self.unit or f'process {self.pid}'})"
 
 
@@ -106,6 +111,18 @@ class RemoteHostFacts(msgspec.Struct, frozen=True):
     stores: Stores = Stores()
 
 
+ReadOnce = Callable[[Connections, InventoryHost, dict[str, list[str]]], RemoteHostFacts]
+"""Reads a host, with the further files of `arguments_of`."""
+
+
+def _read_plain_host(connections: Connections, host: InventoryHost, more: dict[str, list[str]]) -> RemoteHostFacts:
+    answer = msgspec.convert(connections.run(host, program("host_facts"), arguments_of(host, more)), _Answer)
+    if host.config_file and answer.paths.get(host.config_file, _Path()).errno == errno.ENOENT:
+        # as in `remote.zoo_cfg.zoo_cfg_in_use`
+        return read_remote_host(connections, msgspec.structs.replace(host, config_file=""))
+    return interpret_answer(host, answer)
+
+
 def read_remote(connections: Connections, host: InventoryHost) -> Fact[Disk]:
     """Like `observe.host.disk.read_host`, for another host, and with `active`:
     whether a server runs there.
@@ -116,19 +133,16 @@ def read_remote(connections: Connections, host: InventoryHost) -> Fact[Disk]:
     return read_remote_host(connections, host).disk
 
 
-def read_remote_host(connections: Connections, host: InventoryHost) -> RemoteHostFacts:
+def read_remote_host(
+    connections: Connections, host: InventoryHost, read_once: ReadOnce = _read_plain_host
+) -> RemoteHostFacts:
     """The files, the unit and the running servers of a host. Never raises for what the host does."""
     more: dict[str, list[str]] = {}
     source = f"disk@{host.name}"
     try:
         for _ in range(_ROUNDS):
-            arguments = arguments_of(host, more)
-            answer = msgspec.convert(connections.run(host, program("host_facts"), arguments), _Answer)
-            if host.config_file and answer.paths.get(host.config_file, _Path()).errno == errno.ENOENT:
-                # as in `remote.zoo_cfg.zoo_cfg_in_use`
-                return read_remote_host(connections, msgspec.structs.replace(host, config_file=""))
             try:
-                return interpret_answer(host, answer)
+                return read_once(connections, host, more)
             except _NotFetched as missing:
                 # zoo.cfg names a file in a way that the program does not understand, so ask for it by its path
                 more.setdefault(missing.among, []).append(str(missing))
@@ -221,6 +235,17 @@ class _Answer(msgspec.Struct, frozen=True):
         return self.paths.get(path, _Path()).mtime
 
 
+def interpret_document(host: InventoryHost, document: object) -> RemoteHostFacts:
+    """As `interpret_answer`, for an answer that has not been checked yet. It also raises `msgspec.ValidationError`."""
+    return interpret_answer(host, msgspec.convert(document, _Answer))
+
+
+def files_in(document: object) -> FetchedFiles:
+    """The files in the program's answer. Raises `msgspec.ValidationError`."""
+    answer = msgspec.convert(document, _Answer)
+    return FetchedFiles(answer.paths, answer.stores, answer.history)
+
+
 def interpret_answer(host: InventoryHost, answer: _Answer) -> RemoteHostFacts:
     """Interpret the program's answer. Raises `_NotFetched` for a file that must be requested."""
     active = _active(host, answer)
@@ -274,8 +299,20 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
     )
 
     if others and server is None:
-        value = value.with_server_elsewhere(others[0].path, description=str(others[0]))
+        value = _with_other_servers(value, host, others)
     return msgspec.structs.replace(disk, value=value)
+
+
+def _with_other_servers(disk: Disk, host: InventoryHost, others: list[RunningServer]) -> Disk:
+    """The disk of a host on whose zoo.cfg no server runs, as far as the inventory describes it."""
+    if any(other.mounts_ours for other in others) and not host.start_command:
+        text = "its server runs in a container that the inventory does not name"
+        return msgspec.structs.replace(
+            disk, problems=(text, *disk.problems), server_elsewhere=text, needs_discovery=True
+        )
+    other = others[0]
+    disk = disk.with_server_elsewhere("" if other.contained else other.path, description=str(other))
+    return msgspec.structs.replace(disk, needs_discovery=other.contained and bool(disk.server_elsewhere))
 
 
 def _is_written_since_start(server: RunningServer | None, zoo_cfg_mtime: float) -> bool | None:

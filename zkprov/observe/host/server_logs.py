@@ -43,6 +43,7 @@ def first_cause(host: InventoryHost, connections: Callable[[], Connections], wit
     arguments = {
         "folder": host.log_dir,
         "unit": host.unit if host.has_unit else "",
+        "container": host.container.arguments if host.container else None,
         "within_s": within_s,
         "transactions": f"{host.data_log_dir}/version-2",
     }

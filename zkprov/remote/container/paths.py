@@ -9,12 +9,9 @@ if TYPE_CHECKING:
 
     Mounts = Sequence[Sequence[str]]
 
-PATH_LINE = re.compile(
-    r"^([ \t]*(?:dataDir|dataLogDir|dynamicConfigFile|oraclePath|[\w.]+Store\.(?:location|passwordPath))[ \t]*[=: \t][ \t]*)"
-    r"(/[^\r\n]*?)(?=[ \t]*\r?$)",
-    re.MULTILINE,
-)
-"""A line of zoo.cfg that names a file or a folder."""
+PATH_KEY = re.compile(r"dataDir|dataLogDir|dynamicConfigFile|oraclePath|[\w.]+Store\.(?:location|passwordPath)")
+"""The settings of zoo.cfg that name a file or a folder."""
+PATH_LINE = re.compile(r"(?m)^([ \t]*(?:%s)(?:[ \t]*[=:][ \t]*|[ \t]+))(/(?:[^\r\n]*\S)?)" % PATH_KEY.pattern)
 
 
 def mounts_of(inspected: "Dict[str, Any]") -> "List[List[str]]":

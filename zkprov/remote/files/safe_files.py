@@ -5,6 +5,7 @@ Root reads and writes more than these users may, so a link of theirs would lead 
 - A link is followed if it and its folder belong to root, or to the user that runs this, or if no other user can write in that folder.
 - A link that root made in another user's folder leads to a file that is read, if every user may read that file.
 - A link that another user made leads to a file that is read, if that user may read that file. Debian's `myid` is one after a `chown -R`.
+- No link is followed in the mounts of a container (`follow_no_links_in`), whose root is not trusted.
 - Any other link raises `Refused`. Nothing is written through the last two kinds, and no folder is entered.
 - Each part of a path is opened from the folder before it, so a folder that is replaced meanwhile leads nowhere else.
 - Only plain files are read. A hard link to another user's file raises `Refused`.
@@ -28,6 +29,8 @@ LARGEST_FILE = 16000000
 OPEN_FOLDER = os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 READ_FOLDER = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 OPEN_FILE = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
+
+mounted_folders = []  # type: List[str]
 
 
 class Refused(OSError):
@@ -106,6 +109,8 @@ class Place:
 
     def target_of(self, name: bytes, reads: bool) -> "bytes | None":
         """Like `link_target`. With `reads`, it may also be a link of another user; `foreign` then limits where it leads."""
+        if mounted_folders:
+            refuse_link_in_mount(self.folder, name)
         try:
             return link_target(self.folder, name, reads)
         except Refused as refused:
@@ -166,6 +171,17 @@ def is_private(status: os.stat_result) -> bool:
     # a user's group is often that user's alone
     others = 0o022 if os.geteuid() == 0 else 0o002
     return is_trusted(status) and not status.st_mode & others
+
+
+def follow_no_links_in(folders: "List[str]") -> None:
+    """From now on, refuse each link in these folders. A container has them, and means its own files by a link."""
+    mounted_folders[:] = [os.path.realpath(folder).rstrip("/") + "/" for folder in folders if folder != "/"]
+
+
+def refuse_link_in_mount(folder: int, name: bytes) -> None:
+    path = full_path_of(folder, name)
+    if path.startswith(tuple(mounted_folders)) and os.path.islink(path):
+        raise Refused("it is a link in a mount of a container", "replace it by a copy of its target", path)
 
 
 def link_target(folder: int, name: bytes, reads: bool = False) -> "bytes | None":

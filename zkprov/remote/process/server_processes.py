@@ -37,6 +37,23 @@ class ServerCommand:
     def runs_on(self, zoo_cfg: str) -> bool:
         return is_zoo_cfg(self.pid, self.argument, zoo_cfg)
 
+    def sees_as_its_own(self, zoo_cfg: str) -> bool:
+        """Whether a mount leads from its own zoo.cfg to this one."""
+        try:
+            return os.path.samefile(b"/proc/%d/root%s" % (self.pid, full_path(self.pid, self.argument)), zoo_cfg)
+        except OSError:
+            return False
+
+
+def is_contained(pid: int) -> bool:
+    """Whether a process is in a container of Docker or podman. False if we may not see that."""
+    root = "/proc/%d/root/" % pid
+    try:
+        has_own_root = not os.path.samefile(root, "/")
+    except OSError:
+        return False
+    return has_own_root and any(os.path.lexists(root + mark) for mark in (".dockerenv", "run/.containerenv"))
+
 
 def list_server_commands() -> "List[ServerCommand]":
     commands = []

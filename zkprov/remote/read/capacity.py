@@ -37,7 +37,23 @@ def flags_in_unit(text: str) -> Optional[List[str]]:
     return heap_flags(start.group(1).split()) if start and OURS in text else None
 
 
+def capacity_of_container(request: Dict[str, Any]) -> Dict[str, Any]:
+    """The operator's definition decides the flags."""
+    from ..container.java import java_in
+
+    java = java_in(request["container"])
+    room = disk_space_at(request["folders"][0])
+    return {
+        "running": None if java.flags is None else heap_flags(java.flags),
+        "own_unit": True,
+        "memory_kb": java.memory_kb,
+        "free": room[0] if room else None,
+    }
+
+
 def capacity(request: Dict[str, Any]) -> Dict[str, Any]:
+    if request.get("container"):
+        return capacity_of_container(request)
     server = command_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
     flags_file = request["config_dir"] + "/jvm_flags"
     unit_file = unit_state(request["unit"]).get("FragmentPath", "") if request["unit"] else ""

@@ -23,6 +23,7 @@ from ..process.server_processes import (
     bytes_read,
     flags,
     full_path,
+    is_contained,
     list_server_commands,
     runs_on_moved_file,
     unit_of,
@@ -274,6 +275,8 @@ def running_servers(zoo_cfg: str, others: "list[str]", users: "set[int] | None")
         }
         if here:
             server.update(facts_of_own_server(command, zoo_cfg, since))
+        elif is_contained(command.pid):
+            server.update(contained=True, mounts_ours=command.sees_as_its_own(zoo_cfg))
         servers.append(server)
 
     # every user may read every command line, unless /proc hides them (hidepid)
@@ -342,4 +345,5 @@ def quoted(text: str) -> str:
     return encode_basestring_ascii(text)
 
 
-sys.stdout.write(as_json(main(globals()["ARGUMENTS"])))
+if "ARGUMENTS" in globals():
+    sys.stdout.write(as_json(main(globals()["ARGUMENTS"])))

@@ -52,6 +52,11 @@ def has_own_unit(unit: str) -> bool:
 
 
 def answer(request: Dict[str, Any]) -> Dict[str, Any]:
+    if request.get("container"):
+        from ..container.java import java_in
+
+        java = java_in(request["container"])
+        return {"flags": java.flags and suitable(java.flags), "memory_kb": java.memory_kb, "own_unit": True}
     flags = flags_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
     return {"flags": flags, "memory_kb": memory_kb(), "own_unit": has_own_unit(request["unit"])}
 

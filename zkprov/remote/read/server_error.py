@@ -9,7 +9,7 @@ from enum import IntEnum
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 from ..files.disk_space import age_of_last_line
-from ..files.safe_files import list_folder, open_file, status_of
+from ..files.safe_files import follow_no_links_in, list_folder, open_file, status_of
 from ..secrets.disclosure import public_text
 from .failure_kinds import EXHAUSTED, failure_kind, logs_without_header
 
@@ -82,12 +82,13 @@ class LoggedError:
         self.times = 1
 
 
-def first_cause(folder: str, unit: str, within_s: float, transactions: str = "") -> Dict[str, Any]:
+def first_cause(folder: str, unit: str, within_s: float, transactions: str = "", output: str = "") -> Dict[str, Any]:
     """The fields of a `ServerFailure`; empty if no error was found.
 
     `unit`: may be empty. `within_s`: how long ago it may have been logged. `transactions`: the folder of transaction logs
+    `output`: what the server's container has printed in that time
     """
-    texts = [(read_journal(unit, within_s), True), *log_tails(folder, within_s)]
+    texts = [(output, True), (read_journal(unit, within_s), True), *log_tails(folder, within_s)]
     cause = None  # type: Optional[LoggedError]
     is_new = False
     for text, is_new_text in texts:
@@ -133,6 +134,15 @@ def read_journal(unit: str, within_s: float) -> str:
     except (OSError, subprocess.TimeoutExpired):
         return ""
     return done.stdout[-TAIL:].decode("utf-8", "replace")
+
+
+def read_container_output(container: Dict[str, Any], within_s: float) -> str:
+    words = [container["runtime"], "logs", "--since=%ds" % (within_s + 1), "--tail=2000", container["name"]]
+    try:
+        done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=JOURNAL_S, check=False)
+    except (OSError, subprocess.TimeoutExpired):
+        return ""
+    return "" if done.returncode else done.stdout[-TAIL:].decode("utf-8", "replace")
 
 
 def log_tails(folder: str, within_s: float) -> Iterator[Tuple[str, bool]]:
@@ -260,7 +270,11 @@ def rank_entry(level: str, message: str, exceptions: List[str]) -> Tuple[Rank, s
 
 
 def answer(request: Dict[str, Any]) -> Dict[str, Any]:
-    return first_cause(request["folder"], request["unit"], request["within_s"], request["transactions"])
+    output = ""
+    if request.get("container"):
+        follow_no_links_in([request["folder"], os.path.dirname(request["transactions"])])
+        output = read_container_output(request["container"], request["within_s"])
+    return first_cause(request["folder"], request["unit"], request["within_s"], request["transactions"], output)
 
 
 if "ARGUMENTS" in globals():

@@ -1,0 +1,188 @@
+"""Reads one service in the output of `config`, by Compose 1, Compose 2 or podman-compose."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+import shlex
+from typing import Any, NamedTuple
+
+import msgspec
+
+from zkprov.model.container.definition import (
+    Definition,
+    UnknownDefinition,
+    Volume,
+    VolumeKind,
+    published_ports,
+    short_volume,
+    variables_in,
+    volume_of,
+)
+
+_Scalar = str | int | float | bool | None
+
+
+class Project(NamedTuple):
+    """`name`: empty for Compose's default. `by_podman`: whether podman-compose has resolved the files."""
+
+    folder: str
+    name: str = ""
+    by_podman: bool = False
+
+
+class _LongVolume(msgspec.Struct):
+    target: str
+    type: str = "volume"
+    source: str = ""
+    read_only: bool = False
+    volume: dict[str, Any] = {}
+
+
+class _Port(msgspec.Struct):
+    target: int | str
+    published: int | str | None = None
+    protocol: str = "tcp"
+
+
+class _EnvFile(msgspec.Struct):
+    path: str
+
+
+class _Config(msgspec.Struct):
+    source: str
+    target: str = ""
+
+
+class _Service(msgspec.Struct):
+    image: str = ""
+    container_name: str = ""
+    entrypoint: str | list[_Scalar] | None = None
+    command: str | list[_Scalar] | None = None
+    environment: dict[str, _Scalar] | list[str] | None = None
+    env_file: str | list[str | _EnvFile] = []
+    hostname: str = ""
+    domainname: str = ""
+    user: str | int = ""
+    volumes: list[str | _LongVolume] = []
+    volumes_from: list[str] = []
+    tmpfs: str | list[str] = []
+    configs: list[str | _Config] = []
+    ports: list[str | int | _Port] = []
+    network_mode: str = ""
+
+
+class _Source(msgspec.Struct):
+    """A volume or a config at the top of the file."""
+
+    name: str = ""
+    external: bool | dict[str, str] = False
+    file: str = ""
+
+
+class _Document(msgspec.Struct):
+    name: str = ""
+    services: dict[str, Any] = {}
+    volumes: dict[str, _Source | None] | None = None
+    configs: dict[str, _Source] | None = None
+
+
+def compose_definition(resolved: object, service: str, project: Project) -> Definition:
+    """`resolved`: the YAML that Compose has printed. `image` is empty if Compose builds it. Raises `UnknownDefinition`."""
+    try:
+        document = msgspec.convert(resolved if project.by_podman else _unescaped(resolved), _Document)
+        if service not in document.services:
+            names = ", ".join(sorted(document.services)[:10]) or "none"
+            raise UnknownDefinition(f"it has no service {service} (it has {names}); correct zkprov_compose_service")
+        return _definition(msgspec.convert(document.services[service], _Service), document, project)
+    except ValueError:
+        # the error may quote a value
+        raise UnknownDefinition(f"zkprov does not understand the service {service}") from None
+
+
+def _unescaped(value: object) -> object:
+    """Docker's Compose prints each `$` of a value as `$$`, so that its output is a Compose file again."""
+    if isinstance(value, dict):
+        return {key: _unescaped(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [_unescaped(item) for item in value]
+    return value.replace("$$", "$") if isinstance(value, str) else value
+
+
+def _definition(service: _Service, document: _Document, project: Project) -> Definition:
+    if service.volumes_from:
+        raise UnknownDefinition("zkprov does not follow volumes_from")
+    volumes = [_with_full_name(_volume(entry, project), document, project) for entry in service.volumes]
+    volumes += [Volume(VolumeKind.MEMORY, text.partition(":")[0]) for text in _listed(service.tmpfs)]
+    volumes += [_config_file(entry, document, project) for entry in service.configs]
+    env_files = [entry if isinstance(entry, str) else entry.path for entry in _listed(service.env_file)]
+    return Definition(
+        image=service.image,
+        name=service.container_name,
+        entry_point=_words(service.entrypoint),
+        arguments=_words(service.command) or None,
+        environment=_environment(service.environment),
+        env_files=tuple(posixpath.normpath(posixpath.join(project.folder, path)) for path in env_files),
+        hostname=service.hostname,
+        domain=service.domainname,
+        user=str(service.user),
+        volumes=tuple(volumes),
+        published=None if service.network_mode == "host" else published_ports(map(_port_text, service.ports)),
+        keeps_anonymous=not project.by_podman,
+    )
+
+
+def _listed(value: str | list[Any]) -> list[Any]:
+    return [value] if isinstance(value, str) else value
+
+
+def _words(value: str | list[_Scalar] | None) -> tuple[str, ...] | None:
+    if value is None:
+        return None
+    return tuple(shlex.split(value) if isinstance(value, str) else map(str, value))
+
+
+def _environment(value: dict[str, _Scalar] | list[str] | None) -> dict[str, str]:
+    if isinstance(value, list):
+        return variables_in(value, {})
+    return {name: str(text) for name, text in (value or {}).items() if text is not None}
+
+
+def _port_text(port: str | int | _Port) -> str:
+    return f"{port.published}:{port.target}/{port.protocol}" if isinstance(port, _Port) else str(port)
+
+
+def _volume(entry: str | _LongVolume, project: Project) -> Volume:
+    if isinstance(entry, str):
+        return short_volume(entry, project.folder)
+    if entry.type == "tmpfs":
+        return Volume(VolumeKind.MEMORY, entry.target)
+    if entry.type not in ("bind", "volume") or entry.volume.get("subpath"):
+        raise UnknownDefinition(f"zkprov does not follow the kind of mount at {entry.target}")
+    source = posixpath.join(project.folder, entry.source) if entry.type == "bind" else entry.source
+    return volume_of(source, entry.target, project.folder, is_read_only=entry.read_only)
+
+
+def _with_full_name(volume: Volume, document: _Document, project: Project) -> Volume:
+    """The volume with the name that the runtime has for it."""
+    if volume.kind is not VolumeKind.NAMED:
+        return volume
+    declared = (document.volumes or {}).get(volume.source) or _Source()
+    if isinstance(declared.external, dict):
+        name = declared.external.get("name", volume.source)
+    elif declared.name or declared.external:
+        name = declared.name or volume.source
+    else:
+        by_folder = re.sub(r"[^-_a-z0-9]", "", posixpath.basename(project.folder).lower())
+        name = f"{project.name or document.name or by_folder}_{volume.source}"
+    return msgspec.structs.replace(volume, source=name)
+
+
+def _config_file(entry: str | _Config, document: _Document, project: Project) -> Volume:
+    """An entry of `configs`. Compose mounts its file read-only."""
+    config = _Config(entry) if isinstance(entry, str) else entry
+    target = posixpath.join("/", config.target or config.source)
+    file = (document.configs or {}).get(config.source, _Source()).file
+    if not file:
+        raise UnknownDefinition(f"the config at {target} is no file on the host")
+    return volume_of(posixpath.join(project.folder, file), target, project.folder, is_read_only=True)

@@ -1,0 +1,78 @@
+"""What zkprov asks `remote/container/facts.py`, and what that answers about the container."""
+
+from __future__ import annotations
+
+import msgspec
+
+from zkprov.model.container.inspected import InspectedContainer, InspectedImage
+from zkprov.model.host.start_facts import Listener
+
+MountPairs = tuple[tuple[str, str], ...]
+"""The path in the container and the path on the host of each mount. The latter is empty if the host has none."""
+
+
+class Questions(msgspec.Struct, frozen=True):
+    """What depends on the definition. Only zkprov can interpret that, so a host may be asked several times.
+
+    `stamp`: of the Compose files that zkprov has resolved already
+    `image`, `mounts`: of a new container; if they are not set, the host uses those of the present one
+    `files`: paths in these mounts
+    `zoo_cfg`: its path in the container, for the case that no server runs
+    """
+
+    stamp: str = ""
+    image: str = ""
+    volumes: tuple[str, ...] = ()
+    env_files: tuple[str, ...] = ()
+    mounts: MountPairs | None = None
+    files: tuple[str, ...] = ()
+    zoo_cfg: str = ""
+
+
+class Written(msgspec.Struct, frozen=True):
+    """The operator's definition: see `compose_definition` and `unit_definition` in `remote/container/`."""
+
+    stamp: str = ""
+    text: str | None = None
+    folder: str = "/"
+    project: str = ""
+    by_podman: bool = False
+    is_edited: bool = False
+    words: tuple[str, ...] | None = None
+    variables: dict[str, str] = {}
+
+    def __repr__(self) -> str:
+        return f"Written(stamp={self.stamp!r})"
+
+
+class WrittenOrProblem(msgspec.Struct, frozen=True):
+    ok: Written | None = None
+    text: str = ""
+    remedy: str = ""
+
+
+class ContainerAnswer(msgspec.Struct, frozen=True):
+    """`images`, `env_files`: None for one that is missing. `volumes`: name → folder on the host.
+
+    `texts`, `absent`, `unread`: the files in `mounts` that were asked for, by their paths in the container
+    `zoo_cfg`: of the server; its path on the host if `is_mounted`, otherwise that in the container
+    """
+
+    present: InspectedContainer | None
+    is_running: bool
+    definition: WrittenOrProblem
+    images: dict[str, InspectedImage | None]
+    volumes: dict[str, str]
+    env_files: dict[str, str | None]
+    mounts: MountPairs
+    texts: dict[str, str]
+    absent: tuple[str, ...]
+    unread: tuple[str, ...]
+    zoo_cfg: str
+    is_mounted: bool
+    hostname: str = ""
+    memory_kb: int = 0
+    listeners: tuple[Listener, ...] = ()
+
+    def __repr__(self) -> str:
+        return f"ContainerAnswer(zoo_cfg={self.zoo_cfg!r})"

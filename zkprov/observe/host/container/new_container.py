@@ -1,0 +1,194 @@
+"""Interprets a host's answer about the definition of a container: what a new one is made from, and starts with."""
+
+from __future__ import annotations
+
+import posixpath
+from functools import lru_cache
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from zkprov.model.container.compose_service import Project, compose_definition
+from zkprov.model.container.config_mount import how_to_keep_config
+from zkprov.model.container.definition import Definition, UnknownDefinition
+from zkprov.model.container.inspected import InspectedImage, is_made_from, new_mounts, new_spec
+from zkprov.model.container.new_start import NewStart, new_start
+from zkprov.model.container.run_command import run_definition
+from zkprov.model.container.spec import ContainerSpec, Mount
+from zkprov.model.disclosure import public_text, slow_digest
+from zkprov.model.host.disk_facts import ConfigOnDisk, Recreation
+from zkprov.model.inventory.container import HostContainer
+from zkprov.model.limits import TooLarge
+from zkprov.model.text.shell import shell_command
+from zkprov.observe.host.container.answer import ContainerAnswer, MountPairs, Questions, Written
+from zkprov.remote.container.paths import PATH_KEY
+
+
+class NewContainer(NamedTuple):
+    """`spec`: without the image's own variables and command if `image` is None, because the host lacks it.
+
+    `is_created_by_start`: whether each start makes a new container, as `run` does
+    """
+
+    definition: Definition
+    image: InspectedImage | None
+    spec: ContainerSpec
+    start: NewStart
+    is_outdated: bool = False
+    is_created_by_start: bool = False
+
+
+class NeedsAnswer(Exception):
+    """The host must be asked again."""
+
+    def __init__(self, questions: Questions) -> None:
+        super().__init__()
+        self.questions = questions
+
+
+def new_container(
+    container: HostContainer, written: Written, answer: ContainerAnswer, asked: Questions
+) -> NewContainer:
+    """Raises `UnknownDefinition`, or `NeedsAnswer` if the answer lacks something that the definition names."""
+    definition = _definition_of(container, written, answer)
+    questions = replace(asked, image=definition.image, volumes=definition.volume_names, env_files=definition.env_files)
+    has_volumes = answer.volumes.keys() >= set(definition.volume_names)
+    has_env_files = answer.env_files.keys() >= set(definition.env_files)
+    if definition.image not in answer.images or not has_volumes or not has_env_files:
+        raise NeedsAnswer(questions)
+
+    image = answer.images[definition.image]
+    mounts = new_mounts(definition, image, answer.volumes, answer.present)
+    questions = replace(questions, mounts=pairs_of(mounts))
+    if _with_source(pairs_of(mounts)) != _with_source(answer.mounts):
+        raise NeedsAnswer(questions)
+
+    spec = replace(
+        new_spec(definition, image or InspectedImage(""), answer.env_files, answer.hostname),
+        mounts=mounts,
+        files=answer.texts,
+        unknown_files=frozenset(answer.unread),
+    )
+    start = new_start(spec) if image else NewStart(why_unknown=_why_no_image(container, definition))
+    lacking = [path for path in start.unread_files if path not in (*answer.absent, *answer.unread)]
+    questions = replace(questions, files=tuple(dict.fromkeys((*asked.files, *lacking))), zoo_cfg=start.zoo_cfg)
+    has_other_zoo_cfg = start.zoo_cfg and answer.zoo_cfg not in (start.zoo_cfg, spec.path_on_host(start.zoo_cfg))
+    if lacking or (has_other_zoo_cfg and asked.zoo_cfg != start.zoo_cfg):
+        raise NeedsAnswer(questions)
+
+    only_starts = bool(container.unit) and written.words is None
+    is_outdated = False
+    if answer.present is not None and not only_starts:
+        is_outdated = written.is_edited or image is None or not is_made_from(answer.present, spec, image)
+    is_created_by_start = written.words is not None or answer.present is None
+    return NewContainer(definition, image, spec, start, is_outdated, is_created_by_start)
+
+
+def pairs_of(mounts: tuple[Mount, ...]) -> MountPairs:
+    return tuple((mount.target, mount.source) for mount in mounts)
+
+
+def _with_source(mounts: MountPairs) -> set[tuple[str, str]]:
+    return {(target, source) for target, source in mounts if source}
+
+
+def _why_no_image(container: HostContainer, definition: Definition) -> str:
+    pull = shell_command("{} pull {}", container.runtime.value, definition.image)
+    return f"the host does not have the image {definition.image}; run there: {pull}"
+
+
+def _definition_of(container: HostContainer, written: Written, answer: ContainerAnswer) -> Definition:
+    if written.text is not None:
+        project = Project(written.folder, written.project, by_podman=written.by_podman)
+        definition = _service_in(written.text, container.service, project)
+    elif written.words is not None:
+        definition = run_definition(written.words, written.variables, written.folder)
+    elif answer.present is not None:
+        return answer.present.as_definition()
+    else:
+        raise UnknownDefinition(f"it starts the container {container.name}, which does not exist")
+
+    if definition.name not in ("", container.name):
+        raise UnknownDefinition(f"it names the container {definition.name}; correct zkprov_container")
+    if container.unit and not definition.name:
+        raise UnknownDefinition(f"its container gets a random name; add --name {container.name} to its command")
+    if definition.image:
+        return definition
+    if answer.present is None:
+        raise UnknownDefinition("Compose builds its image; give the service a name for it with `image:`")
+    return replace(definition, image=answer.present.config.image)
+
+
+@lru_cache(maxsize=256)
+def _service_in(text: str, service: str, project: Project) -> Definition:
+    import yaml
+
+    from zkprov.inventory.yaml_limits import load_yaml
+
+    try:
+        return compose_definition(load_yaml(text, "the output of Compose"), service, project)
+    except (yaml.YAMLError, TooLarge, ValueError):
+        raise UnknownDefinition("the output of Compose is not YAML, or too large") from None
+
+
+def unknown_recreation(container: HostContainer, why: str, answer: ContainerAnswer) -> Recreation:
+    """Any start may create such a container again."""
+    present = answer.present
+    return Recreation(
+        source=container.definition,
+        why_unknown=public_text(why),
+        running_image=present.config.image if present else "",
+        is_on_restart=True,
+    )
+
+
+def recreation_of(container: HostContainer, new: NewContainer, answer: ContainerAnswer) -> Recreation:
+    """Its settings have the paths of the host."""
+    spec = new.spec
+    start = new.start
+    recreation = start.as_recreation(container.definition, present_id=None)
+    is_on_restart = new.is_outdated or new.is_created_by_start
+    config = recreation.config
+    if config is not None and (file := _on_host(spec, start.members_source)):
+        config = ConfigOnDisk(config.members, file)
+    return replace(
+        recreation,
+        config=config,
+        settings=_with_host_paths(start, spec),
+        image=spec.image if new.definition.image != _id_of(answer) else _name_of_image(answer),
+        running_image=_name_of_image(answer),
+        is_outdated=new.is_outdated,
+        is_on_restart=is_on_restart,
+        revision=_revision(msgspec.json.encode((new.definition, spec.environment), order="sorted"))
+        if is_on_restart
+        else "",
+        zoo_cfg=_on_host(spec, start.zoo_cfg),
+        rewrites_config=start.rewrites_config,
+        to_keep_config=how_to_keep_config(container, spec, start),
+        published=new.definition.published,
+    )
+
+
+def _id_of(answer: ContainerAnswer) -> str:
+    return answer.present.image if answer.present else ""
+
+
+def _name_of_image(answer: ContainerAnswer) -> str:
+    return answer.present.config.image if answer.present else ""
+
+
+def _on_host(spec: ContainerSpec, path: str) -> str:
+    """Empty if no mount leads there."""
+    return (spec.path_on_host(path) or "") if posixpath.isabs(path) else ""
+
+
+def _with_host_paths(start: NewStart, spec: ContainerSpec) -> dict[str, str]:
+    paths = {key: _on_host(spec, value) for key, value in start.settings.items() if PATH_KEY.fullmatch(key)}
+    return start.settings | {key: path for key, path in paths.items() if path}
+
+
+@lru_cache(maxsize=256)
+def _revision(definition: bytes) -> str:
+    """The definition has secrets, and a plan stores this."""
+    return slow_digest(definition, b"container")[:16]

@@ -1,0 +1,33 @@
+"""What would start in a container now. Its image has Java and the jars, so only the definition can be in the way."""
+
+from __future__ import annotations
+
+from zkprov.connect.ssh.connections import Connections
+from zkprov.model.errors import UnreachableError
+from zkprov.model.host.start_facts import Obstacle, StartFacts, StartPart
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.observe.host.container.disk import recreation_in
+from zkprov.observe.host.container.reader import Reading, read_container
+from zkprov.observe.host.next_start import SOURCE
+
+
+def read_container_start(connections: Connections, host: InventoryHost) -> Fact[StartFacts]:
+    """Never raises for what the host does."""
+    try:
+        return Fact(SOURCE, FactOutcome.OK, start_facts_of(read_container(connections, host, listeners=True)))
+    except UnreachableError as problem:
+        return Fact(SOURCE, FactOutcome.JUNK, detail=problem.problem)
+
+
+def start_facts_of(reading: Reading) -> StartFacts:
+    recreation = recreation_in(reading)
+    obstacles = () if reading.new else (Obstacle(StartPart.DEFINITION, recreation.why_unknown),)
+    present = reading.answer.present
+    has_own_network = present is not None and present.published is not None
+    return StartFacts(
+        obstacles=obstacles,
+        listeners=() if has_own_network else reading.answer.listeners,
+        has_own_network=has_own_network,
+        recreation=recreation,
+    )

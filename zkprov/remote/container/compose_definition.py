@@ -1,0 +1,144 @@
+"""Reads what the Compose files define now. Compose takes a second, so it is asked only after a file has changed."""
+
+import calendar
+import hashlib
+import os
+import re
+import time
+
+from ..problem import Problem
+from .compose import (
+    PROJECT,
+    RESOLVE_S,
+    compose_command,
+    env_files,
+    labelled_files,
+    project_folder,
+)
+from .runtime import labels_of, output_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional
+
+OWN_FILES = "/var/lib/zkprov/"
+"""A rollback adds a Compose file of zkprov from there."""
+DEFAULT_NAME = re.compile(r"((?:docker-)?compose)\.ya?ml")
+PATH_WORD = re.compile(r"[\w./@+~-]+")
+COMPUTED_PATH = re.compile(r"(?m)^[ \t-]*(?:env_file|file|path|include):(?:.*|\s*(?:-.*\s*)*?-.*)\$")
+"""A variable in the name of a file that Compose reads."""
+MOST_FILES = 200
+MOST_BYTES = 1000000
+HASH = "com.docker.compose.config-hash"
+
+
+def compose_definition(
+    container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]", known_stamp: str
+) -> "Dict[str, Any]":
+    """`stamp`: changes with the files. Unless it is `known_stamp`, also what Compose makes of them. Raises `Problem`.
+
+    `text`: the resolved files. `is_edited`: whether Compose would create the present container again, because of an edit
+    """
+    check_files(container, inspected)
+    folder = project_folder(container, inspected)
+    project = container["project"] or labels_of(inspected).get(PROJECT, "")
+    sources = [*container["compose_files"], *(env_files(container, inspected) or [folder + "/.env"])]
+    states = [(path, state_of(path)) for path in files_named_by(sources, folder)]
+    may_be_edited = inspected is not None and any(written_at(path) > created_at(inspected) for path in sources)
+
+    stamp = hashlib.sha256(ascii((states, folder, project, may_be_edited)).encode()).hexdigest()
+    if stamp == known_stamp:
+        return {"stamp": stamp}
+    command = compose_command(container, inspected)
+    return {
+        "stamp": stamp,
+        "text": output_of([*command, "config"], RESOLVE_S),
+        "folder": folder,
+        "project": project,
+        "by_podman": command[0] == "podman-compose",
+        "is_edited": may_be_edited and has_other_hash(command, container, labels_of(inspected)),
+    }
+
+
+def check_files(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> None:
+    """Raises `Problem` if the operator uses a Compose file that the inventory does not name."""
+    named = [os.path.realpath(path) for path in container["compose_files"]]
+    remedy = "add it to zkprov_compose_file"
+    for path in labelled_files(labels_of(inspected)):
+        if os.path.realpath(path) not in named and not path.startswith(OWN_FILES) and os.path.exists(path):
+            raise Problem("unhealthy", f"the container was also made from {path}", remedy)
+
+    # Without -f, Compose adds this file. If it is older than the container and was not used, the operator types -f.
+    folder, name = os.path.split(container["compose_files"][0])
+    default = DEFAULT_NAME.fullmatch(name)
+    for ending in ("yml", "yaml") if default else ():
+        path = "{}/{}.override.{}".format(folder, name.rpartition(".")[0], ending)
+        is_new = inspected is None or written_at(path) > created_at(inspected)
+        if os.path.exists(path) and is_new and os.path.realpath(path) not in named:
+            raise Problem("unhealthy", f"Compose may also use {path}", remedy + ", or rename it")
+
+
+def files_named_by(sources: "List[str]", folder: str) -> "List[str]":
+    """These files, and all that they may include. It is enough that a word in them is the path of a file."""
+    found = list(sources)
+    for path in found:
+        if not path.endswith((".yml", ".yaml", ".env")) and path not in sources:
+            continue
+        text = text_of(path)
+        words = set(PATH_WORD.findall(text))
+        if COMPUTED_PATH.search(text):
+            words.update(os.listdir(os.path.dirname(path)))
+        for word in sorted(words):
+            for base in (os.path.dirname(path), folder):
+                named = os.path.normpath(os.path.join(base, word))
+                if named not in found and len(found) < MOST_FILES and os.path.isfile(named):
+                    found.append(named)
+    return found
+
+
+def text_of(path: str) -> str:
+    """Empty if the file cannot be read. Compose then says why."""
+    try:
+        if not os.path.isfile(path):
+            return ""
+        with open(path, "rb") as file:
+            return file.read(MOST_BYTES).decode("utf-8", "replace")
+    except OSError:
+        return ""
+
+
+def state_of(path: str) -> "List[int]":
+    try:
+        status = os.stat(path)
+    except OSError:
+        return []
+    return [status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns]
+
+
+def written_at(path: str) -> float:
+    """When the file got its content here, even if a copy has kept an older time; 0 if there is none."""
+    try:
+        return os.stat(path).st_ctime
+    except OSError:
+        return 0.0
+
+
+def created_at(inspected: "Dict[str, Any]") -> float:
+    """In seconds since 1970; 0 if unknown. Docker writes the time in UTC, and podman with the host's offset."""
+    match = re.fullmatch(r"(.{19})(\.\d+)?(?:Z|([+-])(\d\d):(\d\d))", str(inspected.get("Created")))
+    if match is None:
+        return 0.0
+    whole, fraction, sign, hours, minutes = match.groups()
+    offset_s = int(sign + "1") * (int(hours) * 3600 + int(minutes) * 60) if sign else 0
+    return calendar.timegm(time.strptime(whole, "%Y-%m-%dT%H:%M:%S")) + float(fraction or 0) - offset_s
+
+
+def has_other_hash(command: "List[str]", container: "Dict[str, Any]", labels: "Dict[str, str]") -> bool:
+    """Whether Compose's hash of the service is not that of the container. True if Compose cannot tell it."""
+    if command[0] == "podman-compose":
+        return True
+    try:
+        answer = output_of([*command, "config", "--hash", container["service"]], RESOLVE_S)
+    except Problem:
+        return True
+    return labels.get(HASH) not in answer.split()

@@ -1,0 +1,299 @@
+"""Prints the facts that a survey needs about a server in a container. It changes nothing.
+
+The answer is that of `read/host_facts.py`, with the paths of the host wherever a mount leads there, and with `container`.
+`zkprov.observe.host.container.reader` has the arguments, and interprets the answer.
+"""
+
+import base64
+import errno
+import json
+import os
+import socket
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from ..files.disk_space import disk_space_at, last_failed_write
+from ..files.history import history_at
+from ..files.safe_files import follow_no_links_in
+from ..files.zoo_cfg import properties
+from ..problem import Problem
+from ..process.java import memory_kb
+from ..process.programs import answer_of
+from ..process.server_processes import ServerCommand, bytes_read, flags, list_server_commands
+from ..process.tcp_peers import connected, established
+from ..read.answer_budget import AnswerBudget
+from ..read.host_commands import read_unit, start_unit_query
+from ..read.host_facts import MOST_FENCE_BYTES, FileSurvey, record
+from ..start.ports import listeners_beside, open_by
+from .compose_definition import compose_definition, text_of
+from .paths import is_within, path_in_container, path_on_host, with_host_paths
+from .runtime import inspect, inspect_container, is_running
+from .server import has_data_in, is_in, view_of, zoo_cfg_of
+from .unit import unit_definition
+from .view import ContainerView, Entry
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional
+
+    from .paths import Mounts
+
+MOUNTED_BYTES = 400000
+CONTAINER_FIELDS = ("Id", "Image", "Config", "Mounts", "HostConfig")
+
+
+class ContainerFiles(FileSurvey):
+    """The server's files, by their paths on the host. A file in no mount has its path in the container."""
+
+    __slots__ = ("view",)
+
+    def __init__(self, wanted: "Dict[str, Any]", zoo_cfg: str, view: ContainerView) -> None:
+        folder, name = os.path.split(zoo_cfg)
+        super().__init__(dict(wanted, config=folder, config_files=[name, name + ".dynamic.next"]), zoo_cfg)
+        self.view = view
+
+    def read_configuration(self) -> None:
+        inside = path_in_container(self.zoo_cfg, self.view.mounts) or self.zoo_cfg
+        # If only the file is mounted, the host's folder has other files than the container's.
+        self.paths[self.wanted["config"]] = self.record_inside(os.path.dirname(inside))
+        self.paths[self.zoo_cfg + ".dynamic.next"] = self.record_inside(inside + ".dynamic.next")
+        self.add(self.zoo_cfg)
+
+        found = self.paths[self.zoo_cfg]
+        if "data" in found:
+            text = with_host_paths(base64.b64decode(found["data"]).decode("latin-1"), self.view.mounts)
+            found["data"] = base64.b64encode(text.encode("latin-1", "replace")).decode("ascii")
+            self.settings = properties(text)
+        if self.settings.get("dynamicConfigFile"):
+            self.add(self.full_path(self.settings["dynamicConfigFile"]))
+
+    def add(self, path: str) -> None:
+        if path in self.paths:
+            return
+        inside = path_in_container(path, self.view.mounts)
+        if inside is None and self.is_on_host(path):
+            self.paths[path] = record(path, self.budget, self.wanted["hidden"])
+        else:
+            self.paths[path] = self.record_inside(inside or path)
+
+    def add_named(self, path: str) -> None:
+        self.add(path)
+
+    def is_on_host(self, path: str) -> bool:
+        """Whether the path is one of the host: in a mount, or in a folder that the inventory names."""
+        folders = [source for _, source in self.view.mounts if source] + self.wanted["host_folders"]
+        return any(is_within(path, folder) for folder in folders)
+
+    def record_inside(self, path: str) -> "Dict[str, Any]":
+        try:
+            return self.record_of(self.view.entry(path))
+        except OSError as error:
+            return {"errno": error.errno or errno.EIO}
+
+    def record_of(self, entry: Entry) -> "Dict[str, Any]":
+        if entry.kind == "folder":
+            return {"kind": "folder", "filled": any(name != self.wanted["hidden"] for name in entry.names)}
+        if entry.data is None or not self.budget.take(len(entry.data)):
+            return {"kind": entry.kind, "size": entry.size}
+        data = base64.b64encode(entry.data).decode("ascii")
+        return {"kind": "file", "size": entry.size, "mtime": entry.mtime, "data": data}
+
+    def read_stores(self, some: "Dict[str, List[str]]", has_keys: bool) -> None:
+        named = [self.full_path(self.settings[key]) for key in some["settings"] if self.settings.get(key)]
+        for path in [*some["paths"], *named]:
+            if not self.is_on_host(path):
+                self.stores[path] = {"errno": errno.EPERM, "refused": "it is in no mount of the container"}
+        super().read_stores(some, has_keys)
+
+
+class MountedFiles:
+    """Files that a new container finds in its mounts, by their paths there. `unread`: those that exist, but were not read."""
+
+    def __init__(self, mounts: "Mounts") -> None:
+        self.view = ContainerView(mounts)
+        self.budget = AnswerBudget(MOUNTED_BYTES, left=MOUNTED_BYTES)
+        self.texts = {}  # type: Dict[str, str]
+        self.absent = []  # type: List[str]
+        self.unread = []  # type: List[str]
+
+    def add(self, path: str) -> None:
+        if path in [*self.texts, *self.absent, *self.unread]:
+            return
+        try:
+            data = self.view.entry(path).data
+        except (FileNotFoundError, NotADirectoryError):
+            self.absent.append(path)
+            return
+        except OSError:
+            data = None
+        if data is None or not self.budget.take(len(data)):
+            self.unread.append(path)
+        else:
+            self.texts[path] = data.decode("latin-1")
+
+    def add_zoo_cfg(self, path: str) -> None:
+        """Also the files that it names, which saves zkprov further questions."""
+        self.add(path)
+        settings = properties(self.texts.get(path, ""))
+        if settings.get("dynamicConfigFile"):
+            self.add(os.path.join(os.path.dirname(path), settings["dynamicConfigFile"]))
+        if settings.get("dataDir"):
+            self.add(os.path.join(settings["dataDir"], "myid"))
+
+
+def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
+    """Raises `Problem` if the runtime does not answer."""
+    container = wanted["container"]
+    runtime = container["runtime"]
+    asked = wanted["asked"]
+    unit_query = start_unit_query(container["unit"])
+    with ThreadPoolExecutor(1) as pool:
+        asking = pool.submit(inspect, runtime, "image", asked["image"]) if asked["image"] else None
+        inspected = inspect_container(container)
+        definition = answer_of(lambda: read_definition(container, inspected, asked["stamp"]))
+        images = {asked["image"]: asking.result()} if asking else {}
+    if inspected is not None and not images:
+        # most definitions name this one
+        name = inspected["Config"]["Image"]
+        images[name] = inspect(runtime, "image", name)
+
+    view = view_of(runtime, inspected) if inspected else ContainerView(asked["mounts"] or [])
+    new_mounts = view.mounts if asked["mounts"] is None else asked["mounts"]
+    follow_no_links_in([source for _, source in [*view.mounts, *new_mounts] if source])
+    answer = read_server(wanted, inspected, view)
+
+    mounted = MountedFiles(new_mounts)
+    mounted.add_zoo_cfg(answer.pop("zoo_cfg_inside"))
+    for path in asked["files"]:
+        mounted.add(path)
+    answer["unit"] = read_unit(unit_query)
+    answer["container"] = {
+        "present": inspected and {key: inspected.get(key) for key in CONTAINER_FIELDS},
+        "is_running": is_running(inspected),
+        "definition": definition,
+        "images": {name: image and {"Id": image["Id"], "Config": image["Config"]} for name, image in images.items()},
+        "volumes": {name: folder_of_volume(runtime, name, inspected) for name in asked["volumes"]},
+        "env_files": {path: text_of(path) if os.access(path, os.R_OK) else None for path in asked["env_files"]},
+        "mounts": new_mounts,
+        "texts": mounted.texts,
+        "absent": mounted.absent,
+        "unread": mounted.unread,
+        **{key: answer.pop(key) for key in ("zoo_cfg", "is_mounted", "listeners")},
+        "hostname": socket.gethostname(),
+        "memory_kb": memory_kb(),
+    }
+    return answer
+
+
+def read_definition(
+    container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]", known_stamp: str
+) -> "Dict[str, Any]":
+    try:
+        if container["unit"]:
+            return unit_definition(container)
+        return compose_definition(container, inspected, known_stamp)
+    except OSError as error:
+        raise Problem("unhealthy", f"{error.filename}: {error.strerror}") from None
+
+
+def folder_of_volume(runtime: str, name: str, inspected: "Optional[Dict[str, Any]]") -> str:
+    """Where the host has a named volume; empty if there is none yet."""
+    for mount in (inspected or {}).get("Mounts") or ():
+        if mount.get("Name") == name:
+            return str(mount["Source"])
+    return str((inspect(runtime, "volume", name) or {}).get("Mountpoint", ""))
+
+
+def read_server(
+    wanted: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]", view: ContainerView
+) -> "Dict[str, Any]":
+    commands = list_server_commands()
+    own = next((command for command in commands if is_in(command, inspected)), None)
+    expected = wanted["asked"]["zoo_cfg"] or path_in_container(wanted["zoo_cfg"], view.mounts) or ""
+    inside = zoo_cfg_of(own) if own else expected
+    zoo_cfg = (path_on_host(view.real_path(inside), view.mounts) or inside) if inside else wanted["zoo_cfg"]
+
+    files = ContainerFiles(wanted, zoo_cfg, view)
+    files.read()
+    # a folder in the container's own layer says nothing about the host's folder of that name
+    data_dir, data_log_dir = (path if files.is_on_host(path) else os.devnull for path in files.data_folders())
+    others = [command for command in commands if own is None and has_data_in(command, data_dir)]
+    servers = [describe(command, here=command is own) for command in ([own] if own else others)]
+    may_run = is_running(inspected) or bool(servers)
+    return {
+        "zoo_cfg": zoo_cfg,
+        "zoo_cfg_inside": inside,
+        "is_mounted": files.is_on_host(zoo_cfg),
+        "paths": files.paths,
+        "stores": files.stores,
+        "servers": servers,
+        "hidden": False,
+        "history": history_at(data_dir + "/version-2", data_log_dir + "/version-2", read_log=not may_run),
+        "room": {path: disk_space_at(path) for path in (data_dir, data_log_dir) if path != os.devnull},
+        "unwritten": last_failed_write(wanted["log"], time.time()) if files.is_on_host(wanted["log"]) else None,
+        "connected": peers_of(own, wanted["ports"], inspected),
+        "listeners": listeners_of(own) if wanted["with_listeners"] else [],
+        "fence": record(wanted["fence"], AnswerBudget(MOST_FENCE_BYTES, left=MOST_FENCE_BYTES)),
+        "command": None,
+    }
+
+
+def describe(command: ServerCommand, here: bool) -> "Dict[str, Any]":
+    """A `RunningServer`. `here`: whether it is the one in the container."""
+    with open("/proc/uptime") as file:
+        booted = time.time() - float(file.read().split()[0])
+    return {
+        "pid": command.pid,
+        "started": command.started,
+        "since": booted + command.started / os.sysconf("SC_CLK_TCK"),
+        "zoo_cfg": zoo_cfg_of(command),
+        "path": zoo_cfg_of(command),
+        "here": here,
+        "flags": flags(command.words[1:]),
+        "bytes_read": bytes_read(command.pid),
+        "writes": may_write_config(command) if here else None,
+    }
+
+
+def may_write_config(command: ServerCommand) -> "Optional[bool]":
+    """Whether the server may make files beside its zoo.cfg; None if unknown."""
+    folder = ContainerView([], command.pid).real_path(os.path.dirname(zoo_cfg_of(command)))
+    try:
+        user = os.stat("/proc/%d" % command.pid)
+        path = "/proc/%d/root%s" % (command.pid, folder)
+        status = os.stat(path)
+        if os.statvfs(path).f_flag & os.ST_RDONLY:
+            return False
+    except OSError:
+        return None
+    if user.st_uid == 0 or status.st_mode & 0o002:
+        return True
+    if user.st_uid == status.st_uid:
+        return bool(status.st_mode & 0o200)
+    if not status.st_mode & 0o020:
+        return False
+    # it may have further groups
+    return True if user.st_gid == status.st_gid else None
+
+
+def peers_of(own: "Optional[ServerCommand]", ports: "List[int]", inspected: "Optional[Dict[str, Any]]") -> "List[Any]":
+    """Behind published ports, connections come from the address of a proxy, which says nothing about the peer."""
+    shares_network = ((inspected or {}).get("HostConfig") or {}).get("NetworkMode") == "host"
+    if own is None or not shares_network:
+        return []
+    try:
+        users = {os.stat("/proc/%d" % own.pid).st_uid}
+    except OSError:
+        return []
+    return connected(ports, established(ports, users=users))
+
+
+def listeners_of(own: "Optional[ServerCommand]") -> "List[Dict[str, Any]]":
+    try:
+        return listeners_beside(own.pid, open_by(own.pid)) if own else []
+    except OSError:
+        return []
+
+
+if "ARGUMENTS" in globals():
+    print(json.dumps(answer_of(lambda: main(globals()["ARGUMENTS"]))))

@@ -1,0 +1,30 @@
+"""The Java process of a server in a container."""
+
+import os
+from typing import Any, Dict, List, NamedTuple, Optional
+
+from ..problem import Problem
+from ..process.java import memory_kb
+from .runtime import inspect_container
+from .server import server_in
+
+
+class ContainedJava(NamedTuple):
+    """`flags`: None if no server runs. `memory_kb`: the container's limit, or else the memory of the host."""
+
+    flags: Optional[List[str]]
+    memory_kb: int
+
+
+def java_in(container: Dict[str, Any]) -> ContainedJava:
+    try:
+        inspected = inspect_container(container) or {}
+    except Problem:
+        inspected = {}
+    limit_kb = int((inspected.get("HostConfig") or {}).get("Memory") or 0) // 1024
+    available_kb = min(limit_kb or memory_kb(), memory_kb())
+    server = server_in(inspected)
+    if server is None:
+        return ContainedJava(None, available_kb)
+    # `@FILE` would mean a file of the host here
+    return ContainedJava([os.fsdecode(word) for word in server.words[1:] if not word.startswith(b"@")], available_kb)

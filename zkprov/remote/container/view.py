@@ -1,0 +1,213 @@
+"""Reads files as a container sees them. A link in a container never leads to a file of the host.
+
+A file comes from the host if a mount has it, otherwise from the running container, or from a copy if that is stopped.
+"""
+
+import errno
+import io
+import os
+import stat
+import subprocess
+import tarfile
+import threading
+
+from ..files.safe_files import MOST_LINKS, OPEN_FILE, OPEN_FOLDER, READ_FOLDER, Place
+from .paths import is_within
+from .runtime import QUERY_S, name_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional, Sequence, Tuple
+
+    from .paths import Mounts
+
+MOST_BYTES = 1000000
+MOST_COPIED_BYTES = 16000000
+NOT_FOUND = (b"no such", b"could not find")
+"""How Docker and podman say that a container has no such path. The exit status is that of any other error."""
+
+
+class Entry:
+    """What is at a path. `kind`: file, folder, link or other.
+
+    `data`: of a file; None if it is too large or was not wanted. `names`: in a folder. `target`: of a link.
+    """
+
+    def __init__(self, kind: str, size: int = 0, mtime: float = 0.0) -> None:
+        self.kind = kind
+        self.size = size
+        self.mtime = mtime
+        self.data = None  # type: Optional[bytes]
+        self.names: "List[str]" = []
+        self.target = ""
+        self.identity = (0, 0)
+
+
+class LinkOnTheWay(Exception):
+    """A path leads through a link. `path`: where it leads then."""
+
+    def __init__(self, link: str, target: str, rest: "Sequence[str]") -> None:
+        super().__init__(link)
+        self.path = os.path.join(os.path.dirname(link), target, *rest)
+
+
+def error_of(number: int, path: str) -> OSError:
+    return OSError(number, os.strerror(number), path)
+
+
+class ContainerView:
+    """`pid`: a process in the container; 0 if none runs. `copies`: for the files of a stopped container."""
+
+    def __init__(self, mounts: "Mounts", pid: int = 0, copies: "Optional[Copies]" = None) -> None:
+        self.mounts = mounts
+        self.pid = pid
+        self.copies = copies
+
+    def entry(self, path: str, with_data: bool = True) -> Entry:
+        """What is at a path of the container, after its links. Raises OSError."""
+        return self.resolve(path, with_data)[1]
+
+    def text(self, path: str) -> "Optional[str]":
+        """A file as Java reads it (Latin-1); None if it cannot be read."""
+        try:
+            data = self.entry(path).data
+        except OSError:
+            return None
+        return None if data is None else data.decode("latin-1")
+
+    def real_path(self, path: str) -> str:
+        """The path without links; as it is if it does not exist."""
+        try:
+            return self.resolve(path, with_data=False)[0]
+        except OSError:
+            return os.path.normpath(path)
+
+    def resolve(self, path: str, with_data: bool) -> "Tuple[str, Entry]":
+        if "\0" in path:
+            raise error_of(errno.ENOENT, path)
+        for _ in range(MOST_LINKS):
+            path = os.path.normpath("/" + path.lstrip("/"))
+            try:
+                return path, self.without_links(path, with_data)
+            except LinkOnTheWay as link:
+                path = link.path
+        raise error_of(errno.ELOOP, path)
+
+    def without_links(self, path: str, with_data: bool) -> Entry:
+        containing = [mount for mount in self.mounts if mount[1] and is_within(path, mount[0])]
+        if containing:
+            target, source = max(containing, key=lambda mount: len(mount[0]))
+            with Place(source) as (folder, name):
+                return walk(folder, os.fsdecode(name), target, path, with_data)
+        if self.pid:
+            root = os.open("/proc/%d/root/" % self.pid, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
+            try:
+                return walk(root, ".", "/", path, with_data)
+            finally:
+                os.close(root)
+        if self.copies is None:
+            raise error_of(errno.ENOENT, path)
+        return self.copies.entry(path)
+
+
+def walk(start: int, name: str, at: str, path: str, with_data: bool) -> Entry:
+    """The entry of `path`. The container has `name` in the open folder `start` at `at`. Raises `LinkOnTheWay`."""
+    rest = [part for part in path[len(at) :].split("/") if part]
+    folder = os.dup(start)
+    try:
+        while True:
+            status = os.stat(name, dir_fd=folder, follow_symlinks=False)
+            if stat.S_ISLNK(status.st_mode):
+                raise LinkOnTheWay(at, os.readlink(name, dir_fd=folder), rest)
+            if not rest:
+                return entry_at(folder, name, status, with_data)
+            inner = os.open(name, OPEN_FOLDER, dir_fd=folder)
+            os.close(folder)
+            folder = inner
+            name = rest.pop(0)
+            at = os.path.join(at, name)
+    finally:
+        os.close(folder)
+
+
+def entry_at(folder: int, name: str, status: os.stat_result, with_data: bool) -> Entry:
+    entry = Entry("other", status.st_size, status.st_mtime)
+    entry.identity = (status.st_dev, status.st_ino)
+    if stat.S_ISDIR(status.st_mode):
+        entry.kind = "folder"
+        opened = os.open(name, READ_FOLDER, dir_fd=folder)
+        try:
+            entry.names = os.listdir(opened)
+        finally:
+            os.close(opened)
+    elif stat.S_ISREG(status.st_mode):
+        entry.kind = "file"
+        if with_data and status.st_size <= MOST_BYTES:
+            with os.fdopen(os.open(name, OPEN_FILE, dir_fd=folder), "rb") as file:
+                # it may have been replaced meanwhile
+                if stat.S_ISREG(os.fstat(file.fileno()).st_mode):
+                    entry.data = file.read(MOST_BYTES)
+    return entry
+
+
+class Copies:
+    """The files of a stopped container. Each copy starts a program, so a whole folder is copied at once."""
+
+    def __init__(self, runtime: str, inspected: "Dict[str, Any]") -> None:
+        self.runtime = runtime
+        self.container = name_of(inspected)
+        self.entries = {}  # type: Dict[str, Entry]
+        self.copied: "List[str]" = []
+
+    def entry(self, path: str) -> Entry:
+        """Raises OSError and `LinkOnTheWay`."""
+        if not any(is_within(path, folder) for folder in self.copied):
+            self.copy(path)
+        for known, entry in self.entries.items():
+            if entry.kind == "link" and is_within(path, known):
+                raise LinkOnTheWay(known, entry.target, [part for part in path[len(known) :].split("/") if part])
+        if path not in self.entries:
+            raise error_of(errno.ENOENT, path)
+        return self.entries[path]
+
+    def copy(self, path: str) -> None:
+        with tarfile.open(fileobj=io.BytesIO(self.archive_of(path))) as archive:
+            for member in archive:
+                # the first part of each name is the last part of the path
+                inside = os.path.normpath(os.path.join(path, member.name.partition("/")[2]))
+                self.entries[inside] = entry_in_archive(archive, member)
+                if inside != path and os.path.dirname(inside) in self.entries:
+                    self.entries[os.path.dirname(inside)].names.append(os.path.basename(inside))
+        self.copied.append(path)
+
+    def archive_of(self, path: str) -> bytes:
+        words = [self.runtime, "cp", self.container + ":" + path, "-"]
+        pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}  # type: Any
+        with subprocess.Popen(words, **pipes) as process:
+            timer = threading.Timer(QUERY_S, process.kill)
+            timer.start()
+            archive = process.stdout.read(MOST_COPIED_BYTES + 1) if process.stdout else b""
+            if len(archive) > MOST_COPIED_BYTES:
+                process.kill()
+            _, errors = process.communicate()
+            timer.cancel()
+        if len(archive) > MOST_COPIED_BYTES:
+            raise error_of(errno.EFBIG, path)
+        if process.returncode != 0 or not archive:
+            is_missing = any(words in errors.lower() for words in NOT_FOUND)
+            raise error_of(errno.ENOENT if is_missing else errno.EIO, path)
+        return bytes(archive)
+
+
+def entry_in_archive(archive: tarfile.TarFile, member: tarfile.TarInfo) -> Entry:
+    entry = Entry("other", member.size, member.mtime)
+    if member.isdir():
+        entry.kind = "folder"
+    elif member.issym():
+        entry.kind = "link"
+        entry.target = member.linkname
+    elif member.isfile():
+        entry.kind = "file"
+        file = archive.extractfile(member) if member.size <= MOST_BYTES else None
+        entry.data = file.read(MOST_BYTES) if file else None
+    return entry

@@ -128,6 +128,7 @@ def server_of(target: Target, facts: dict[str, Any], expected: int | None) -> Se
         expected_id=expected,
         admin=target.admin,
         address=target.address,
+        is_recreated=target.is_recreated,
         **facts,
     )
     if may_lead_unseen(server):

@@ -46,6 +46,8 @@ class Target(msgspec.Struct, frozen=True):
     """Reads what would start on the host of this disk now, if that is wanted."""
     admin_access: AdminAccess = AdminAccess()
     """How its AdminServer wants to be asked, by the inventory."""
+    is_recreated: bool = False
+    """See `ServerFacts`."""
     is_isolated: bool = False
     """Whether it has a network of its own, as a pod has. A loopback address in its answers then means only itself."""
 

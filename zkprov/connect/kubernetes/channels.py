@@ -106,5 +106,5 @@ def _exit_code(text: bytes, program: str) -> int:
     except (ValueError, LookupError, TypeError, RecursionError):
         raise ApiError(Failure.UNREACHABLE, f"the connection was cut before {program} ended") from None
     if _NO_PROGRAM.search(message):
-        raise ApiError(Failure.NO_PROGRAM, f"the image has no {program}")
+        raise ApiError(Failure.NO_PROGRAM, f"the image has no program {program}")
     raise ApiError(Failure.OTHER, f"{program} was not started: {short_text(message)}")

@@ -11,16 +11,18 @@ import msgspec
 from zkprov.connect.kubernetes.errors import ApiError, Failure
 from zkprov.connect.kubernetes.resources import Object, Resource
 from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
-from zkprov.model.container.new_start import NewStart, new_start
+from zkprov.model.container.new_start import NewStart
 from zkprov.model.container.spec import ContainerSpec
+from zkprov.model.kubernetes.kept_files import files_for, start_with_kept_files
 from zkprov.model.kubernetes.objects import ObjectKind, Objects, Reference, needed_objects
 from zkprov.model.kubernetes.pod import Container, Pod, read_pod, zookeeper_container
 from zkprov.model.kubernetes.pod_state import NO_POD, PodState, pod_state
 from zkprov.model.kubernetes.pod_template import pod_of, spec_in_pod
 from zkprov.model.kubernetes.statefulset import read_statefulset
-from zkprov.observe.host.pod import Expected
+from zkprov.observe.host.pod import Expected, PodReading
 
-MOST_COMPARED_FILES = 20
+MOST_FILES = 20
+"""Of a pod's ConfigMaps, and of its volumes, this many files are fetched at most."""
 _RESOURCES = {ObjectKind.CONFIG_MAP: Resource.CONFIG_MAP, ObjectKind.SECRET: Resource.SECRET}
 
 
@@ -30,6 +32,13 @@ class ExistingPod(NamedTuple):
     pod: Pod
     container: Container
     state: PodState
+
+
+class LastReading(NamedTuple):
+    """What was found the last time that a server ran in a pod of this name, which may be gone by now."""
+
+    pod: Pod
+    reading: PodReading
 
 
 class ClusterState:
@@ -56,24 +65,30 @@ class ClusterState:
     def state_of(self, name: str) -> PodState:
         return self.pods[name].state if name in self.pods else NO_POD
 
-    def start_in(self, pod: Pod, cluster_domain: str) -> NewStart:
+    def start_in(self, pod: Pod, cluster_domain: str, last: LastReading | None) -> NewStart:
         """What ZooKeeper starts with in a new container of `pod`. Secrets are read only if it depends on them."""
-        start = new_start(_spec(pod, self._read_objects(pod, ObjectKind.CONFIG_MAP), cluster_domain))
+        kept = files_for(pod, last.pod, last.reading.kept_files) if last else {}
+        start = start_with_kept_files(_spec(pod, self._read_objects(pod, ObjectKind.CONFIG_MAP), cluster_domain), kept)
         if start.members is None:
-            start = new_start(_spec(pod, self._read_objects(pod, *ObjectKind), cluster_domain))
+            start = start_with_kept_files(_spec(pod, self._read_objects(pod, *ObjectKind), cluster_domain), kept)
         if start.members is not None:
             return start
         denials = [self._forbidden[needed] for needed in needed_objects(pod.spec) if needed in self._forbidden]
-        return msgspec.structs.replace(start, why_unknown="; ".join((start.why_unknown, *dict.fromkeys(denials))))
+        return msgspec.structs.replace(start, why_unknown="; ".join((*dict.fromkeys(denials), start.why_unknown)))
 
-    def expected_in(self, name: str, cluster_domain: str) -> Expected:
-        """What a new container in an existing pod would get from ConfigMaps. The pod's revision does not cover that."""
+    def expected_in(self, name: str, cluster_domain: str, last: LastReading | None) -> Expected:
+        """What to compare and to read in an existing pod. Its revision does not cover ConfigMaps and volumes."""
         pod = self.pods[name].pod
         with_maps = _spec(pod, self._read_objects(pod, ObjectKind.CONFIG_MAP), cluster_domain)
         without = _spec(pod, {}, cluster_domain)
         variables = {key: value for key, value in with_maps.environment.items() if key not in without.environment}
-        paths = sorted(with_maps.files.keys() - without.files.keys())[:MOST_COMPARED_FILES]
-        return Expected(variables, {path: with_maps.files[path] for path in paths})
+        paths = sorted(with_maps.files.keys() - without.files.keys())[:MOST_FILES]
+
+        kept_paths = set(last.reading.kept_files if last else ())
+        for version in (pod, self.wanted.get(name, pod)):
+            kept_paths.update(self.start_in(version, cluster_domain, last).unread_files)
+        files = {path: with_maps.files[path] for path in paths}
+        return Expected(variables, files, tuple(sorted(kept_paths))[:MOST_FILES])
 
     def _read_objects(self, pod: Pod, *kinds: ObjectKind) -> Objects:
         """Those of these kinds that the pod's server uses, and that zkprov may read."""

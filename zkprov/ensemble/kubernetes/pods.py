@@ -9,8 +9,8 @@ from functools import cache
 
 from zkprov.connect.kubernetes.errors import ApiError, Failure
 from zkprov.connect.kubernetes.statefulset import StatefulSetAccess, access_to
-from zkprov.ensemble.kubernetes.cluster_state import ClusterState
-from zkprov.ensemble.kubernetes.pod_disks import PodDisks
+from zkprov.ensemble.kubernetes.cluster_state import ClusterState, LastReading
+from zkprov.ensemble.kubernetes.pod_disks import PodDisk
 from zkprov.inventory.statefulset import PodServer, statefulset_inventory
 from zkprov.model.errors import BadInput, UnreachableError, ZkprovError
 from zkprov.model.host.disk_facts import Disk
@@ -29,6 +29,7 @@ SHARED_S = 0.25
 """For how long all questions of a survey share one answer of the API server."""
 CONTROLLER_S = 2.0
 """How long to wait until Kubernetes has given a changed template its revision."""
+MOST_READINGS = 3
 _OBSTACLES = {Failure.FORBIDDEN: ExecObstacle.NO_PERMISSION, Failure.NO_PROGRAM: ExecObstacle.NO_SHELL}
 
 
@@ -41,8 +42,7 @@ class Pods:
         self.obstacles: dict[str, ExecObstacle] = {}
         """Pod → why its files could not be read the last time."""
         self._cluster_domain = CLUSTER_DOMAIN
-        self._last_read: dict[tuple[str, str], PodServer] = {}
-        """The uid of a pod and its name → what its files said last."""
+        self._last: dict[str, LastReading] = {}
         self._names: dict[str, None] = {}
         """All pods that were ever in the inventory. A run may still name one that is scaled away."""
         self._state: ClusterState | ZkprovError | None = None
@@ -74,7 +74,7 @@ class Pods:
         """The inventory, by the files of all running pods. Raises `ApiError` and `BadInput`."""
         state = self.state()
         with self._as_bad_input():
-            starts = [state.start_in(pod, self._cluster_domain) for pod in state.wanted.values()]
+            starts = [state.start_in(pod, self._cluster_domain, last=None) for pod in state.wanted.values()]
         if any(start.is_keeper for start in starts):
             raise BadInput(KEEPER, place=str(self.access.name), remedy="name a StatefulSet that runs ZooKeeper")
         if not state.wanted and not state.pods:
@@ -98,19 +98,18 @@ class Pods:
 
     def _server_of(self, name: str, state: ClusterState) -> PodServer:
         existing = state.pods.get(name)
-        if existing and (read := self._last_read.get((existing.pod.metadata.uid, name))):
-            return read
         pod = existing.pod if existing else state.wanted.get(name)
-        if pod is None:
-            return PodServer()
-        start = state.start_in(pod, self._cluster_domain)
-        folders = (start.zoo_cfg, start.data_dir, start.data_log_dir)
-        if start.settings or not (before := self._read_in_former_pod(name)):
-            return PodServer(start.my_id, (start.members,) if start.members else (), start.settings, folders)
-        return before
+        last = self._last.get(name)
+        by_files = _server_in(last.reading) if last else PodServer()
+        if pod is None or (last is not None and last.pod.metadata.uid == pod.metadata.uid):
+            return by_files
 
-    def _read_in_former_pod(self, name: str) -> PodServer | None:
-        return next((server for (_, pod), server in list(self._last_read.items()) if pod == name), None)
+        start = state.start_in(pod, self._cluster_domain, last)
+        if start.members is None and last is not None:
+            return by_files
+        folders = (start.zoo_cfg, start.data_dir, start.data_log_dir)
+        my_id = start.my_id if start.my_id is not None else by_files.my_id
+        return PodServer(my_id, (start.members,) if start.members else (), start.settings, folders)
 
     def read_disk(self, name: str) -> Fact[Disk]:
         """Never raises for what the cluster does."""
@@ -122,45 +121,46 @@ class Pods:
             return Fact(f"disk@{name}", outcome, detail=error.problem)
 
     def _read_disk(self, name: str, state: ClusterState) -> Fact[Disk]:
+        self.obstacles.pop(name, None)
         existing = state.pods.get(name)
         if existing is None or not existing.pod.spec.node_name:
-            return PodDisks(state, self._cluster_domain).of_stopped(name)
+            return self._disk(name, state).while_stopped()
 
         # The kubelet reports a start and an end late. So the container is always tried, and the state explains a failure.
-        expected = state.expected_in(name, self._cluster_domain)
         try:
-            reading = read_container(self.access.api, name, existing.container.name, expected)
+            reading = self._read_container(name, state)
         except ApiError as error:
-            if self._has_stopped(name, error):
-                return PodDisks(self.state(), self._cluster_domain).of_stopped(name)
+            state = self.state()
+            if not state.state_of(name).is_running:
+                return self._disk(name, state).while_stopped()
             if error.kind in _OBSTACLES:
                 self.obstacles[name] = _OBSTACLES[error.kind]
-                return PodDisks(state, self._cluster_domain).of_closed(name, error)
             raise
-        self.obstacles.pop(name, None)
-        self._remember(existing.pod.metadata.uid, name, reading)
-        return PodDisks(state, self._cluster_domain).of_running(name, reading)
+        return self._disk(name, state).while_running(reading)
 
-    def _has_stopped(self, name: str, error: ApiError) -> bool:
-        """Whether a request to a pod has failed because its container does not run. Raises like `state`."""
-        return error.kind is not Failure.UNAUTHORIZED and not self.state().state_of(name).is_running
+    def _disk(self, name: str, state: ClusterState) -> PodDisk:
+        return PodDisk(name, state, self._cluster_domain, self._last.get(name))
 
-    def _remember(self, uid: str, name: str, reading: PodReading) -> None:
+    def _read_container(self, name: str, state: ClusterState) -> PodReading:
+        """It is read again if a file on its volume names another one, as zoo.cfg names the dynamic file."""
+        existing = state.pods[name]
+        expected = state.expected_in(name, self._cluster_domain, self._last.get(name))
+        for _ in range(MOST_READINGS):
+            reading = read_container(self.access.api, name, existing.container.name, expected)
+            self._remember(name, LastReading(existing.pod, reading))
+            asked = expected.kept_paths
+            expected = state.expected_in(name, self._cluster_domain, self._last.get(name))
+            if set(expected.kept_paths) <= set(asked):
+                break
+        return reading
+
+    def _remember(self, name: str, last: LastReading) -> None:
         prefix = f"{self.access.name.namespace}.svc."
-        for domain in reading.search_domains:
+        for domain in last.reading.search_domains:
             if domain.startswith(prefix):
                 self._cluster_domain = domain.removeprefix(prefix).rstrip(".")
-
-        disk = reading.disk.value if reading.disk else None
-        if disk is None:
-            return
-        configurations = (disk.acting.members,) if disk.acting else ()
-        with self._asking:
-            others = {key: server for key, server in self._last_read.items() if key[1] != name}
-            self._last_read = {
-                **others,
-                (uid, name): PodServer(disk.my_id, configurations, disk.effective, reading.folders),
-            }
+        if last.reading.disk is not None:
+            self._last[name] = last
 
     @contextlib.contextmanager
     def _as_bad_input(self) -> Iterator[None]:
@@ -171,6 +171,14 @@ class Pods:
             raise BadInput(str(error), place=str(self.access.name), remedy=remedy) from None
         except MalformedObject as error:
             raise BadInput(f"zkprov cannot read it: {error}", place=str(self.access.name)) from None
+
+
+def _server_in(reading: PodReading) -> PodServer:
+    disk = reading.disk.value if reading.disk else None
+    if disk is None:
+        return PodServer()
+    configurations = (disk.acting.members,) if disk.acting else ()
+    return PodServer(disk.my_id, configurations, disk.effective, reading.folders)
 
 
 @cache

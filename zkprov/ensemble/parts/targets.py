@@ -60,6 +60,7 @@ class SurveyTargets:
             disk=partial(read_disk, host),
             address=host.server_address if is_hidden else None,
             tunnel_host=(host.access.host if host.access else host.address) if is_tunneled else "",
+            is_recreated=host.is_pod and not host.is_absent,
             is_isolated=host.is_pod,
             admin_access=AdminAccess.of(host.effective),
             disk_here=host.is_local,

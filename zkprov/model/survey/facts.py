@@ -260,6 +260,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         identifies a member of a static ensemble
     `new_mismatches`: by how much a new transaction has raised `MISMATCHES`; asked only if that is not 0
     `start`: what would start on its host now; only read in surveys that are shown to the operator
+    `is_recreated`: whether its container may be created again at any time. Only its disk tells what it then starts with
     """
 
     name: str
@@ -284,6 +285,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     dependents: Fact[tuple[DependentState, ...]] = Fact("dependents")
     new_mismatches: Fact[int] = Fact("mismatches")
     start: Fact[StartFacts] = Fact("next start")
+    is_recreated: bool = False
 
     @property
     def is_keeper(self) -> bool:

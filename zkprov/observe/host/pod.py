@@ -16,6 +16,7 @@ from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import CONFIG_READ_WINDOW_S, MAX_GAP_BETWEEN_CONFIG_WRITES_S, Disk, DiskSpace
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.kubernetes.kept_files import KeptFiles
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.files import NotRead
@@ -31,10 +32,14 @@ _ROUNDING_S = 1.0
 
 
 class Expected(msgspec.Struct, frozen=True):
-    """What a new container would get from ConfigMaps. `files`: path → text."""
+    """What a new container would get from ConfigMaps. `files`: path → text.
+
+    `kept_paths`: files on volumes that a new container would use
+    """
 
     variables: Mapping[str, str] = {}
     files: Mapping[str, str] = {}
+    kept_paths: tuple[str, ...] = ()
 
     def __repr__(self) -> str:
         return "Expected(…)"
@@ -47,17 +52,22 @@ class PodReading(msgspec.Struct, frozen=True):
     `folders`: the paths of zoo.cfg, of dataDir and of dataLogDir
     `search_domains`: those of its resolver, which tell the DNS domain of the cluster
     `has_old_objects`: whether a ConfigMap has changed since the server was started
+    `kept_files`: those of `Expected.kept_paths`, as far as they can be read
     """
 
     disk: Fact[Disk] | None = None
     folders: tuple[str, str, str] = ("", "", "")
     search_domains: tuple[str, ...] = ()
     has_old_objects: bool = False
+    kept_files: KeptFiles = {}
+
+    def __repr__(self) -> str:
+        return f"PodReading({self.disk})"
 
 
 def read_container(api: KubernetesApi, pod: str, container: str, expected: Expected) -> PodReading:
     """Usually takes one `exec`. Raises `ApiError`."""
-    more = list(expected.files)
+    more = [*expected.files, *expected.kept_paths]
     for _ in range(_ROUNDS):
         try:
             return interpret_answer(pod, run_script(api, pod, container, more), expected)
@@ -93,7 +103,25 @@ def interpret_answer(pod: str, sections: Sequence[Section], expected: Expected) 
     has_old_variables = _has_other_variables(by_part[Part.ENVIRONMENT].text, expected.variables)
     has_old_files = any(_is_old(Path(path), text, files, started_s) for path, text in expected.files.items())
     folders = (server.name, host.data_dir, host.data_log_dir)
-    return PodReading(disk, folders, search_domains, has_old_objects=has_old_variables or has_old_files)
+    return PodReading(
+        disk=disk,
+        folders=folders,
+        search_domains=search_domains,
+        has_old_objects=has_old_variables or has_old_files,
+        kept_files=_read_all(expected.kept_paths, files),
+    )
+
+
+def _read_all(paths: Sequence[str], files: PodFiles) -> KeptFiles:
+    texts: dict[str, str | None] = {}
+    for path in paths:
+        try:
+            texts[path] = files.read(Path(path)).decode("latin-1")
+        except FileNotFoundError:
+            texts[path] = None
+        except (OSError, NotRead):
+            continue
+    return texts
 
 
 def _search_domains(files: PodFiles) -> tuple[str, ...]:

@@ -146,13 +146,18 @@ class Section(NamedTuple):
 def run_script(api: KubernetesApi, pod: str, container: str, more: Sequence[str] = ()) -> list[Section]:
     """The script's answer. `more`: further absolute paths. Raises `ApiError`."""
     mark = secrets.token_hex(16)
-    executed = api.execute(pod, container, ["sh", "-c", SCRIPT, "zkprov", mark, *more])
+    try:
+        executed = api.execute(pod, container, ["sh", "-c", SCRIPT, "zkprov", mark, *more])
+    except ApiError as error:
+        if error.kind is Failure.NO_PROGRAM:
+            raise ApiError(Failure.NO_PROGRAM, "the image has no shell") from None
+        raise
     sections = split_answer(executed.output, mark)
     if not sections or sections[-1].part is not Part.END:
         why = short_text(executed.errors) or f"exit code {executed.exit_code}"
         raise ApiError(Failure.OTHER, f"sh ended before it had read the files: {why}")
     if sections[0].part is Part.LACKS:
-        raise ApiError(Failure.NO_PROGRAM, f"the image has no {sections[0].name}")
+        raise ApiError(Failure.NO_PROGRAM, f"the image has no program {sections[0].name}")
     return sections
 
 

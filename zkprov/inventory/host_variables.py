@@ -13,7 +13,7 @@ from zkprov.inventory.validators import READERS, REMEDIES, address_of, checked_n
 from zkprov.model.config.jaas import LOGIN_CONFIG
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory.connection_kinds import KNOWN_NAMES, ConnectionKind, connection_kind
-from zkprov.model.inventory.hosts import STATE, InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost, variable_of
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.text.saved_text import odd_character
 
@@ -23,8 +23,7 @@ PREFIX = "zkprov_"
 DECRYPTED = "decrypted by Ansible"
 """Key among a host's variables: the names of those that have a `!vault` value."""
 
-_OTHER_NAMES = {"is_absent": STATE, "container_name": "zkprov_container", "compose_files": "zkprov_compose_file"}
-FIELDS = {_OTHER_NAMES.get(field, f"{PREFIX}{field}"): field for field in READERS}
+FIELDS = {variable_of(field): field for field in READERS}
 """Every variable of a host, and the field of `InventoryHost` that it sets."""
 
 # Only the playbooks read these.

@@ -325,7 +325,7 @@ def _sasl_users(value: object) -> tuple[str, ...]:
 def _folders(value: object) -> tuple[str, ...]:
     if isinstance(value, str):
         value = value.split(",")
-    folders = value if isinstance(value, list) else [value]
+    folders = value if isinstance(value, list | tuple) else [value]
     return tuple(_folder(unquoted(folder)) for folder in folders)
 
 

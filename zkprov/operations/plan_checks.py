@@ -28,11 +28,13 @@ from zkprov.plan.difference import Difference
 from zkprov.plan.duration import Experience
 from zkprov.plan.host_changes import with_host_changes
 from zkprov.plan.implied_differences import Present
+from zkprov.plan.kept_config import refuse_forgetful_members
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.release_notes import with_release_notes
 from zkprov.plan.restarts import target_release
 from zkprov.plan.server_settings import with_server_settings
-from zkprov.plan.step import StepKind
+from zkprov.plan.step import RECONFIGURING, StepKind
 from zkprov.plan.summary import with_summary
 
 
@@ -40,12 +42,30 @@ def check_plan(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     """Passes a plan through each check in turn. A check may add to the plan, and the first refusal ends the checks."""
     if not plan.steps:
         return plan
-    for check in (check_archives, check_brokers, check_capacity, check_starts, _check_server_settings, check_clients):
+    for check in (
+        _check_kept_config,
+        check_archives,
+        check_brokers,
+        check_capacity,
+        check_starts,
+        _check_server_settings,
+        check_clients,
+    ):
         checked = check(ensemble, plan)
         if isinstance(checked, Refusal):
             return checked
         plan = checked
     return plan
+
+
+def _check_kept_config(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+    """The planners refuse most such plans earlier, before they advise anything else."""
+    changes_members = any(step.kind in RECONFIGURING for step in plan.steps)
+    if not changes_members and plan.kind not in (PlanKind.ADOPT, PlanKind.CONVERT):
+        return plan
+    topology = topology_of(ensemble.surveys.last or ensemble.survey())
+    leavers = [step.host for step in plan.steps if step.kind is StepKind.REMOVE]
+    return refuse_forgetful_members(topology, traits_of(plan).command(plan), leavers) or plan
 
 
 def _check_server_settings(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:

@@ -23,6 +23,7 @@ from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.ledger_entries import OpenRun
 from zkprov.model.text.durations import short_duration
+from zkprov.plan.kept_config import refuse_forgetful_members
 from zkprov.plan.names import listed
 from zkprov.plan.plan import Refusal
 
@@ -47,6 +48,8 @@ def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozens
 
     dynamic_gate = dynamic(health.topology, Purpose.LOOK)
     if dynamic_gate.gate not in unneeded:
+        if refusal := refuse_forgetful_members(health.topology, command, members_that_are_down(health.topology)):
+            return refusal
         if dynamic_gate.verdict is Verdict.FAIL:
             return refuse_static(dynamic_gate, command)
         if refusal := refuse_closed_folder(health.topology, command):
@@ -56,6 +59,11 @@ def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozens
     if stopping_gate is None:
         return None
     return refuse_by_gate(stopping_gate, command, start_members(health))
+
+
+def members_that_are_down(topology: Topology) -> list[str]:
+    """A change may be about to remove them. If it keeps them, the checks of its plan count them."""
+    return [member.name for member in topology.members if not member.up]
 
 
 def name_open_run(refused: Refusal, run: OpenRun, repairs: Suggestions = ()) -> Refusal:

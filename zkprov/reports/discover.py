@@ -22,6 +22,7 @@ class FoundServer(msgspec.Struct, frozen=True):
 
     `host`: its name in the inventory
     `unit`: its systemd unit; otherwise `script`, the `zkServer.sh` that starts it, or `supervisord`
+    `container`, `image`: if it runs in a container. `compose_file`: the first one, if Compose starts that
     """
 
     host: str
@@ -32,6 +33,9 @@ class FoundServer(msgspec.Struct, frozen=True):
     script: str = ""
     user: str = ""
     release: str = ""
+    container: str = ""
+    image: str = ""
+    compose_file: str = ""
 
 
 class DiscoverDocument(msgspec.Struct, frozen=True):
@@ -68,6 +72,19 @@ def _found(member: Member) -> FoundServer:
     if setup is None:
         server_id = member.line.id if member.line else None
         return FoundServer(host=member.name, id=server_id, client_port=port, release=release)
+
+    if container := setup.container:
+        return FoundServer(
+            host=member.name,
+            id=member.line.id if member.line else setup.my_id,
+            client_port=port,
+            config_dir=setup.config_dir if container.has_mounted_file else "",
+            unit=container.unit,
+            release=release,
+            container=container.name,
+            image=container.image,
+            compose_file=next(iter(container.compose_files), ""),
+        )
 
     script = "" if setup.unit else setup.script
     if setup.supervised:
@@ -126,7 +143,8 @@ def show(document: DiscoverDocument, *, err: bool = False) -> None:
     else:
         ends = "; some were not compared" if document.missing else ""
         out.print(f"{head} compared, no wrong value in {document.file}{ends}", soft_wrap=True)
-    labels = [("missing", str(gap)) for gap in document.missing]
+    labels = [] if compared else [("runs in", line) for line in _containers(servers)]
+    labels += [("missing", str(gap)) for gap in document.missing]
     if not compared:
         beside = "group_vars or host_vars beside the file"
         labels += [
@@ -137,9 +155,21 @@ def show(document: DiscoverDocument, *, err: bool = False) -> None:
     labelled(out, [*labels, *(("next", step) for step in document.next)])
 
 
+def _containers(servers: Sequence[FoundServer]) -> Iterator[str]:
+    """One line for all servers whose containers have the same name and image."""
+    hosts: dict[tuple[str, str], list[str]] = {}
+    for server in servers:
+        if server.container:
+            hosts.setdefault((server.container, server.image), []).append(server.host)
+    for (container, image), names in hosts.items():
+        yield f"{', '.join(names)}: container {container}, image {image}"
+
+
 def _cells(server: FoundServer) -> list[object]:
-    started_by = server.unit or server.script.rpartition("/")[2]
-    details = (server.client_port, server.config_dir, started_by, server.user, server.release)
+    started_by = server.unit or (server.compose_file or server.script).rpartition("/")[2]
+    config_dir = server.config_dir or ("not mounted" if server.container else "")
+    user = "of its image" if server.container else server.user
+    details = (server.client_port, config_dir, started_by, user, server.release)
     return [server.id, server.host, *(detail or "?" for detail in details)]
 
 

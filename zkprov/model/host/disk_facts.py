@@ -156,6 +156,8 @@ class Recreation(msgspec.Struct, frozen=True):
     """Whether a restart by zkprov creates the container again, as it always does for a pod."""
     zoo_cfg: str = ""
     """Where its host has its zoo.cfg; empty if no mount leads there."""
+    kept_folders: tuple[str, ...] = ()
+    """The folders of its host in which it finds what the former container wrote."""
     rewrites_config: bool = False
     """Whether its image writes zoo.cfg at every start, so that no mount can keep a `reconfig`."""
     to_keep_config: tuple[str, ...] = ()

@@ -7,6 +7,7 @@ import msgspec
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.disclosure import Withheld
 from zkprov.model.host.disk_facts import ConfigOnDisk
+from zkprov.model.inventory.container import Runtime
 
 
 class Supervised(msgspec.Struct, frozen=True):
@@ -22,6 +23,30 @@ class Supervised(msgspec.Struct, frozen=True):
     has_exit_codes: bool = True
 
 
+class ContainerSetup(msgspec.Struct, frozen=True):
+    """The container of a running server. If neither Compose nor a unit starts it, `compose_files` and `unit` are empty.
+
+    `published`: each port in the container with its port on the host; None if it uses the host's network
+    `has_mounted_file`, `has_mounted_folder`: whether the host has zoo.cfg, and the folder with it
+    """
+
+    name: str
+    runtime: Runtime
+    image: str = ""
+    published: tuple[tuple[int, int], ...] | None = None
+    has_mounted_file: bool = False
+    has_mounted_folder: bool = False
+    compose_files: tuple[str, ...] = ()
+    service: str = ""
+    project: str = ""
+    env_file: str = ""
+    unit: str = ""
+
+    def port_on_host(self, port: int) -> int | None:
+        """None if the container does not publish the port."""
+        return port if self.published is None else dict(self.published).get(port)
+
+
 class ServerSetup(msgspec.Struct, frozen=True):
     """One running server. Paths are absolute; an empty text means unknown or none.
 
@@ -32,6 +57,7 @@ class ServerSetup(msgspec.Struct, frozen=True):
     `acting`: the configuration that the file has or names
     `problem`: why a file could not be read
     `contained`: whether it has a root folder of its own, as in a container
+    `container`: that container, if a runtime lists it. Paths are then those on the host, where a mount leads there
     `java`: the program, if `java` starts another one on the host
     `ports`: where it listens; None if that cannot be seen
     `release`: by the names of its jars
@@ -78,6 +104,7 @@ class ServerSetup(msgspec.Struct, frozen=True):
     variables: dict[str, str] = {}
     secret_variables: tuple[str, ...] = ()
     withheld: Withheld = msgspec.field(default_factory=Withheld)
+    container: ContainerSetup | None = None
 
     @property
     def effective(self) -> dict[str, str]:

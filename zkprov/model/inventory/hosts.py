@@ -47,6 +47,13 @@ PRESENT = "present"
 ABSENT = "absent"
 """The variable that says whether a host should have a member, and its values."""
 
+_OTHER_VARIABLES = {"is_absent": STATE, "container_name": "zkprov_container", "compose_files": "zkprov_compose_file"}
+
+
+def variable_of(field: str) -> str:
+    """The variable that sets a field of `InventoryHost`."""
+    return _OTHER_VARIABLES.get(field, f"zkprov_{field}")
+
 
 class Access(msgspec.Struct, frozen=True):
     """How to reach a host over SSH, from Ansible's variables.

@@ -77,9 +77,9 @@ class _SeenConfigs:
     def _server(self, holder: ServerFacts, server: Server, members: Members) -> Server:
         """The line with the addresses that the other members know. `holder` has it in `members`."""
         if means_itself(server, members):
-            addresses = self._real_addresses(holder, server, members)
+            addresses = self._real_addresses(holder, _as_published(holder, server), members)
         elif server.id == holder.id:
-            addresses = self._second_name(holder, server, members)
+            addresses = self._second_name(holder, _as_published(holder, server), members)
         else:
             return server
         return msgspec.structs.replace(server, addresses=addresses) if addresses else server
@@ -128,6 +128,20 @@ class _SeenConfigs:
                 continue
             if _ports(line) == _ports(server) and _same_members(members, theirs, {holder.id, other.id, server.id}):
                 yield line.addresses
+
+
+def _as_published(holder: ServerFacts, server: Server) -> Server:
+    """The holder's own line with the ports that its container publishes. The other members connect to those."""
+    published = holder.disk.value.published if holder.disk.value else None
+    if not published or server.id != holder.id:
+        return server
+    addresses = tuple(
+        ServerAddress(
+            at.host, published.get(at.quorum_port, at.quorum_port), published.get(at.election_port, at.election_port)
+        )
+        for at in server.addresses
+    )
+    return msgspec.structs.replace(server, addresses=addresses)
 
 
 def _has_line_that_means_itself(members: Members) -> bool:

@@ -17,7 +17,7 @@ from zkprov.model.config.zoo_cfg import ZooCfg, parse_zoo_cfg, scan_zoo_cfg
 from zkprov.model.disclosure import Withheld
 from zkprov.model.errors import BadInput, Obstacle, UnreachableError
 from zkprov.model.host.disk_facts import ConfigOnDisk
-from zkprov.model.host.server_setup import HostSetup, OtherServer, ServerSetup, Supervised
+from zkprov.model.host.server_setup import ContainerSetup, HostSetup, OtherServer, ServerSetup, Supervised
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.resources import program
 
@@ -26,24 +26,22 @@ WITHIN_S = 45.0
 """Time for a host to answer. Nothing waits for this in the middle of a change, so a busy host gets more than in a survey."""
 
 
-class _Unit(msgspec.Struct):
-    name: str
-    own: bool
-    shared: str
+class _Unit(msgspec.Struct, frozen=True):
+    name: str = ""
+    own: bool = False
+    shared: str = ""
 
 
-class _Java(msgspec.Struct):
-    path: str
-    usual: bool
+class _Java(msgspec.Struct, frozen=True):
+    path: str = ""
+    usual: bool = True
 
 
 class _Server(msgspec.Struct, rename={"words": "flags", "program": "java", "sockets": "ports", "service": "unit"}):
     """Fields with the name and type of one in `ServerSetup` are copied there."""
 
     pid: int
-    user: str
     zoo_cfg: str
-    same: tuple[str, ...]
     contained: bool
     text: str | None
     members: str | None
@@ -54,21 +52,25 @@ class _Server(msgspec.Struct, rename={"words": "flags", "program": "java", "sock
     words: tuple[str, ...]
     super_digest: bool
     heap: str
-    classpath: str
-    program: _Java
     sockets: tuple[tuple[str, int], ...] | None
-    log_dir: str
-    service: _Unit
     managed: str
-    script: str
-    pid_file: str
-    quorum_user: str
-    kerberos: bool
-    release: str
-    install_dir: str
-    supervised: Supervised | None
-    variables: dict[str, str]
-    secret_variables: tuple[str, ...]
+    container: ContainerSetup | None = None
+    # A server in a container has none of the following.
+    user: str = ""
+    same: tuple[str, ...] = ()
+    classpath: str = ""
+    program: _Java = _Java()
+    log_dir: str = ""
+    service: _Unit = _Unit()
+    script: str = ""
+    pid_file: str = ""
+    quorum_user: str = ""
+    kerberos: bool = False
+    release: str = ""
+    install_dir: str = ""
+    supervised: Supervised | None = None
+    variables: dict[str, str] = {}
+    secret_variables: tuple[str, ...] = ()
 
 
 class _Answer(msgspec.Struct):

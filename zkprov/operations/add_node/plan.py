@@ -39,6 +39,7 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums
 from zkprov.plan.admission import joiner_of, refuse_id_seen_elsewhere
+from zkprov.plan.kept_config import refuse_forgetful_members
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.observer_masters import refuse_observers_without_follower
@@ -56,6 +57,7 @@ from zkprov.plan.quorum_groups import SeatCandidate, group_notes, refuse_early_v
 from zkprov.plan.refusals import (
     SHOW_SERVERS,
     failed_safety_gate,
+    members_that_are_down,
     refusal_for,
     refuse_by_gate,
     refuse_closed_folder,
@@ -211,16 +213,24 @@ def _refuse_ensemble_state(health: Health, inventory: Inventory, request: AddReq
     """Refuses if the present ensemble allows no joiner. The order: danger, R12, R4, the other gates, R2."""
     if danger := failed_safety_gate(health):
         return _refuse_unsafe(danger)
-    dynamic = health.gate(Gate.DYNAMIC)
-    if health.topology.live is not None and dynamic.verdict is Verdict.FAIL:
-        return refuse_static(dynamic, request.command)
-    if refusal := refuse_closed_folder(health.topology, request.command):
+    if refusal := _refuse_unchangeable(health, request.command):
         return refusal
     if refusal := _refuse_too_few_answers(health, request):
         return refusal
     if stop := first_stop(health.gates):
         return refuse_by_gate(stop, request.command, start_members(health))
     return refuse_newcomer_period(health, inventory, request)
+
+
+def _refuse_unchangeable(health: Health, command: str) -> Refusal | None:
+    """Refuses if the members cannot do a `reconfig`, or cannot keep its result."""
+    topology = health.topology
+    if refusal := refuse_forgetful_members(topology, command, members_that_are_down(topology)):
+        return refusal
+    dynamic = health.gate(Gate.DYNAMIC)
+    if topology.live is not None and dynamic.verdict is Verdict.FAIL:
+        return refuse_static(dynamic, command)
+    return refuse_closed_folder(topology, command)
 
 
 def _refuse_unsafe(danger: GateResult) -> Refusal:

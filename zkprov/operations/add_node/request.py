@@ -20,6 +20,7 @@ from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.inventory.host_line import host_line
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
@@ -27,6 +28,7 @@ from zkprov.model.suggestion import NarrowSuggestion, Suggestion, manual_step
 from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.add_node.members_release import inherit_release_from_members, refuse_without_archive
 from zkprov.operations.add_node.plan import AddRequest, plan_add
+from zkprov.plan.kept_config import note_on_other_id, refuse_unfit_container
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.refusals import AGAIN, SHOW_SERVERS
 from zkprov.plan.server_lines import line_notes
@@ -120,10 +122,25 @@ def prepare_new_servers(
 
         notes += line_notes(new.host, new.server, topology)
         notes += inherit_settings_from_members(ensemble, new.host, topology, new.render)
+
+        if recreation := _next_container(ensemble, new.host):
+            if refusal := refuse_unfit_container(ensemble.inventory_host(new.host), recreation, command):
+                return refusal
+            notes.append(note_on_other_id(new.host, new.server, recreation))
     notes += inventory_mismatches(topology, ensemble.inventory.hosts)
 
     distinct_notes = [note for note in dict.fromkeys(notes) if note]
     return plan.with_notes(*distinct_notes)
+
+
+def _next_container(ensemble: Ensemble, name: str) -> Recreation | None:
+    """None if no image brings the host's server. A survey has no facts about the container of an empty host."""
+    if not ensemble.inventory_host(name).has_image:
+        return None
+    start = ensemble.hosts.read_next_start(name)
+    if start.value is None:
+        return Recreation(source="its definition", why_unknown=start.detail or str(start))
+    return start.value.recreation
 
 
 def notes_on_unchecked(gates: Iterable[GateResult]) -> list[str]:

@@ -7,6 +7,7 @@ from collections.abc import Sequence, Set
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.configuration import DISCOVER
 from zkprov.checks.gates.own_disk import how_to_find_server
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
@@ -19,6 +20,7 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.adopt.findings import AdoptionGaps, member_disks
 from zkprov.operations.adopt.layout_plan import LayoutChange, member_hosts
+from zkprov.plan.kept_config import refuse_forgetful_members
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 
@@ -32,6 +34,9 @@ def common_obstacles(
     topology: Topology, live: Members, inventory: Inventory, gaps: AdoptionGaps, change: LayoutChange
 ) -> list[Refusal]:
     """What stops every adoption and conversion, besides `change.obstacles`."""
+    if forgetful := refuse_forgetful_members(topology, COMMAND):
+        # the other obstacles are about a zoo.cfg that no container would keep
+        return [forgetful]
     rewritten = {member.host for member in gaps.members if member.restart or member.host in change.moves}
     refusals = (
         _refuse_not_in_inventory(topology, live, inventory),
@@ -144,11 +149,12 @@ def _refuse_other_zoo_cfg(topology: Topology) -> Refusal | None:
     if not elsewhere:
         return None
     first_disk = next(iter(elsewhere.values()))
+    correct = manual_step(how_to_find_server(first_disk, "correct zkprov_config_dir"))
     return Refusal(
         Rule.ASK_EVERY_SERVER,
         "a member uses another zoo.cfg than the inventory names.",
         evidence=tuple(f"{name}: {disk.server_elsewhere}" for name, disk in elsewhere.items()),
-        next=(manual_step(how_to_find_server(first_disk, "correct zkprov_config_dir")), ONCE_FIXED),
+        next=(DISCOVER if first_disk.needs_discovery else correct, ONCE_FIXED),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 
@@ -184,16 +190,17 @@ def _refuse_closed_folders(topology: Topology, inventory: Inventory, change: Lay
         return None
 
     names = ", ".join(host.name for host in closed)
+    in_containers = manual_step("mount that folder for writing, and give it to the user of the server in the container")
+    on_hosts = (
+        manual_step(f"let the server use a zoo.cfg in a folder of its own: see {CLOSED_FOLDER}"),
+        manual_step("or, only if root runs no program from that folder:"),
+        Suggestion(shell_command("chown {} {}", closed[0].user, closed[0].zoo_cfg_dir), f"on {names}"),
+    )
     return Refusal(
         Rule.DYNAMIC_CONFIG,
         "ZooKeeper cannot write its configuration next to zoo.cfg.",
         evidence=tuple(f"{host.name}: the server's user cannot create files in {host.zoo_cfg_dir}" for host in closed),
-        next=(
-            manual_step(f"let the server use a zoo.cfg in a folder of its own: see {CLOSED_FOLDER}"),
-            manual_step("or, only if root runs no program from that folder:"),
-            Suggestion(shell_command("chown {} {}", closed[0].user, closed[0].zoo_cfg_dir), f"on {names}"),
-            ONCE_FIXED,
-        ),
+        next=(in_containers, ONCE_FIXED) if closed[0].has_image else (*on_hosts, ONCE_FIXED),
     )
 
 

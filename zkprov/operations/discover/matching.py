@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+import msgspec
+
 from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
 from zkprov.model.host.server_setup import HostSetup, ServerSetup
 
@@ -19,7 +21,22 @@ def matching_servers(host: HostSetup, line: Server | None, client: HostPort | No
 
     They are found by the addresses and ports on which they listen. If these cannot be seen, their files must name them.
     """
-    return _matching_by_ports(host, line, client) or _matching_by_files(host, line, client)
+    contained = [server for server in host.servers if _is_contained_member(server, line, client)]
+    on_host = msgspec.structs.replace(host, servers=tuple(server for server in host.servers if not server.container))
+    return _matching_by_ports(on_host, line, client) or contained or _matching_by_files(on_host, line, client)
+
+
+def _is_contained_member(server: ServerSetup, line: Server | None, client: HostPort | None) -> bool:
+    """Containers of one host may have the same ports in their own networks. So their ids and published ports decide."""
+    container = server.container
+    if container is None:
+        return False
+    inside = {socket.port for socket in server.ports or ()}
+    on_host = {container.port_on_host(port) for port in inside}
+    if line is None:
+        return client is not None and client.port in on_host
+    has_port = any(address.election_port in inside | on_host for address in line.addresses)
+    return server.my_id == line.id and has_port
 
 
 def election_addresses(line: Server) -> list[HostPort]:

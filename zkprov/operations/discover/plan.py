@@ -14,9 +14,10 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.disclosure import HIDDEN, public_value, without_passwords
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL, adopted_settings
-from zkprov.model.inventory.hosts import STOPPED, InventoryHost
+from zkprov.model.inventory.hosts import STOPPED, InventoryHost, variable_of
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.operations.add_node.member_defaults import comparable_value
+from zkprov.operations.discover.containers import CONTAINER_FIELDS, container_gaps
 from zkprov.operations.discover.releases import missing_checksum, needed_releases, release_entries
 from zkprov.operations.discover.start_commands import COMMANDS, commands_of, why_no_commands
 from zkprov.operations.discover.values import (
@@ -39,7 +40,7 @@ from zkprov.operations.discover.values import (
 OF_HOST = ("id", "address", "further_addresses", "role", "quorum_group", "quorum_weight")
 """Values that are never written for the whole group."""
 FOLDERS = ("config_file", "config_dir", "data_dir", "data_log_dir", "log_dir")
-STARTED_BY = ("unit", "user", *COMMANDS, "java", "classpath", "install_dir")
+STARTED_BY = (*CONTAINER_FIELDS, "unit", "user", *COMMANDS, "java", "classpath", "install_dir")
 OF_NEW_SERVERS = ("release", "releases", "heap")
 """Values that count only if they are equal everywhere."""
 PORTS = ("client_port", "client_host", "secure_client_port", "quorum_port", "election_port", "admin_port")
@@ -160,7 +161,7 @@ def _member_values(member: Member, live: Members | None, security: Security, unf
         why = "" if value is None else unfit(field, value)
         if why:
             del values[field]
-            gaps.append(Gap((member.name,), f"zkprov_{field}: {why}", "zkprov cannot use this value"))
+            gaps.append(Gap((member.name,), f"{variable_of(field)}: {why}", "zkprov cannot use this value"))
     gaps += gaps_of_unread(member)
     return _ordered(values)
 
@@ -178,7 +179,8 @@ def _release_values(members: Sequence[Member], unfit: Unfit, gaps: list[Gap]) ->
 
     # on this machine, zkprov installs no archives
     all_are_remote = all(member.reach for member in members)
-    needed = needed_releases(releases) if all_are_remote else ()
+    all_have_images = all(member.setup and member.setup.container for member in members)
+    needed = needed_releases(releases) if all_are_remote and not all_have_images else ()
     if needed:
         values["releases"] = release_entries(needed)
         gaps += map(missing_checksum, needed)
@@ -261,8 +263,8 @@ def gaps_of_unread(member: Member) -> Iterator[Gap]:
     elif setup is None:
         yield Gap(servers, "no server with these ports runs there", "start the server, then repeat this", blind=True)
     elif setup.contained:
-        yield Gap(servers, "the server runs in a container", "zkprov checks it, but does not change it")
-    elif not setup.settings:
+        yield from (Gap(servers, what, how) for what, how in container_gaps(setup))
+    if setup is not None and not setup.settings and (setup.container or not setup.contained):
         yield Gap(servers, f"zoo.cfg was not read: {setup.problem}", "read it as root", blind=True)
 
 
@@ -312,6 +314,11 @@ def _divide(by_host: Mapping[str, Values]) -> _DividedValues:
     if logs_are_with_data:
         fields = [field for field in fields if field != "data_log_dir"]
     never_shared = [*OF_HOST]
+    if any("container_name" in values for values in by_host.values()):
+        # a host without one of these has none: it must not get that of the others
+        described = [values for values in by_host.values() if "data_dir" in values or "container_name" in values]
+        of_some = (*STARTED_BY, *FOLDERS)
+        never_shared += [field for field in of_some if not all(field in values for values in described)]
     if "config_file" in fields:
         # a new server gets zkprov's own unit, also on a host with Kafka's packages
         never_shared += ["config_file", "unit"]
@@ -376,12 +383,14 @@ def _host_access(member: Member, members: Sequence[Member]) -> dict[str, Any]:
 
 
 def _as_variables(values: Values) -> dict[str, Any]:
-    return {f"zkprov_{field}": _yaml_value(value) for field, value in values.items()}
+    return {variable_of(field): _yaml_value(value) for field, value in values.items()}
 
 
 def _yaml_value(value: Any) -> Any:
     if isinstance(value, dict):
         return {key: _yaml_setting(setting) for key, setting in value.items()}
+    if isinstance(value, tuple) and len(value) == 1 and value[0].startswith("/"):
+        return value[0]
     if isinstance(value, StrEnum):
         return str(value)
     return 0 if value is None else value
@@ -423,13 +432,13 @@ def _wrong_fields(host: InventoryHost, member: Member, running: Values) -> Itera
         if field == "further_addresses" and listed is None:
             listed = ()
         if listed != value and not _may_differ(host, member, field, value):
-            yield WrongValue(host.name, f"zkprov_{field}", inventory=_as_text(listed), running=_as_text(value))
+            yield WrongValue(host.name, variable_of(field), inventory=_as_text(listed), running=_as_text(value))
 
 
 def _missing_commands(host: InventoryHost, member: Member) -> Iterator[WrongValue]:
     """The commands that the inventory lacks for a server without a unit of its own."""
     setup = member.setup
-    if setup is None or setup.unit or not host.has_unit:
+    if setup is None or setup.unit or setup.container or not host.has_unit:
         return
     for field, command in commands_of(setup).items():
         yield WrongValue(host.name, f"zkprov_{field}", inventory="not set", running=command)
@@ -446,7 +455,7 @@ def _wrong_settings(host: InventoryHost, running: dict[str, str], usual: Mapping
         yield WrongValue(host.name, f"zkprov_settings: {key}", inventory=listed, running=public_value(key, value))
 
 
-def _may_differ(host: InventoryHost, member: Member, field: str, running: Any) -> bool:  # noqa: C901, PLR0911 - a table by field
+def _may_differ(host: InventoryHost, member: Member, field: str, running: Any) -> bool:  # noqa: C901, PLR0911, PLR0912 - a table by field
     """Whether the inventory's value is right too, or is the operator's choice."""
     match field:
         case "java" | "heap" | "release":
@@ -469,6 +478,8 @@ def _may_differ(host: InventoryHost, member: Member, field: str, running: Any) -
             return _names_same_zoo_cfg(host, member)
         case "user":
             return host.is_local
+        case "compose_project" | "compose_env_file":
+            return bool(host.container) and not getattr(host, field)  # the container's labels have them
         case "unit":
             return not host.has_unit
         case "admin_address":
@@ -502,4 +513,6 @@ def _as_text(value: Any) -> str:
         return "0"
     if isinstance(value, tuple):
         return f"[{', '.join(value)}]"
+    if value == "":
+        return "not set"
     return str(value).lower() if isinstance(value, bool) else str(value)

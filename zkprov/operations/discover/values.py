@@ -14,13 +14,14 @@ from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.config.zoo_cfg import RULES, SUPER_DIGEST, why_not_settable
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.host.certificates import client_tls, quorum_tls
-from zkprov.model.host.server_setup import HostSetup, ServerSetup
+from zkprov.model.host.server_setup import ContainerSetup, HostSetup, ServerSetup
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security import sasl
 from zkprov.model.security.tls_mode import SUPER_DN, TlsMode
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.own_line import means_itself
 from zkprov.operations.add_node.member_defaults import comparable_value
+from zkprov.operations.discover.containers import container_values
 from zkprov.operations.discover.matching import own_line_of
 
 Values = dict[str, Any]
@@ -136,6 +137,8 @@ def values_of(member: Member, live: Members | None) -> Values:
     if install_dir := _install_dir(member):
         values["install_dir"] = install_dir
 
+    if member.setup and member.setup.container:
+        return values | _values_in_container(member.setup, member.setup.container)
     if member.setup and not member.setup.contained:
         return values | _values_on_host(member.setup)
     return values | _reported_folders(member)
@@ -181,6 +184,10 @@ def for_clients(member: Member) -> Values:
         host = None
     else:
         return {}
+    container = member.setup.container if member.setup else None
+    if container is not None and container.published is not None:
+        # an address in the container's own network means nothing on the host
+        return {"client_port": container.port_on_host(port) or port, "client_host": None}
     if not host or host in WILDCARDS:
         host = None
     return {"client_port": port, "client_host": host}
@@ -223,6 +230,17 @@ def _values_on_host(setup: ServerSetup) -> Values:
         if address and address not in WILDCARDS and not loopback(address):
             values["admin_address"] = address
     return {field: value for field, value in values.items() if value != ""}
+
+
+def _values_in_container(setup: ServerSetup, container: ContainerSetup) -> Values:
+    values = container_values(setup, container)
+    secure_port = setup.settings.get("secureClientPort", "")
+    if secure_port.isdigit() and (published := container.port_on_host(int(secure_port))):
+        values["secure_client_port"] = published
+    if setup.settings:
+        admin_port = _admin_port(setup)
+        values["admin_port"] = container.port_on_host(admin_port) if admin_port else None
+    return values
 
 
 def _admin_port(setup: ServerSetup) -> int | None:
@@ -471,4 +489,15 @@ def line_of(host: InventoryHost, live: Members, there: HostSetup, by_port: int |
 def runs_member(server: ServerSetup, line: Server) -> bool:
     """Whether the server's files say that it is the member with this line."""
     own_line = own_line_of(server)
-    return own_line is not None and own_line.id == line.id and own_line.same_place(line)
+    if own_line is None or own_line.id != line.id:
+        return False
+    return own_line.same_place(line) or _runs_in_container(server, line)
+
+
+def _runs_in_container(server: ServerSetup, line: Server) -> bool:
+    """Whether a container has the member's id and election port, and its own line means itself."""
+    own_line = own_line_of(server)
+    if server.container is None or own_line is None or own_line.address.host not in WILDCARDS:
+        return False
+    port = own_line.address.election_port
+    return line.address.election_port in (port, server.container.port_on_host(port))

@@ -25,11 +25,9 @@ from ..read.answer_budget import AnswerBudget
 from ..read.host_commands import read_unit, start_unit_query
 from ..read.host_facts import MOST_FENCE_BYTES, FileSurvey, record
 from ..start.ports import listeners_beside, open_by
-from .compose_definition import compose_definition, text_of
 from .paths import is_within, path_in_container, path_on_host, with_host_paths
 from .runtime import inspect, inspect_container, is_running
 from .server import has_data_in, is_in, view_of, zoo_cfg_of
-from .unit import unit_definition
 from .view import ContainerView, Entry
 
 TYPE_CHECKING = False
@@ -173,7 +171,7 @@ def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
         "definition": definition,
         "images": {name: image and {"Id": image["Id"], "Config": image["Config"]} for name, image in images.items()},
         "volumes": {name: folder_of_volume(runtime, name, inspected) for name in asked["volumes"]},
-        "env_files": {path: text_of(path) if os.access(path, os.R_OK) else None for path in asked["env_files"]},
+        "env_files": {path: variables_text(path) for path in asked["env_files"]},
         "mounts": new_mounts,
         "texts": mounted.texts,
         "absent": mounted.absent,
@@ -188,12 +186,28 @@ def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
 def read_definition(
     container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]", known_stamp: str
 ) -> "Dict[str, Any]":
+    # Each survey compiles what it imports, and a host needs only one of these.
     try:
         if container["unit"]:
+            from .unit import unit_definition
+
             return unit_definition(container)
+        from .compose_definition import compose_definition
+
         return compose_definition(container, inspected, known_stamp)
     except OSError as error:
         raise Problem("unhealthy", f"{error.filename}: {error.strerror}") from None
+
+
+def variables_text(path: str) -> "Optional[str]":
+    """None if the file cannot be read completely."""
+    try:
+        if not os.path.isfile(path) or os.path.getsize(path) > MOUNTED_BYTES:
+            return None
+        with open(path, "rb") as file:
+            return file.read(MOUNTED_BYTES).decode("utf-8", "replace")
+    except (OSError, ValueError):
+        return None
 
 
 def folder_of_volume(runtime: str, name: str, inspected: "Optional[Dict[str, Any]]") -> str:

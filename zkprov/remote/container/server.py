@@ -7,7 +7,7 @@ from ..process.server_processes import ServerCommand, full_path, list_server_com
 from ..process.started_by import lineage_of
 from .paths import mounts_of
 from .runtime import is_running
-from .view import ContainerView, Copies
+from .view import ContainerView
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,8 +33,11 @@ def server_in(inspected: "Optional[Dict[str, Any]]") -> "Optional[ServerCommand]
 def view_of(runtime: str, inspected: "Dict[str, Any]") -> ContainerView:
     pid = pid_of(inspected)
     # only root may look into the process of another user
-    can_enter = pid and os.access("/proc/%d/root/" % pid, os.X_OK)
-    return ContainerView(mounts_of(inspected), pid if can_enter else 0, Copies(runtime, inspected))
+    if pid and os.access("/proc/%d/root/" % pid, os.X_OK):
+        return ContainerView(mounts_of(inspected), pid)
+    from .copies import Copies
+
+    return ContainerView(mounts_of(inspected), copies=Copies(runtime, inspected).entry)
 
 
 def zoo_cfg_of(command: ServerCommand) -> str:

@@ -4,27 +4,19 @@ A file comes from the host if a mount has it, otherwise from the running contain
 """
 
 import errno
-import io
 import os
 import stat
-import subprocess
-import tarfile
-import threading
 
 from ..files.safe_files import MOST_LINKS, OPEN_FILE, OPEN_FOLDER, READ_FOLDER, Place
 from .paths import is_within
-from .runtime import QUERY_S, name_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Optional, Sequence, Tuple
+    from typing import Callable, List, Optional, Sequence, Tuple
 
     from .paths import Mounts
 
 MOST_BYTES = 1000000
-MOST_COPIED_BYTES = 16000000
-NOT_FOUND = (b"no such", b"could not find")
-"""How Docker and podman say that a container has no such path. The exit status is that of any other error."""
 
 
 class Entry:
@@ -56,9 +48,9 @@ def error_of(number: int, path: str) -> OSError:
 
 
 class ContainerView:
-    """`pid`: a process in the container; 0 if none runs. `copies`: for the files of a stopped container."""
+    """`pid`: a process in the container; 0 if none runs. `copies`: reads a path of a stopped container."""
 
-    def __init__(self, mounts: "Mounts", pid: int = 0, copies: "Optional[Copies]" = None) -> None:
+    def __init__(self, mounts: "Mounts", pid: int = 0, copies: "Optional[Callable[[str], Entry]]" = None) -> None:
         self.mounts = mounts
         self.pid = pid
         self.copies = copies
@@ -107,7 +99,7 @@ class ContainerView:
                 os.close(root)
         if self.copies is None:
             raise error_of(errno.ENOENT, path)
-        return self.copies.entry(path)
+        return self.copies(path)
 
 
 def walk(start: int, name: str, at: str, path: str, with_data: bool) -> Entry:
@@ -147,67 +139,4 @@ def entry_at(folder: int, name: str, status: os.stat_result, with_data: bool) ->
                 # it may have been replaced meanwhile
                 if stat.S_ISREG(os.fstat(file.fileno()).st_mode):
                     entry.data = file.read(MOST_BYTES)
-    return entry
-
-
-class Copies:
-    """The files of a stopped container. Each copy starts a program, so a whole folder is copied at once."""
-
-    def __init__(self, runtime: str, inspected: "Dict[str, Any]") -> None:
-        self.runtime = runtime
-        self.container = name_of(inspected)
-        self.entries = {}  # type: Dict[str, Entry]
-        self.copied: "List[str]" = []
-
-    def entry(self, path: str) -> Entry:
-        """Raises OSError and `LinkOnTheWay`."""
-        if not any(is_within(path, folder) for folder in self.copied):
-            self.copy(path)
-        for known, entry in self.entries.items():
-            if entry.kind == "link" and is_within(path, known):
-                raise LinkOnTheWay(known, entry.target, [part for part in path[len(known) :].split("/") if part])
-        if path not in self.entries:
-            raise error_of(errno.ENOENT, path)
-        return self.entries[path]
-
-    def copy(self, path: str) -> None:
-        with tarfile.open(fileobj=io.BytesIO(self.archive_of(path))) as archive:
-            for member in archive:
-                # the first part of each name is the last part of the path
-                inside = os.path.normpath(os.path.join(path, member.name.partition("/")[2]))
-                self.entries[inside] = entry_in_archive(archive, member)
-                if inside != path and os.path.dirname(inside) in self.entries:
-                    self.entries[os.path.dirname(inside)].names.append(os.path.basename(inside))
-        self.copied.append(path)
-
-    def archive_of(self, path: str) -> bytes:
-        words = [self.runtime, "cp", self.container + ":" + path, "-"]
-        pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}  # type: Any
-        with subprocess.Popen(words, **pipes) as process:
-            timer = threading.Timer(QUERY_S, process.kill)
-            timer.start()
-            archive = process.stdout.read(MOST_COPIED_BYTES + 1) if process.stdout else b""
-            if len(archive) > MOST_COPIED_BYTES:
-                process.kill()
-            _, errors = process.communicate()
-            timer.cancel()
-        if len(archive) > MOST_COPIED_BYTES:
-            raise error_of(errno.EFBIG, path)
-        if process.returncode != 0 or not archive:
-            is_missing = any(words in errors.lower() for words in NOT_FOUND)
-            raise error_of(errno.ENOENT if is_missing else errno.EIO, path)
-        return bytes(archive)
-
-
-def entry_in_archive(archive: tarfile.TarFile, member: tarfile.TarInfo) -> Entry:
-    entry = Entry("other", member.size, member.mtime)
-    if member.isdir():
-        entry.kind = "folder"
-    elif member.issym():
-        entry.kind = "link"
-        entry.target = member.linkname
-    elif member.isfile():
-        entry.kind = "file"
-        file = archive.extractfile(member) if member.size <= MOST_BYTES else None
-        entry.data = file.read(MOST_BYTES) if file else None
     return entry

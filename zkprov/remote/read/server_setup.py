@@ -15,7 +15,7 @@ import socket
 from ..files.safe_files import may_read, open_file
 from ..files.zoo_cfg import properties
 from ..process.java import find_java
-from ..process.server_processes import flags, full_path, list_server_commands
+from ..process.server_processes import ServerCommand, flags, full_path, is_contained, list_server_commands
 from ..process.started_by import (
     SOURCED_FILES,
     callers_variables,
@@ -66,9 +66,14 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
     running = [(command, listening_ports(command.pid)) for command in list_server_commands()]
     absent = not any(os.path.exists(path) for path in wanted["zoo_cfgs"])
     alone = wanted["alone"] and absent and len(running) == 1
+    contained = describe_containers([command for command, _ in running])
     servers = []
     others = []
     for command, listening in running:
+        if command.pid in contained:
+            # which one is meant shows only in its files, because each may have the same ports in its own network
+            servers.append(contained[command.pid])
+            continue
         same = [path for path in wanted["zoo_cfgs"] if command.runs_on(path)]
         port_numbers = sorted({port for _, port in listening or ()})
         has_wanted_port = any(port in wanted["ports"] for port in port_numbers)
@@ -93,6 +98,45 @@ def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
         "install_dir_taken": is_foreign_release(DEFAULT_INSTALL_DIR),
         "addresses": {name: own_addresses(name) for name in wanted["names"]},
     }
+
+
+def describe_containers(commands: "list[ServerCommand]") -> "dict[int, dict[str, Any]]":
+    """Process → the setup of each server in a container of Docker or podman."""
+    contained = [command for command in commands if is_contained(command.pid)]
+    if not contained:
+        return {}
+    from ..container.discovery import describe_contained, running_containers
+
+    containers = running_containers()
+    setups = {}
+    for command in contained:
+        in_container = describe_contained(command, containers)
+        if in_container is None:
+            continue
+        words = command.words
+        setups[command.pid] = dict(
+            in_container,
+            pid=command.pid,
+            contained=True,
+            text=encoded_text(in_container["text"]),
+            members=encoded_text(in_container["members"]),
+            flags=flags(words[1:]),
+            super_digest=any(b"superDigest" in word for word in words),
+            heap=last_option_value(words, b"-Xmx").decode("utf-8", "replace"),
+            managed=manager_comment(in_container["text"] or ""),
+            ports=own_sockets(command.pid),
+        )
+    return setups
+
+
+def own_sockets(pid: int) -> "list[tuple[str, int]] | None":
+    """Where a process listens in its own network; None if that cannot be seen."""
+    from ..start.ports import listeners_beside, open_by
+
+    try:
+        return [(one["address"], one["port"]) for one in listeners_beside(pid, open_by(pid)) if one["own"]]
+    except OSError:
+        return None
 
 
 def own_addresses(name: str) -> "list[str]":
@@ -233,7 +277,7 @@ def dynamic_file(pid: int, path: str, owner: "os.stat_result") -> "tuple[str | N
 
 
 def encoded_text(text: "str | None") -> "str | None":
-    return None if text is None else base64.b64encode(text.encode("latin-1")).decode("ascii")
+    return None if text is None else base64.b64encode(text.encode("latin-1", "replace")).decode("ascii")
 
 
 def java_of_process(pid: int, words: "list[bytes]") -> "dict[str, Any]":

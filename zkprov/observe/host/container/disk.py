@@ -29,6 +29,9 @@ def facts_of(host: InventoryHost, reading: Reading) -> RemoteHostFacts:
     recreation = recreation_in(reading)
     if not _has_same_data(disk, recreation):
         recreation = replace(recreation, keeps_data=False)
+    if answer.present is not None and not (answer.is_mounted and answer.zoo_cfg == recreation.zoo_cfg):
+        # the definition may have a new mount, but the present container writes a `reconfig` elsewhere
+        recreation = replace(recreation, keeps_config=False)
     disk = replace(
         disk,
         active=active,
@@ -41,10 +44,8 @@ def facts_of(host: InventoryHost, reading: Reading) -> RemoteHostFacts:
         disk = _with_other_server(disk, host)
     elif disk.missing_zoo_cfg and answer.present is None:
         disk = _as_in_new_container(disk, recreation)
-    elif answer.is_mounted and answer.zoo_cfg != host.zoo_cfg and not disk.missing_zoo_cfg:
-        disk = _with_wrong_inventory(
-            disk, f"its container reads {answer.zoo_cfg}, but the inventory says {host.zoo_cfg}"
-        )
+    elif recreation.zoo_cfg not in ("", host.zoo_cfg):
+        disk = _with_other_zoo_cfg(disk, host, recreation)
     return replace(facts, active=active, disk=replace(facts.disk, value=disk))
 
 
@@ -72,8 +73,9 @@ def _with_other_server(disk: Disk, host: InventoryHost) -> Disk:
     return replace(disk, problems=problems, server_elsewhere=text, missing_zoo_cfg="", needs_discovery=True)
 
 
-def _with_wrong_inventory(disk: Disk, text: str) -> Disk:
-    return replace(disk, problems=(*disk.problems, text), needs_discovery=True)
+def _with_other_zoo_cfg(disk: Disk, host: InventoryHost, recreation: Recreation) -> Disk:
+    text = f"{recreation.source} mounts {recreation.zoo_cfg}, but the inventory says {host.zoo_cfg}"
+    return replace(disk, problems=(*disk.problems, text), data_elsewhere=disk.data_elsewhere or text)
 
 
 def _as_in_new_container(disk: Disk, recreation: Recreation) -> Disk:

@@ -160,10 +160,9 @@ def recreation_of(container: HostContainer, new: NewContainer, answer: Container
         running_image=_name_of_image(answer),
         is_outdated=new.is_outdated,
         is_on_restart=is_on_restart,
-        revision=_revision(msgspec.json.encode((new.definition, spec.environment), order="sorted"))
-        if is_on_restart
-        else "",
+        revision=_revision(msgspec.json.encode((new.definition, spec.environment))) if is_on_restart else "",
         zoo_cfg=_on_host(spec, start.zoo_cfg),
+        kept_folders=tuple(mount.source for mount in spec.mounts if mount.source and spec.keeps(mount.target)),
         rewrites_config=start.rewrites_config,
         to_keep_config=how_to_keep_config(container, spec, start),
         published=new.definition.published,

@@ -1,0 +1,55 @@
+"""The inventory's values for a server in a container, and what cannot be described there."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from zkprov.model.host.server_setup import ContainerSetup, ServerSetup
+from zkprov.model.inventory.hosts import InventoryHost
+
+CONTAINER_FIELDS = (
+    "container_name",
+    "container_runtime",
+    "compose_files",
+    "compose_service",
+    "compose_project",
+    "compose_env_file",
+)
+
+
+def container_values(setup: ServerSetup, container: ContainerSetup) -> dict[str, Any]:
+    """Field of `InventoryHost` → value. A folder that no mount leads to is left out."""
+    values: dict[str, Any] = {
+        "container_name": container.name,
+        "container_runtime": container.runtime,
+        "compose_files": container.compose_files,
+        "compose_service": container.service,
+        "compose_project": container.project,
+        "compose_env_file": container.env_file,
+        "unit": container.unit,
+        "data_dir": setup.data_dir,
+        "data_log_dir": setup.data_log_dir,
+    }
+    if container.has_mounted_folder and setup.zoo_cfg.endswith("/zoo.cfg"):
+        values["config_dir"] = setup.config_dir
+    elif container.has_mounted_file:
+        # the folder on the host has other files of the operator, so zkprov must never move it aside
+        values["config_file"] = setup.zoo_cfg
+        if setup.data_dir:
+            values["config_dir"] = InventoryHost("", "", data_dir=setup.data_dir).own_config_dir
+    return {field: value for field, value in values.items() if value}
+
+
+def container_gaps(setup: ServerSetup) -> Iterator[tuple[str, str]]:
+    """What keeps zkprov from changing a server in a container, and what to do about it."""
+    container = setup.container
+    if container is None:
+        what = "the server runs in a container that root's Docker or podman does not list"
+        yield what, "zkprov checks it, but does not change it"
+        return
+    if not container.compose_files and not container.unit:
+        what = f"neither Compose nor a systemd unit starts the container {container.name}"
+        yield what, "write a Compose file or a unit for it, then repeat this"
+    if setup.settings and not (setup.data_dir and setup.data_log_dir):
+        yield "its data is in no mount, so a new container would lose it", "give the data folders a volume"

@@ -108,6 +108,9 @@ def server_of(target: Target, facts: dict[str, Any], expected: int | None) -> Se
     elif srvr and srvr.value and srvr.source.startswith(BY_ADMIN_SERVER):
         facts |= _by_admin_server(facts, target.client)
 
+    if srvr and srvr.value is None and target.is_isolated:
+        facts["srvr"] = msgspec.structs.replace(srvr, source="srvr")  # the address was not the way to it
+
     in_znode = value_of(facts, "config")
     in_conf = _members_in_conf(facts)
     if in_znode and in_conf and _are_static(in_znode, in_conf) and not in_znode.same_servers(in_conf):

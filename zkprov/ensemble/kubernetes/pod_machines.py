@@ -24,6 +24,9 @@ if TYPE_CHECKING:
     from zkprov.model.host.server_failure import ServerFailure
     from zkprov.model.inventory.hosts import Inventory, InventoryHost
 
+LATE_END_S = 1.0
+"""containerd reports this much later that a server has closed a forwarded connection."""
+
 
 class PodMachines(RealMachines):
     """See `Machines` for what each method does."""
@@ -40,7 +43,9 @@ class PodMachines(RealMachines):
 
     @property
     def last_opened(self) -> tuple[float, float]:
-        return self._pods.access.api.wire.last_opened
+        """A survey gets more time if Kubernetes is slow, and for the late end of a forward."""
+        opened_at, opening_s = self._pods.access.api.wire.last_opened
+        return opened_at + LATE_END_S, max(opening_s, self._pods.reading_s)
 
     def close(self) -> None:
         self._pods.access.api.wire.close()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import threading
+import time
 from collections.abc import Iterator
 from functools import cache
 
@@ -41,6 +42,8 @@ class Pods:
         self.last_state: ClusterState | None = None
         self.obstacles: dict[str, ExecObstacle] = {}
         """Pod → why its files could not be read the last time."""
+        self.reading_s = 0.0
+        """How long the last reading of a container has taken."""
         self._cluster_domain = CLUSTER_DOMAIN
         self._last: dict[str, LastReading] = {}
         self._names: dict[str, None] = {}
@@ -146,7 +149,9 @@ class Pods:
         existing = state.pods[name]
         expected = state.expected_in(name, self._cluster_domain, self._last.get(name))
         for _ in range(MOST_READINGS):
+            began = time.monotonic()
             reading = read_container(self.access.api, name, existing.container.name, expected)
+            self.reading_s = time.monotonic() - began
             self._remember(name, LastReading(existing.pod, reading))
             asked = expected.kept_paths
             expected = state.expected_in(name, self._cluster_domain, self._last.get(name))

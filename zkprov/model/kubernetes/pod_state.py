@@ -121,7 +121,8 @@ def _why_ended(container: _Container, end: _Reason) -> str:
 def _why_pending(status: _Status, own: _Container) -> str:
     for condition in status.conditions:
         if condition.type == "PodScheduled" and condition.status != "True":
-            return condition.text or "it has no node yet"
+            # the further sentences are about what the scheduler has tried
+            return condition.text.partition(". ")[0] or "it has no node yet"
     for init in status.init_container_statuses:
         end = init.last_end
         if end is not None and end.exit_code:

@@ -16,6 +16,7 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import Condition, Health
@@ -57,10 +58,13 @@ def find_final_state(plan: Plan, health: Health, ran: str = "") -> FinalState | 
     done that leaves the configuration unchanged, such as a restart.
     """
     live = health.topology.live
-    if live is None or not live.same_list(plan.final):
+    if live is None:
+        return None
+    is_final = live.same_list(plan.final) if plan.other_members is None else same_members(live, plan.final)
+    if not is_final:
         return None
     # a sync may restart members after its last change of the configuration
-    shows_in_configuration = not plan.final.same_list(plan.base) and not plan.parts
+    shows_in_configuration = not plan.final.same_list(plan.base) and not plan.parts and plan.other_members is None
     has_run = live.version > plan.base.version if shows_in_configuration else ran == plan.id
     if not has_run:
         return None

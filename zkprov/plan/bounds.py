@@ -15,6 +15,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.releases import TRUST_EMPTY
+from zkprov.checks.cluster.static_lists import differs_by_one
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.inventory.hosts import Inventory
@@ -143,8 +144,14 @@ def _unknown_hosts(step: Step, plan: Plan, inventory: Inventory) -> Iterator[str
 def _forbidden_acts(step: Step, plan: Plan, permits: Permit) -> Iterator[str]:
     if step.release:
         is_release = str(Release.read(step.release)) == step.release
-        if Permit.SWITCH_RELEASE not in permits or not is_release:
+        # the image of a new container brings its release, so such a step switches nothing
+        may_name_release = Permit.SWITCH_RELEASE in permits or step.definition
+        if not may_name_release or not is_release:
             yield f"step {step.number} names a release that it cannot switch to"
+
+    changes_host = step.files or step.settings or step.layout or step.reboots or step.hands_over
+    if step.definition and (Permit.RECREATE not in permits or changes_host):
+        yield f"step {step.number} creates a container again, which such a step does not do"
 
     settings = {TRUST_EMPTY}
     if Permit.CHANGE_TLS_MODE in permits and plan.options.configure:
@@ -176,6 +183,10 @@ def _names_wrong_host(step: Step, plan: Plan) -> bool:
 def _forbidden_fields(plan: Plan, permits: Permit) -> Iterator[str]:
     if plan.lacks and Permit.ADD_SETTINGS not in permits:
         yield f"a run of kind {plan.kind} changes no settings"
+    other = plan.other_members
+    if other is not None and not (Permit.RECREATE in permits and differs_by_one(plan.base, other)):
+        yield "it accepts other members than a restart may lead to"
+
     repairs_split = Permit.REPAIR_SPLIT in permits
     if repairs_split and plan.split is None:
         yield f"a run of kind {plan.kind} must name the sides of a split"

@@ -19,12 +19,13 @@ from zkprov.plan.forecast import Forecast
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.step import RECONFIGURING, Step, StepKind
 
-FORMAT = 7
+FORMAT = 8
 """The highest format of plan documents.
 
 A newer zkprov reads all older formats; an older one refuses newer formats. A plan has the format of the oldest zkprov that can
 run all of it:
 
+8: it creates containers again, or finishes a change of a static configuration
 7: it consists of several changes
 6: it starts members without a quorum, or while others stay down
 5: it repairs zoo.cfg, corrects a drop-in, or converts a standalone server
@@ -33,6 +34,7 @@ run all of it:
 2: it reboots hosts
 1: any other plan
 """
+RECREATING_FORMAT = 8
 PARTS_FORMAT = 7
 WHILE_DOWN_FORMAT = 6
 REPAIRING_FORMAT = 5
@@ -160,6 +162,7 @@ class Plan(msgspec.Struct, frozen=True):
     `parts`: the changes that a sync consists of, in their order; empty for a single change
     `differences`: what it changes, with old and new values; `differences_left_out`: how many more there are
     `forecast`: its duration and its weakest moment; null in a plan of an older zkprov
+    `other_members`: during a change of a static configuration by one server, the configuration besides `base`
     """
 
     id: str
@@ -200,6 +203,7 @@ class Plan(msgspec.Struct, frozen=True):
     differences: tuple[Difference, ...] = ()
     differences_left_out: int = 0
     forecast: Forecast | None = None
+    other_members: Members | None = None
 
     @property
     def final(self) -> Members:

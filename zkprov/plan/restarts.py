@@ -26,8 +26,8 @@ def releases_before(plan: Plan, number: int) -> dict[int, str]:
 
 
 def former_release_of(plan: Plan, step: Step) -> str:
-    """The release that the step's server ran before, if the step changes it; otherwise empty."""
-    if not step.release:
+    """The release that the step's server ran before, if zkprov itself switches it in this step; otherwise empty."""
+    if not step.release or step.definition:
         return ""
     return releases_before(plan, step.number).get(step.server, "")
 

@@ -122,6 +122,7 @@ class Step(msgspec.Struct, frozen=True):
         before the adoption (`former`); empty: the same
     `stopped_process`: the process that ran before the step stopped it (`ProcessFacts.id`); empty if unknown
     `files_written`: whether the step has written all its files and settings
+    `definition`: if the restart creates the container again, a digest of what defines it; its image then brings `release`
     """
 
     # The docstring above is published in the JSON schemas. To read the code, the texts at the fields are enough.
@@ -169,6 +170,8 @@ class Step(msgspec.Struct, frozen=True):
     """Progress, which the run records: the process that it has stopped."""
     files_written: bool = False
     """Progress, which the run records: it has written all files and settings of this step."""
+    definition: str = ""
+    """If the restart creates the container again, a digest of its definition. zkprov then switches no release itself."""
 
     @property
     def title(self) -> str:
@@ -276,7 +279,8 @@ def _restart_title(step: Step) -> str:
     if step.layout == FORMER:
         details += " by its former unit"
 
-    title = f"{step.kind_label} {_server_name(step)}"
+    verb = "recreate" if step.definition else step.kind_label
+    title = f"{verb} {_server_name(step)}"
     if details:
         title += f" with {details}"
     if step.hands_over:

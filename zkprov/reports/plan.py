@@ -246,6 +246,8 @@ def proof_sentences(plan: Plan) -> Iterator[str]:
         yield "All data remains, and so do sessions whose timeout is longer than the outage."
     elif plan.states_proved:
         yield f"If a step is interrupted, there is still only one quorum ({counted(plan.states_proved, 'state')} checked)."
+    elif plan.other_members is not None:
+        yield "The old and the new members differ by one server, so there is still only one quorum."
     elif plan.base.servers:
         yield "The members stay the same, so there is still only one quorum."
 

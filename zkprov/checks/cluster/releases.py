@@ -5,6 +5,8 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import NamedTuple
 
+import msgspec
+
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.verdict import Evidence, GateResult
@@ -82,15 +84,27 @@ class MissingSetting(NamedTuple):
     evidence: tuple[str, ...]
 
 
-def needs_setting(topology: Topology, release: Release) -> MissingSetting | None:
-    """A problem that `release` would cause because zoo.cfg lacks a line, and the members without that line."""
+def needs_setting(topology: Topology, release: Release, *, in_new_containers: bool = False) -> MissingSetting | None:
+    """A problem that `release` would cause because zoo.cfg lacks a line, and the members without that line.
+
+    `in_new_containers`: whether the zoo.cfg counts that a new container would have
+    """
     for concern in CONCERNS:
         if not concern.unless or not concern.concerns(release):
             continue
-        lacking = [facts.name for facts in topology.members if _lacks_setting(facts, concern)]
+        members = map(_in_new_container, topology.members) if in_new_containers else topology.members
+        lacking = [facts.name for facts in members if _lacks_setting(facts, concern)]
         if lacking:
             return MissingSetting(concern, tuple(f"{name}: zoo.cfg has no {concern.unless}" for name in lacking))
     return None
+
+
+def _in_new_container(facts: ServerFacts) -> ServerFacts:
+    disk = facts.disk.value
+    if disk is None or disk.recreation is None or not disk.recreation.settings:
+        return facts
+    recreated = msgspec.structs.replace(disk, settings=disk.recreation.settings)
+    return msgspec.structs.replace(facts, disk=msgspec.structs.replace(facts.disk, value=recreated))
 
 
 def _lacks_setting(facts: ServerFacts, concern: Concern) -> bool:

@@ -8,7 +8,8 @@ import click
 
 from zkprov.cli.common import completion
 from zkprov.cli.common.options import duration_option, split_at_commas, was_typed, with_options
-from zkprov.cli.common.step_options import no_handover_option
+from zkprov.cli.common.statefulset_options import selected_statefulset
+from zkprov.cli.common.step_options import no_handover_option, season_option
 from zkprov.cli.running.change_command import ChangeDefinition
 from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
 
@@ -32,6 +33,8 @@ _options = with_options(
     ),
     duration_option("--reboot-timeout", "10m", "Time for the hook, and for a host to return from its reboot."),
     no_handover_option,
+    duration_option("--soak", "60s", "If a new image has another release: run it on the first server for this long."),
+    season_option("a server that these restarts add to a static configuration"),
 )
 
 
@@ -42,6 +45,7 @@ class RestartArguments(NamedTuple):
     reboot: bool
     reboot_timeout_s: float
     no_handover: bool
+    soak_s: float
 
 
 def _make_plan(args: RestartArguments, change: ChangeInput) -> PlanningOutcome:
@@ -54,7 +58,12 @@ def _make_plan(args: RestartArguments, change: ChangeInput) -> PlanningOutcome:
     if was_typed("reboot_timeout_s") and not args.reboot:
         raise click.BadParameter("it has no effect without --reboot", param_hint="--reboot-timeout")
 
+    if (args.configure or args.reboot) and selected_statefulset():
+        option = "--config" if args.configure else "--reboot"
+        raise click.UsageError(f"{option} does not work with a StatefulSet; restart alone applies its manifest")
+
     options = change.options(
+        soak_s=args.soak_s,
         configure=args.configure,
         reboot=args.reboot,
         reboot_timeout_s=args.reboot_timeout_s,
@@ -74,6 +83,8 @@ _definition = ChangeDefinition(
     plan_help="Plan a rolling restart, the leader last.",
     run_help=(
         "SERVER is a member's host name or id. Without SERVER, zkprov restarts all members.\n\n"
+        "If containers or pods differ from their Compose file, unit or StatefulSet, zkprov replaces only those. "
+        "A new image gets the checks of an upgrade. The restarts also finish a change of static members by one server.\n\n"
         "zkprov shows the plan, asks for confirmation and runs it. It stops a server only while the others are a quorum, "
         "and only if the server would start again with the release that it runs.\n\n"
         "Servers that are down come first, then observers, then followers. The leader hands over leadership before it stops.\n\n"

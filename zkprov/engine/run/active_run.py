@@ -280,6 +280,8 @@ class ActiveRun(PlanRun):
         self.ledger = ledger
         self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop)
         self.gates.unneeded = self.traits.unneeded_gates(self.plan)
+        if plan.other_members is not None:
+            self.gates.changing_between = (plan.base, plan.other_members)
         self.canary: RunCanary | None = None
         self.first = 1
         """The number of the first step of this attempt."""

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Mapping, Sequence, Set
 from typing import NamedTuple, TypedDict
 
+from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.time_limits import QUICK_S, allowed_age_s, patience_s
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health, check_health
@@ -82,6 +83,10 @@ class GateWaiter:
         """Servers that need not answer in any survey, such as those being removed (R8). A single wait can excuse more."""
         self.releases: Mapping[int, Set[str]] | None = None
         """The releases that each member may run during an upgrade; None if all must run the same."""
+        self.changing_between: tuple[Members, ...] = ()
+        """Both configurations of the change by one server that the run finishes; empty if it finishes none."""
+        self.check_survey: Callable[[Health], None] | None = None
+        """Is called for each survey during a wait, and raises an error if more waiting is pointless."""
 
         # What the run reads
         self.unchecked: dict[str, str] = {}
@@ -143,6 +148,7 @@ class GateWaiter:
             doubted_s=self._two_leaders_for_s(),
             excused=excused | self.always_excused,
             releases=self.releases,
+            may_change=bool(self.changing_between),
         )
         log_gates(health)
 
@@ -186,7 +192,14 @@ class GateWaiter:
         self._survey_began_at = self._clock.monotonic()
         survey = self.take_survey(names)
         self.max_age_of_second_survey_s = allowed_age_s(survey)
-        return check_health(survey, Purpose.CHANGE, earlier=last, excused=self.always_excused, releases=self.releases)
+        return check_health(
+            survey,
+            Purpose.CHANGE,
+            earlier=last,
+            excused=self.always_excused,
+            releases=self.releases,
+            may_change=bool(self.changing_between),
+        )
 
     def first_stop(self, gates: Sequence[GateResult]) -> GateResult | None:
         """The first gate that stops the run."""
@@ -240,6 +253,8 @@ class GateWaiter:
 
         while True:
             health = self.survey_and_judge(excused)
+            if self.check_survey is not None:
+                self.check_survey(health)
             began_at = self._survey_began_at
 
             if failure := self._first_failure(health, expect, also):
@@ -265,9 +280,23 @@ class GateWaiter:
         if failure := self.first_stop(health.gates):
             return failure
         live = health.topology.live
-        if expect is not None and (live is None or not live.same_list(expect)):
+        if self.changing_between:
+            if failure := self._other_change(health):
+                return failure
+        elif expect is not None and (live is None or not live.same_list(expect)):
             return failed_gate(Gate.SAME_CONFIG, f"the members are {live} instead of {expect}", remedy=STATUS)
         return also(health) if also is not None else None
+
+    def _other_change(self, health: Health) -> GateResult | None:
+        """A failure if a server has a configuration that is not one of `changing_between`."""
+        change = health.topology.change
+        configs = (health.topology.live,) if change is None else (change.smaller, change.larger)
+        for config in configs:
+            if config is None or not any(same_members(config, planned) for planned in self.changing_between):
+                planned_text = " and ".join(map(str, self.changing_between))
+                summary = f"a server has the members {config}, but the plan was made for {planned_text}"
+                return failed_gate(Gate.SAME_CONFIG, summary, remedy=STATUS)
+        return None
 
     def _report_healthy_check(self, health: Health, number: int, needed: int) -> None:
         event = HealthyCheck(

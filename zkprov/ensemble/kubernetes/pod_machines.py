@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from zkprov.ensemble.kubernetes.pods import Pods
 from zkprov.ensemble.machines import DiskReader, PlaySettings
 from zkprov.ensemble.real.real_machines import RealMachines
-from zkprov.model.errors import BadInput, ZkprovError
+from zkprov.model.errors import ZkprovError
 from zkprov.model.host.certificates import Stores
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import StartChange, StartFacts
@@ -51,7 +51,9 @@ class PodMachines(RealMachines):
         self._pods.access.api.wire.close()
 
     def host(self, host: InventoryHost, settings: PlaySettings) -> Host:
-        raise BadInput("zkprov cannot change a pod", place=host.name, remedy="zkprov status")
+        from zkprov.hosts.pod.host import PodHost
+
+        return PodHost(host, self._pods.access)
 
     def disk_reader(self) -> DiskReader:
         return lambda host: self._pods.read_disk(host.name)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Set
+from functools import partial
 
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.time_limits import patience_s
@@ -24,16 +25,23 @@ AGAIN_S = 0.2
 
 
 def steady_health(
-    ensemble: Ensemble, silent: Set[int] = frozenset(), releases: Mapping[int, Set[str]] | None = None
+    ensemble: Ensemble,
+    silent: Set[int] = frozenset(),
+    releases: Mapping[int, Set[str]] | None = None,
+    *,
+    may_change: bool = False,
 ) -> Health:
     """The health for a change. The servers in `silent` need not answer, and members may run `releases`.
+
+    `may_change`: see `check_health`
 
     If there are newcomers, a write gives the ensemble's present time. Without the permission to write, the time of
     the last write counts, so that no newcomer seems older than it is.
     """
     began = ensemble.clock.monotonic()
     survey = _survey_with_present_time(ensemble)
-    health = check_health(survey, Purpose.CHANGE, excused=silent, releases=releases)
+    judge = partial(check_health, purpose=Purpose.CHANGE, excused=silent, releases=releases, may_change=may_change)
+    health = judge(survey)
 
     deadline = Deadline.at(began + patience_s(survey, REST_S), ensemble.clock)
     if trigger_new_digest(ensemble, health):
@@ -42,9 +50,7 @@ def steady_health(
     while _may_pass_later(health) and deadline.left_s > 0:
         log_gates(health)
         sleep(ensemble.clock, AGAIN_S)
-        health = check_health(
-            ensemble.survey(), Purpose.CHANGE, earlier=health.topology.survey, excused=silent, releases=releases
-        )
+        health = judge(ensemble.survey(), earlier=health.topology.survey)
     log_gates(health)
     return health
 

@@ -6,6 +6,8 @@ from threading import Event
 from typing import NamedTuple, Protocol
 
 from zkprov.hosts.transport import FenceHolder
+from zkprov.model.errors import NotHealthyError
+from zkprov.model.suggestion import Suggestions
 
 STOP_S = 0.02
 """Seconds from SIGTERM to SIGKILL.
@@ -14,6 +16,21 @@ ZooKeeper does nothing on SIGTERM (3.5 to 3.9, no shutdown hook but that of the 
 halts all threads and waits 0.3 s for those in system calls, while clients wait for a server that will not answer. Measured with 3.9.5: it
 ends after 0.32 s, of which the hook takes 2 ms.
 """
+
+
+NO_INSTANCE = "none"
+"""In place of an instance, while no container exists or the last one is ending."""
+
+
+class StopPostponed(NotHealthyError):
+    """The host does not allow a stop at this moment, and nothing was stopped. It may allow it later."""
+
+
+class OtherManager(NamedTuple):
+    """Another program replaces the servers, so zkprov must not. `what`: which one, as a sentence."""
+
+    what: str
+    next: Suggestions
 
 
 class ObserverWatch(NamedTuple):
@@ -60,6 +77,26 @@ class Service(Protocol):
 
     def restart(self, timeout_s: float) -> None:
         """`stop` and `start`. Raises like both."""
+
+    def recreate(self, instance: str, timeout_s: float) -> None:
+        """`restart`, for a server that gets a new container by that (`Recreation.is_on_restart`).
+
+        If the host has instances, it ends only `instance`, and may return before that has ended.
+        Raises `StopPostponed` if it does not allow the stop now.
+        """
+        self.restart(timeout_s)
+
+    def instance(self) -> str:
+        """Identifies the present container, or is `NO_INSTANCE`. Empty if the host has no instances: `restart` waits by itself."""
+        return ""
+
+    def why_stop_must_wait(self) -> str:
+        """Why `recreate` would raise `StopPostponed` now; empty if it would not. Raises like `recreate` without a permission."""
+        return ""
+
+    def other_manager(self) -> OtherManager | None:
+        """None if zkprov may restart the server."""
+        return None
 
     def disable(self, *, for_repair: bool = False) -> None:
         """Keep the server from starting, by `start` or by itself. `for_repair`: only until a run starts it."""

@@ -40,12 +40,13 @@ ENDED_S = 1.0
 
 def check_may_stop(run: ActiveRun, health: Health, step: Step) -> None:
     """Raises `GateFailed` if the others are not a quorum of a configuration that they may use, unless R4 is overridden."""
-    reasons = ok_to_stop(health, [step.host]).reasons
+    reasons = list(ok_to_stop(health, [step.host]).reasons)
+    if Rule.SPARE_VOTER in run.plan.options.overrides:
+        reasons = [reason for reason in reasons if reason.rule != Rule.SPARE_VOTER]
     if not reasons:
         return
+
     reason = reasons[0]
-    if reason.rule == Rule.SPARE_VOTER and Rule.SPARE_VOTER in run.plan.options.overrides:
-        return
     summary = "; ".join((reason.what, *reason.evidence))
     raise GateFailed(failed_gate(Gate.STOP, summary, rule=reason.rule, remedy=STATUS))
 

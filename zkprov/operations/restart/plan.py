@@ -17,6 +17,7 @@ from zkprov.checks.changes.leader_handover import NEEDED, transfer_proofs, why_e
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, configuration_unknown, member_named, voters_in_sync
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_leader, overwritten
+from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.gate_names import Gate
@@ -25,13 +26,28 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.boot import Boot
+from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.security.tls_mode import CHANGING
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.proved_steps import make_step, with_wait
+from zkprov.operations.restart.images import ImageCheck
 from zkprov.operations.restart.reboot_rules import reboot_notes, refuse_reboot
+from zkprov.operations.restart.recreation import (
+    container_differences,
+    container_notes,
+    is_outdated,
+    recreating,
+    recreations_of,
+)
+from zkprov.operations.restart.static_change import (
+    gets_other_members,
+    is_being_removed,
+    refuse_during_change,
+    with_change,
+)
 from zkprov.operations.restart.tls_rounds import Round
 from zkprov.operations.restart.traits import change_options
 from zkprov.plan.difference import Difference
@@ -39,6 +55,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.plan import (
     REBOOTING_FORMAT,
+    RECREATING_FORMAT,
     STARTING_FORMAT,
     WHILE_DOWN_FORMAT,
     Options,
@@ -64,6 +81,8 @@ class RestartRequest(Request, frozen=True):
     `every`: whether all members were asked for, and not by their names
     `remaining`: differences that the restart does not correct, a line for each host
     `differences`: what the new files change
+    `recreates`: whether a container that its restart creates again may get another image, other settings or other members
+    `host_notes`: what the hosts have reported that may delay or stop the run
     """
 
     names: tuple[str, ...]
@@ -76,6 +95,8 @@ class RestartRequest(Request, frozen=True):
     rounds: tuple[Round, ...] = ()
     remaining: tuple[str, ...] = ()
     differences: tuple[Difference, ...] = ()
+    recreates: bool = False
+    host_notes: tuple[str, ...] = ()
 
     @property
     def command(self) -> str:
@@ -127,34 +148,95 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     started_first = {member.id for member in asked if not member.up and member.id is not None}
     in_sync = voters_in_sync(health) | (started_first & live.voters)
     leader = leader_among(asked)
+    members = as_restarted(asked, live)
+    recreations = recreations_of(health.topology, members) if request.recreates else {}
     no_handover = why_no_handover(health, leader, in_sync, request) if leader is not None else ""
+    if leader is not None and recreations:
+        no_handover = "the restarts create new containers"
     handing_over = leader if not no_handover else None
 
     unneeded_gates = frozenset(NEEDED) if handing_over is None else frozenset()
     refusal = (
         refuse_for_state(health, request.command, unneeded=unneeded_gates)
+        or _refuse_outdated(health.topology, asked, request)
+        or ImageCheck(health.topology, set(request.options.accepted), request.command).refusal(recreations)
+        or refuse_during_change(health, asked, request.options.overrides.keys(), request.command)
         or refuse_loss_of_quorum(health, live, asked, request)
         or _refuse_reboots(asked, request)
     )
     if refusal:
         return refusal
 
-    roll = RollingRestart(health, live, members=as_restarted(asked, live), in_sync=in_sync)
-    plan = plan_of(
-        health, live, inventory, request, kind=PlanKind.RESTART, steps=rolling_steps(roll, handing_over, request)
-    )
+    roll = RollingRestart(health, live, members=members, in_sync=in_sync)
+    steps = _recreating_steps(roll, recreations, request) if recreations else rolling_steps(roll, handing_over, request)
+    plan = plan_of(health, live, inventory, request, kind=PlanKind.RESTART, steps=steps)
 
     notes = list(restart_notes(roll, request, no_handover))
+    differences = request.differences
+    if recreations:
+        notes += [*container_notes(health.topology, steps, recreations), *request.host_notes]
+        differences += tuple(container_differences(health.topology, members))
     excused = excused_in_restart(health.topology, asked, request.options)
     stay_down = tuple(sorted(excused - {member.id for member in asked}))
     if stay_down:
         notes.append(f"not started, and not waited for: {health.topology.names_of(stay_down)}")
     plan = msgspec.structs.replace(plan, restarted=roll.members, notes=tuple(notes), stay_down=stay_down)
-    return msgspec.structs.replace(plan, format=_format_of(plan, request), differences=request.differences)
+    if health.topology.change is not None:
+        plan = with_change(plan, health.topology.change)
+    return msgspec.structs.replace(plan, format=_format_of(plan, request), differences=differences)
+
+
+def members_to_restart(topology: Topology, names: Sequence[str]) -> tuple[str, ...]:
+    """Of all members `names`, those that a restart without names is about: the outdated ones if there are any.
+
+    A server that a change by one removes is never among them.
+    """
+    change = topology.change
+    ids = {name: member_named(topology, name).id for name in names}
+    staying = tuple(name for name in names if not is_being_removed(change, ids[name]))
+    outdated = tuple(name for name in staying if is_outdated(topology, name) or gets_other_members(change, ids[name]))
+    return outdated or staying
+
+
+def _refuse_outdated(topology: Topology, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:
+    """A change that does more than restart must not also bring a new container that nothing has checked."""
+    outdated = [member.name for member in asked if is_outdated(topology, member.name)]
+    if request.recreates or not outdated:
+        return None
+    return Refusal(
+        Rule.NONE,
+        "the restart would also replace outdated containers.",
+        evidence=tuple(f"{name}: its container differs from its definition" for name in outdated),
+        next=(Suggestion("zkprov restart", "replaces them first"), Suggestion(request.command, AGAIN)),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _recreating_steps(
+    roll: RollingRestart, recreations: Mapping[int, Recreation], request: RestartRequest
+) -> list[Step]:
+    """The restarts, if some of them create new containers. The first server with a new release runs it alone for a while."""
+    running = running_releases(roll.health.topology)
+    tried = set(map(str, running.values()))
+    steps: list[Step] = []
+    for member in roll.members:
+        server_id = member.server.id
+        step = roll.step(member, len(steps) + 1, hands_over=False)
+        if server_id in recreations:
+            step = recreating(step, recreations[server_id], running.get(server_id))
+
+        wait_s = request.options.settle_s
+        if step.release and step.release not in tried:
+            wait_s = max(wait_s, request.options.soak_s)
+            tried.add(step.release)
+        steps += with_wait(step, wait_s)
+    return steps
 
 
 def _format_of(plan: Plan, request: RestartRequest) -> int:
     """The format that keeps an older zkprov from applying a plan that it would misunderstand."""
+    if plan.other_members is not None or any(step.definition for step in plan.steps):
+        return RECREATING_FORMAT
     if plan.stay_down:
         return WHILE_DOWN_FORMAT
     if len(request.rounds) > 1:
@@ -239,13 +321,16 @@ def _with_server_of(step: Step, turn: Step, *, hands_over: bool) -> Step:
         stopped_process=turn.stopped_process,
         files_written=turn.files_written,
         files=turn.files,
+        definition=turn.definition,
+        release=turn.release,
         hands_over=hands_over,
     )
 
 
 def _round_of(step: Step) -> tuple[str, frozenset[str]]:
     """Equal for the restarts of one rolling restart. A plan can have several."""
-    return step.release, frozenset(step.settings) & CHANGING
+    release = "" if step.definition else step.release
+    return release, frozenset(step.settings) & CHANGING
 
 
 def why_no_handover(

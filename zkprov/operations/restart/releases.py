@@ -52,6 +52,6 @@ def present_releases(ensemble: Ensemble, plan: Plan, step: Step) -> dict[int, st
 def runs_new_release(run: ActiveRun, step: Step, health: Health) -> bool:
     """Whether an interrupted attempt has already switched the step's server to the new release."""
     running = running_releases(health.topology).get(step.server)
-    if not step.release or str(running) != step.release:
+    if not step.release or step.definition or str(running) != step.release:
         return False
     return step.release != former_release_of(run.plan, step)

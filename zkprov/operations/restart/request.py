@@ -16,14 +16,23 @@ from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.ensemble.write.reconfig import Reconfigurer, Rejection, find_acl_blocker
 from zkprov.ensemble.write.write_session import acting_session
+from zkprov.model.errors import ZkprovError
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import files_to_write, remaining_differences
 from zkprov.operations.remove_node.request import live_members, present_members
-from zkprov.operations.restart.plan import RestartRequest, excused_in_restart, leader_among, plan_restart
+from zkprov.operations.restart.plan import (
+    RestartRequest,
+    excused_in_restart,
+    leader_among,
+    members_to_restart,
+    plan_restart,
+)
 from zkprov.operations.restart.reboot import check_not_this_machine, hosts_of, read_boots
 from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots
+from zkprov.operations.restart.recreation import recreated_by_restart
 from zkprov.operations.restart.start_request import request_start
 from zkprov.operations.restart.tls_rounds import rounds_of
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -39,7 +48,9 @@ class MissingRights(NamedTuple):
 def request_restart(
     ensemble: Ensemble, servers: Sequence[str], options: Options, made_by: str | None = None
 ) -> Plan | Refusal | None:
-    """Plan to restart `servers` (names or ids), or all members. None if only changed files were asked for, and there are none.
+    """Plan to restart `servers` (names or ids), or else the outdated members, or else all.
+
+    None if only changed files were asked for, and there are none.
 
     Without a quorum, the plan only starts those of `servers` that are down.
 
@@ -47,7 +58,18 @@ def request_restart(
     """
     topology = topology_of(ensemble.surveys.take_patiently())
     names = present_members(ensemble, servers or [str(server.id) for server in live_members(topology).servers])
-    request = RestartRequest(new_provenance(ensemble, made_by), options, names, every=not servers)
+    only_restarts = not (options.configure or options.reboot)
+    if only_restarts and not servers:
+        names = members_to_restart(topology, names)
+    request = RestartRequest(
+        new_provenance(ensemble, made_by), options, names, every=not servers, recreates=only_restarts
+    )
+
+    recreated = [name for name in names if recreated_by_restart(topology, name) and ensemble.inventory.host(name)]
+    if recreated:
+        if refusal := _refuse_other_manager(ensemble, recreated[0], request.command):
+            return refusal
+        request = msgspec.structs.replace(request, host_notes=_notes_on_stop(ensemble, recreated[0]))
     if start := _start_without_quorum(ensemble, topology, request):
         return start
 
@@ -64,11 +86,34 @@ def request_restart(
     missing = missing_rights(ensemble, topology, hands_over=options.handover and leader_among(asked) is not None)
     request = msgspec.structs.replace(request, no_right=missing.to_reconfigure, unrecorded=missing.to_write_ledger)
 
-    health = steady_health(ensemble, excused_in_restart(topology, asked, options))
+    health = steady_health(ensemble, excused_in_restart(topology, asked, options), may_change=only_restarts)
     # a leader serves for a moment after it has lost its quorum
     if start := _start_without_quorum(ensemble, health.topology, request):
         return start
     return plan_restart(health, ensemble.inventory, request)
+
+
+def _refuse_other_manager(ensemble: Ensemble, name: str, command: str) -> Refusal | None:
+    manager = ensemble.host(name).service.other_manager()
+    if manager is None:
+        return None
+    again = (Suggestion(command, "again, after that"),) if any(step.command for step in manager.next) else ()
+    return Refusal(
+        Rule.NONE,
+        "another program replaces these servers.",
+        evidence=(manager.what,),
+        next=(*manager.next, *again),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _notes_on_stop(ensemble: Ensemble, name: str) -> tuple[str, ...]:
+    """What would delay or forbid the stop of this server now. A plan may be applied later, and with other permissions."""
+    try:
+        why = ensemble.host(name).service.why_stop_must_wait()
+    except ZkprovError as error:
+        return (f"warning: zkprov could not stop {name} now: {error.problem}",)
+    return (f"the run will wait until {name} may be stopped: {why}",) if why else ()
 
 
 def _start_without_quorum(ensemble: Ensemble, topology: Topology, request: RestartRequest) -> Plan | Refusal | None:

@@ -35,6 +35,8 @@ def was_restarted(run: ActiveRun, step: Step, health: Health) -> bool:
     A release and files change only while no server runs, so a process that runs has been started with them.
     """
     running = process_of(health.topology.survey, step.host)
+    if step.definition:
+        return was_recreated(run, step, running)
     if not step.stopped_process or running in ("", STOPPED, step.stopped_process) or step.reboots:
         return False
     host = run.ensemble.host(step.host)
@@ -46,3 +48,15 @@ def was_restarted(run: ActiveRun, step: Step, health: Health) -> bool:
     except NotHealthyError:
         return False
     return True
+
+
+def was_recreated(run: ActiveRun, step: Step, process: str) -> bool:
+    """Whether the container that the step has stopped is gone, and its host has started another one or will by itself.
+
+    `process`: as `process_of` tells it now
+    """
+    if not step.begun or not step.stopped_process:
+        return False
+    if instance := run.ensemble.host(step.host).service.instance():
+        return instance != step.stopped_process
+    return process not in ("", STOPPED, step.stopped_process)

@@ -20,18 +20,18 @@ from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import Verdict, failed_gate
 from zkprov.engine.abort import ServerState
-from zkprov.engine.handler import Handler, StepHandler
+from zkprov.engine.handler import Handler, StepHandler, Summary
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone, StepsReordered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
-from zkprov.engine.steps.member_records import confirm_on_disks
+from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
 from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import await_serving, log_advice, start_server
 from zkprov.engine.steps.undo import planned_server_in_config
-from zkprov.hosts.parts.service import STOP_S
+from zkprov.hosts.parts.service import STOP_S, StopPostponed
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import NotHealthyError, ZkprovError
@@ -41,11 +41,13 @@ from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.configure.diff import UNIT
 from zkprov.operations.restart import reboot as reboot_steps
+from zkprov.operations.restart import recreation_steps
 from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, unit_of
 from zkprov.operations.restart.handover import check_may_stop, hand_over_and_stop
 from zkprov.operations.restart.plan import leader_last, restart_steps
 from zkprov.operations.restart.releases import allowed_releases, runs_new_release
 from zkprov.operations.restart.restarted import is_resumed, process_of, was_restarted
+from zkprov.operations.restart.static_change import after_finished_change
 from zkprov.operations.restart.traits import change_options
 from zkprov.operations.restart.undo import restart_as_before, return_vote, undo_restart
 from zkprov.operations.start_checks import check_start
@@ -103,6 +105,8 @@ class _Restart:
         self._step = step
         self._files = files
         self._host = run.ensemble.host(step.host)
+        self._instance = ""
+        """The container that the step replaces, if its host tells containers apart."""
         # reading the unit takes longer than a survey may be old, so it comes first
         self._unit = unit_of(run.ensemble, run.ensemble.inventory_host(step.host)) if UNIT in step.files else ""
 
@@ -117,12 +121,20 @@ class _Restart:
             outage = self._continue_after_reboot()
         elif step.stopped_process and was_restarted(run, step, run.gates.wait_until_passed()):
             take_fence(run, self._host, step)
+            self._instance = step.stopped_process if step.definition else ""
             outage = _Outage(began_at=None)
+        elif step.definition:
+            outage = self._recreate()
         else:
             outage = self._stop_and_start()
 
-        downtime = self._await_serving(outage)
-        health = self._confirm()
+        try:
+            downtime = self._await_serving(outage)
+            health = self._confirm()
+        except GateFailed as error:
+            if not step.definition:
+                raise
+            raise recreation_steps.with_rollback(error, step, run.ensemble.surveys.last) from None
         return _result_text(run, step, health, downtime, handed_over=outage.handed_over)
 
     def _continue_after_reboot(self) -> _Outage:
@@ -135,6 +147,31 @@ class _Restart:
         outage = _Outage(began_at=run.clock.monotonic())
         reboot_steps.await_server(run, self._host, step)
         return outage
+
+    def _recreate(self) -> _Outage:
+        run = self._run
+        step = self._step
+        host = self._host
+        limit = time_limit(run)
+        while True:
+            recreation_steps.check_no_other_manager(host)
+            recreation_steps.await_leave_to_stop(run, host, limit)
+            # before the survey, so that a container which the gates have not seen is never stopped
+            self._instance = host.service.instance()
+            self._await_permission_to_stop()
+
+            outage = _Outage(began_at=run.clock.monotonic())
+            run.events.emit(Acting(what=f"{step.host}: replace its container"))
+            run.server_state = f"{step.host} was told to stop"
+            try:
+                start_server(run, step, partial(host.service.recreate, self._instance, STOP_S))
+            except StopPostponed as postponed:
+                run.server_state = ""
+                recreation_steps.report_postponed(run, host, postponed.problem, limit)
+                recreation_steps.check_time_to_wait(host, postponed.problem, limit)
+                run.pause(recreation_steps.ASK_EVERY_S)
+            else:
+                return outage
 
     def _stop_and_start(self) -> _Outage:
         run = self._run
@@ -210,7 +247,7 @@ class _Restart:
         self._files.before_stop(run, health, self._host, step)
 
         # the next record says that the server may have been stopped
-        process = process_of(health.topology.survey, step.host)
+        process = self._instance or process_of(health.topology.survey, step.host)
         begun = msgspec.structs.replace(step, begun=True, stopped_process=process, files_written=False)
         run.plan = run.plan.with_step(begun)
         if step.files:
@@ -259,12 +296,17 @@ class _Restart:
         """Returns for how long the server was down, in words."""
         run = self._run
         step = self._step
+        if self._instance:
+            recreation_steps.await_new_instance(run, self._host, self._instance)
+        if step.definition:
+            run.server_state = f"{step.host} has a new container"
         await_serving(run, self._host, step, outage.began_at)
         if step.writes_drop_in:
             self._host.layout.confirm(run.holder)
 
-        restarted = "rebooted" if step.reboots else "restarted"
-        run.server_state = f"{step.host} was {restarted}{_change_text(step)}"
+        if not step.definition:
+            restarted = "rebooted" if step.reboots else "restarted"
+            run.server_state = f"{step.host} was {restarted}{_change_text(step)}"
         if outage.began_at is None:
             return "was restarted before"
         down_s = round(run.clock.monotonic() - outage.began_at, 1)
@@ -280,9 +322,13 @@ class _Restart:
         health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
         run.gates.keep_last()
 
+        if step.definition:
+            recreation_steps.check_release(run, step, health)
+
         # this write shows whether the leader can commit (ZOOKEEPER-4708)
         run.record_intent(step)
         confirm_on_disks(run, health, live_of(health))
+        _record_changed_members(run, step, health)
 
         if step.settings == (TRUST_EMPTY,):
             # that line is only for one start
@@ -291,6 +337,17 @@ class _Restart:
             self._host.files.drop_replaced(run.holder)
         run.server_state = ""
         return health
+
+
+def _record_changed_members(run: ActiveRun, step: Step, health: Health) -> None:
+    """After the restart that finishes a change by one server, the ledger gets the new voter, or loses the former one."""
+    live = live_of(health)
+    if run.plan.other_members is None or step.after.ids == step.before.ids or live.ids != step.after.ids:
+        return
+    for server_id in live.voters - step.before.ids:
+        record_newcomer(run, health, live, server_id, health.topology.name_of(server_id), new_disk=True)
+    for server_id in step.before.ids - live.ids:
+        run.ledger.remove_member(server_id)
 
 
 def _result_text(run: ActiveRun, step: Step, health: Health, downtime: str, *, handed_over: bool) -> str:
@@ -303,7 +360,8 @@ def _result_text(run: ActiveRun, step: Step, health: Health, downtime: str, *, h
     if step.reboots:
         parts.append("host rebooted")
     parts.append(downtime)
-    parts.append(agreement_text(live_of(health), len(not_serving(health.topology))))
+    if health.topology.change is None or health.topology.change.is_only_extra_left:
+        parts.append(agreement_text(live_of(health), len(not_serving(health.topology))))
     return "; ".join(parts)
 
 
@@ -330,7 +388,7 @@ def _change_text(step: Step) -> str:
 def _may_hand_over(run: ActiveRun, health: Health, step: Step) -> bool:
     """Whether the leader hands over leadership, also if it leads only since now. Only if the plan changes configurations."""
     why_not = "the plan does not include it"
-    if run.plan.reconfigures:
+    if run.plan.reconfigures and not step.definition:
         why_not = why_no_transfer(health, step.server, voters_in_sync(health))
     if why_not:
         summary = f"{step.host} is stopped without handing over leadership: {why_not}"
@@ -441,6 +499,14 @@ class RollingHandler(Handler):
 
 class RestartHandler(RollingHandler):
     """For plans that only restart members."""
+
+    def prepare(self, run: ActiveRun, step: Step) -> Step:
+        if not run.whole_plan.parts:
+            run.gates.check_survey = lambda health: recreation_steps.check_definitions(run.plan, health)
+        return super().prepare(run, step)
+
+    def summary(self, run: ActiveRun) -> Summary:
+        return Summary(next=after_finished_change(run.plan))
 
     def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
         survey = run.ensemble.surveys.last

@@ -23,6 +23,7 @@ from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, Zkpr
 from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.reboot import may_have_rebooted
+from zkprov.operations.restart.restarted import process_of, was_recreated
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.restarts import former_release_of, releases_before
 from zkprov.plan.step import Step
@@ -47,6 +48,8 @@ def restart_as_before(run: ActiveRun, step: Step, *, on_abort: bool, restores_fi
     """
     with run.events.ignoring_lost_events():
         try:
+            if step.definition:
+                return _leave_new_container(run, step, on_abort=on_abort)
             changes = _read_changes(run, step)
         except (InterruptedRun, BusyError):
             raise
@@ -56,6 +59,25 @@ def restart_as_before(run: ActiveRun, step: Step, *, on_abort: bool, restores_fi
         if changes is None:
             return NOTHING_CHANGED
         return _undo_changes(run, step, changes, on_abort=on_abort, restores_files=restores_files)
+
+
+def _leave_new_container(run: ActiveRun, step: Step, *, on_abort: bool) -> str | None:
+    """A new container cannot be undone, because the operator's file defines it. But the server must not stay stopped."""
+    recorded = run.plan.step_numbered(step.number)
+    if not recorded.begun:
+        return NOTHING_CHANGED
+
+    host = run.ensemble.host(step.host)
+    survey = run.ensemble.survey(clients=False)
+    if was_recreated(run, recorded, process_of(survey, step.host)):
+        return None
+    if host.service.is_active():
+        facts = survey.by_name(step.host)
+        return NOTHING_CHANGED if facts is not None and facts.serving else None
+
+    host.fence.take(run.holder)
+    _try_start(run, host, step, survey, on_abort=on_abort)
+    return None
 
 
 class _HostChanges(NamedTuple):

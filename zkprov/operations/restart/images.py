@@ -1,0 +1,137 @@
+"""Applies the checks of an upgrade to a restart that creates containers from another image.
+
+The operator's file chooses the image. Its tag tells the release, and the run compares that with what each new container
+reports.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Set
+
+from zkprov.checks.cluster.releases import needs_setting, running_releases
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.host.disk_facts import Recreation
+from zkprov.model.release.release import Release
+from zkprov.model.release.upgrade_path import may_downgrade, may_step, may_upgrade
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.plan.plan import Refusal
+from zkprov.plan.refusals import AGAIN
+from zkprov.plan.start_checks import OTHER_RELEASE
+
+ZOOKEEPER_MAJOR = 3
+"""A tag with another first number is the version of a distribution, such as Confluent's 7.6.0."""
+
+
+def release_of_image(image: str) -> Release | None:
+    """The release in a tag such as `3.9.5` or `3.9.3-debian-12-r1`; None if the tag has none."""
+    name = image.partition("@")[0].rpartition("/")[2]
+    release = Release.read(name.partition(":")[2].removeprefix("v"))
+    return release if release is not None and release.major == ZOOKEEPER_MAJOR else None
+
+
+def changes_image(recreation: Recreation) -> bool:
+    return recreation.image != recreation.running_image
+
+
+def may_run_together(one: Release, other: Release) -> bool:
+    """Whether a rolling restart may lead from one to the other, in either direction."""
+    return one == other or may_step(min(one, other), max(one, other))
+
+
+class ImageCheck:
+    """Decides whether the members may get the images of their definitions.
+
+    `accepted`: the words of `--accept`. `command`: the one that makes the plan.
+    """
+
+    def __init__(self, topology: Topology, accepted: Set[str], command: str) -> None:
+        self._topology = topology
+        self._running = running_releases(topology)
+        self._accepted = accepted
+        self._command = command
+
+    def refusal(self, recreations: Mapping[int, Recreation]) -> Refusal | None:
+        """`recreations`: id → the new container, for each member that gets one."""
+        for server_id, recreation in recreations.items():
+            if changes_image(recreation) and (refusal := self._refuse_image(server_id, recreation)):
+                return refusal
+        return None
+
+    def _refuse_image(self, server_id: int, recreation: Recreation) -> Refusal | None:
+        target = release_of_image(recreation.image)
+        if target is None:
+            return None if OTHER_RELEASE in self._accepted else self._refuse_unknown(recreation)
+
+        others = set(self._running.values()) - {target}
+        own = self._running.get(server_id)
+        if own == target or (own is None and not others):
+            return None
+        if own is None and target in self._running.values():
+            return None  # it is down, and gets a release that other members run
+
+        for old in sorted(others, key=lambda release: release != own):
+            check = self._refuse_upgrade if old < target else self._refuse_downgrade
+            if refusal := check(old, target, recreation):
+                return refusal
+        return None
+
+    def _refuse_unknown(self, recreation: Recreation) -> Refusal:
+        return Refusal(
+            Rule.NONE,
+            "cannot determine the release in the new image.",
+            evidence=(_image_line(recreation), "its tag is no release of ZooKeeper"),
+            next=(
+                manual_step(f"use a tag such as 3.9.5 in {recreation.source}"),
+                self._accepting(OTHER_RELEASE, "if you know the release; zkprov checks it in the first new container"),
+            ),
+        )
+
+    def _refuse_upgrade(self, old: Release, target: Release, recreation: Recreation) -> Refusal | None:
+        step = may_upgrade(old, target)
+        if not step.allowed:
+            return self._refuse_path(step.reason, step.via, recreation)
+
+        missing = needs_setting(self._topology, target, in_new_containers=True)
+        if missing is None or missing.concern.accept in self._accepted:
+            return None
+        concern = missing.concern
+        suggestions = [manual_step(f"set {concern.unless} in {recreation.source}"), Suggestion(self._command, AGAIN)]
+        if concern.accept:
+            suggestions.append(self._accepting(concern.accept, "if this affects none of your clients"))
+        evidence = (str(concern), *missing.evidence)
+        return Refusal(Rule.NONE, f"{target} needs a line in zoo.cfg first.", evidence, tuple(suggestions))
+
+    def _refuse_downgrade(self, old: Release, target: Release, recreation: Recreation) -> Refusal | None:
+        step = may_downgrade(old, target)
+        if not step.allowed:
+            return self._refuse_path(step.reason, step.via, recreation)
+        if old.has_multi_address and not target.has_multi_address:
+            return self._refuse_path(f"{target} may be unable to read the data of {old}", (), recreation)
+        if OTHER_RELEASE in self._accepted:
+            return None
+        return Refusal(
+            Rule.NONE,
+            f"{target} is older than the running release.",
+            evidence=(_image_line(recreation), f"members run {old}"),
+            next=(
+                manual_step(f"correct the image in {recreation.source}"),
+                self._accepting(OTHER_RELEASE, "if you want the downgrade"),
+            ),
+        )
+
+    def _refuse_path(self, reason: str, via: tuple[Release, ...], recreation: Recreation) -> Refusal:
+        image = f"an image with {via[0]}" if via else "another image"
+        return Refusal(
+            Rule.NONE,
+            "the members cannot change to the release of the new image.",
+            evidence=(_image_line(recreation), reason),
+            next=(manual_step(f"use {image} in {recreation.source}"), Suggestion(self._command, AGAIN)),
+        )
+
+    def _accepting(self, risk: str, purpose: str) -> Suggestion:
+        return Suggestion(f"{self._command} --accept {risk}", purpose)
+
+
+def _image_line(recreation: Recreation) -> str:
+    return f"{recreation.source} has the image {recreation.image}"

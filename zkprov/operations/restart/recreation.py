@@ -1,0 +1,102 @@
+"""Plans the restarts that create a container again: which members get one, and what differs in it."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+
+import msgspec
+
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.new_container import recreation_of
+from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.host.disk_facts import Disk, Recreation
+from zkprov.model.release.release import Release
+from zkprov.model.release.upgrade_path import may_upgrade
+from zkprov.operations.restart.images import changes_image, release_of_image
+from zkprov.plan.difference import Difference
+from zkprov.plan.plan import Restarted
+from zkprov.plan.step import Step
+
+DIGEST_LENGTH = 16
+
+
+def recreated_by_restart(topology: Topology, name: str) -> Recreation | None:
+    """The container that a restart gives this server; None if it has none, or keeps the present one."""
+    recreation = recreation_of(topology, name)
+    return recreation if recreation is not None and recreation.is_on_restart else None
+
+
+def is_outdated(topology: Topology, name: str) -> bool:
+    """Whether a restart gives this server a container that differs from its present one."""
+    recreation = recreated_by_restart(topology, name)
+    return recreation is not None and recreation.is_outdated
+
+
+def recreations_of(topology: Topology, members: Iterable[Restarted]) -> dict[int, Recreation]:
+    """Id → the new container, for those of `members` that get one."""
+    found = {member.server.id: recreated_by_restart(topology, member.host) for member in members}
+    return {server_id: recreation for server_id, recreation in found.items() if recreation is not None}
+
+
+def definition_digest(recreation: Recreation) -> str:
+    """Changes with the definition of a container, also if only a file or a variable that it refers to changes."""
+    parts = [recreation.revision, recreation.image]
+    # ZooKeeper itself writes the files that a container keeps
+    if recreation.config is not None and not recreation.keeps_config:
+        parts += recreation.config.members.lines
+        parts += [f"{key}={value}" for key, value in sorted(recreation.settings.items())]
+    return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()[:DIGEST_LENGTH]
+
+
+def recreating(step: Step, recreation: Recreation, running: Release | None) -> Step:
+    """The restart `step`, as one that creates the container again. `running`: the server's present release."""
+    release = release_of_image(recreation.image) if changes_image(recreation) else None
+    return msgspec.structs.replace(
+        step,
+        definition=definition_digest(recreation),
+        release="" if release in (None, running) else str(release),
+    )
+
+
+def container_differences(topology: Topology, members: Sequence[Restarted]) -> Iterator[Difference]:
+    """What differs in the new containers, except their members and releases, which follow from the steps."""
+    for member in members:
+        recreation = recreated_by_restart(topology, member.host)
+        disk = topology.survey.disk(member.host)
+        if recreation is None or disk is None or not recreation.is_outdated:
+            continue
+        hosts = (member.host,)
+        yield Difference("~", "container", "outdated", f"from {recreation.source}", hosts)
+        if changes_image(recreation):
+            yield Difference("~", "image", recreation.running_image or "none", recreation.image, hosts)
+        yield from _setting_differences(disk, recreation, hosts)
+
+
+def _setting_differences(disk: Disk, recreation: Recreation, hosts: tuple[str, ...]) -> Iterator[Difference]:
+    """Both have only harmless values."""
+    old = disk.settings
+    new = recreation.settings
+    if not old or not new:
+        return
+    for key in sorted((old.keys() | new.keys()) - {POINTER}):
+        what = f"zoo.cfg {key}"
+        if key not in old:
+            yield Difference("+", what, new=new[key], hosts=hosts)
+        elif key not in new:
+            yield Difference("-", what, old=old[key], hosts=hosts)
+        elif old[key] != new[key]:
+            yield Difference("~", what, old[key], new[key], hosts)
+
+
+def container_notes(topology: Topology, steps: Sequence[Step], recreations: Mapping[int, Recreation]) -> Iterator[str]:
+    running = running_releases(topology)
+    paths = {(running.get(step.server), Release.read(step.release)) for step in steps if step.definition}
+    for old, new in sorted(paths, key=str):
+        if old is not None and new is not None:
+            yield from (f"{old} to {new}: {note}" for note in may_upgrade(old, new).notes)
+    if any(step.release for step in steps):
+        yield "the release changes without a backup; take one first if you need it"
+    if sources := sorted({recreation.source for recreation in recreations.values() if recreation.is_outdated}):
+        yield f"zkprov cannot undo a new container; for a rollback, restore the former {' and '.join(sources)}"

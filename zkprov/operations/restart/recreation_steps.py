@@ -1,0 +1,149 @@
+"""The parts of a restart that creates the container again. The operator's file defines it, so zkprov cannot undo that."""
+
+from __future__ import annotations
+
+import contextlib
+
+import msgspec
+
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.new_container import recreation_of
+from zkprov.checks.health import Condition, Health
+from zkprov.checks.verdict import Evidence, Verdict, failed_gate
+from zkprov.engine.journal.event_kinds import GateBlocking
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.time_limit import TimeLimit, time_limit
+from zkprov.hosts.host import Host
+from zkprov.hosts.parts.service import NO_INSTANCE
+from zkprov.model.errors import StaleError, UnreachableError
+from zkprov.model.release.release import Release
+from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step
+from zkprov.model.survey.facts import Survey
+from zkprov.operations.restart.images import may_run_together
+from zkprov.operations.restart.recreation import definition_digest, is_outdated
+from zkprov.plan.plan import Plan
+from zkprov.plan.restarts import releases_before
+from zkprov.plan.start_checks import OTHER_RELEASE
+from zkprov.plan.step import Step, StepKind
+
+ASK_EVERY_S = 0.5
+"""Time between two questions to the host, while a stop must wait or a container is being replaced."""
+
+PLAN_AGAIN = (ABORT, Suggestion("zkprov restart", "plans again, with the present definition"))
+
+
+def check_definitions(plan: Plan, health: Health) -> None:
+    """Raises `StaleError` if a restart of the plan would now create another container than was planned.
+
+    A danger is left to the gates, which name it.
+    """
+    topology = health.topology
+    if health.condition is Condition.UNSAFE:
+        return
+    for step in plan.steps:
+        recreation = recreation_of(topology, step.host)
+        if step.kind is not StepKind.RESTART or recreation is None or recreation.config is None:
+            continue
+        if step.definition:
+            has_changed = definition_digest(recreation) != step.definition
+        else:
+            has_changed = not step.begun and is_outdated(topology, step.host)
+        if has_changed:
+            raise StaleError(f"{recreation.source} has changed since the plan was made", remedy=PLAN_AGAIN)
+
+
+def check_no_other_manager(host: Host) -> None:
+    """Raises `GateFailed` if another program has begun to manage the server since the plan was made."""
+    if manager := host.service.other_manager():
+        raise GateFailed(failed_gate(Gate.STOP, manager.what, remedy=manager.next))
+
+
+def await_leave_to_stop(run: ActiveRun, host: Host, limit: TimeLimit) -> None:
+    """Waits while the host does not allow a stop, as under a disruption budget. Raises `GateFailed` after `limit`."""
+    reported = ""
+    while why := host.service.why_stop_must_wait():
+        if why != reported:
+            report_postponed(run, host, why, limit)
+            reported = why
+        check_time_to_wait(host, why, limit)
+        run.raise_if_interrupted()
+        run.pause(ASK_EVERY_S)
+
+
+def report_postponed(run: ActiveRun, host: Host, why: str, limit: TimeLimit) -> None:
+    event = GateBlocking(
+        gate=Gate.STOP,
+        verdict=str(Verdict.FAIL),
+        summary=_must_wait(host, why),
+        elapsed_s=round(limit.elapsed_s, 1),
+        limit_s=round(limit.seconds, 1),
+    )
+    run.events.emit(event)
+
+
+def check_time_to_wait(host: Host, why: str, limit: TimeLimit) -> None:
+    if limit.is_over:
+        remedy = manual_step("wait until the stop is allowed, or change what forbids it; zkprov does not bypass it")
+        raise GateFailed(failed_gate(Gate.STOP, _must_wait(host, why), remedy=remedy), limit, more_time_helps=True)
+
+
+def _must_wait(host: Host, why: str) -> str:
+    return f"{host.name} may not be stopped now: {why}"
+
+
+def await_new_instance(run: ActiveRun, host: Host, former: str) -> None:
+    """Waits until another container has taken the place of `former`, which may serve until its end."""
+    limit = time_limit(run)
+    while True:
+        with contextlib.suppress(UnreachableError):
+            if host.service.instance() not in (former, NO_INSTANCE):
+                return
+        if limit.is_over:
+            summary = f"{host.name} was told to stop, but no new container has taken its place"
+            raise GateFailed(failed_gate(Gate.RESTART, summary), limit, more_time_helps=True)
+        run.pause(ASK_EVERY_S)
+
+
+def check_release(run: ActiveRun, step: Step, health: Health) -> None:
+    """Raises `GateFailed` if the new container runs another release than was planned. A tag may be wrong, or may have moved."""
+    running = running_releases(health.topology).get(step.server)
+    former = Release.read(releases_before(run.plan, step.number).get(step.server, ""))
+    planned = Release.read(step.release) or former
+    if planned is None or running == planned:
+        return
+
+    is_accepted = not step.release and OTHER_RELEASE in run.plan.options.accepted
+    if running is None:
+        summary = f"{step.host} does not report its release, which must be {planned}"
+    elif not is_accepted:
+        summary = f"{step.host} runs {running} in its new container, not {planned} as planned"
+    elif may_run_together(planned, running):
+        return
+    else:
+        summary = f"{step.host} runs {running} in its new container, and no upgrade path leads there from {planned}"
+    raise GateFailed(failed_gate(Gate.RELEASE, summary))
+
+
+def with_rollback(error: GateFailed, step: Step, before: Survey | None) -> GateFailed:
+    """The failure of a new container, with what it was made from, and how to go back. `before`: any recent survey."""
+    disk = before.disk(step.host) if before else None
+    if disk is None or disk.recreation is None or error.gate.unsafe:
+        return error
+    recreation = disk.recreation
+    made_from = Evidence(step.host, f"was created from {recreation.source}, with the image {recreation.image}")
+    gate = msgspec.structs.replace(error.gate, evidence=(*error.gate.evidence, made_from))
+    suggestions = (*gate.next, *_rollback(recreation.source, step, is_other_release=gate.gate == Gate.RELEASE))
+    return GateFailed(gate.with_next(suggestions), error.limit, more_time_helps=error.more_time_helps)
+
+
+def _rollback(source: str, step: Step, *, is_other_release: bool) -> Suggestions:
+    restart = "zkprov restart"
+    if step.release or is_other_release:
+        restart += f" --accept {OTHER_RELEASE}"
+    return (
+        manual_step(f"for a rollback, restore the former {source}; then:"),
+        ABORT,
+        Suggestion(restart, "replaces the containers that this run has created"),
+    )

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Set
 import msgspec
 
 from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.kinds import PlanKind
@@ -35,7 +36,7 @@ def with_host_changes(
     hosts_of = defaultdict[_Change, list[str]](list)
     for name in dict.fromkeys((*members, *plan.hosts)):
         host = inventory.host(name)
-        if host is None or host.is_local:
+        if host is None or connection_kind(host.connection) is not ConnectionKind.SSH:
             continue
         for change in dict.fromkeys(_changes_on(host, plan, survey, without_unit=name in without_unit)):
             hosts_of[change].append(name)

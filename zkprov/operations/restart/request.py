@@ -12,6 +12,7 @@ from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.ledger.store import RUN
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.ensemble.write.reconfig import Reconfigurer, Rejection, find_acl_blocker
@@ -171,13 +172,15 @@ def missing_rights(ensemble: Ensemble, topology: Topology, *, hands_over: bool) 
     live = topology.live
     if live is None:
         return MissingRights()
-    has_ledger = ledger_in(topology) is not None
+    ledger = ledger_in(topology)
+    # a zkprov without credentials has left the ledger open to any client
+    has_protected_ledger = ledger is not None and RUN not in (ledger.open or ())
     reconfigures = hands_over and bool(live.version)
-    if not (reconfigures or has_ledger):
+    if not (reconfigures or has_protected_ledger):
         return MissingRights()
 
     with acting_session(ensemble) as client:
-        acl_blocker = find_acl_blocker(client) if has_ledger else None
+        acl_blocker = find_acl_blocker(client) if has_protected_ledger else None
         reconfigurer = Reconfigurer(client, clock=ensemble.clock)
         reconfig_blocker = reconfigurer.find_blocker(live.servers[0]) if reconfigures else None
 

@@ -82,6 +82,8 @@ RUNBOOK = Limit("a runbook", 256 * 1024, remedy="split it into several runbooks"
 
 # Files that the operator names.
 PLAN_FILE = Limit("a plan file", 4 * MB, remedy="make a new plan file: zkprov plan … --out FILE")
+MANIFEST = Limit("a manifest", 16 * MB, remedy="render only the chart of ZooKeeper")
+MANIFEST_DEPTH = Limit("the nesting of a manifest", YAML_DEPTH.most, "levels", remedy=YAML_DEPTH.remedy)
 CONFIG_FILE = Limit("a configuration file", 64 * KB)
 PASSWORD_FILE = Limit("a file with a password", 64 * KB)
 KEY_FILE = Limit("a file of keys or certificates", 10 * MB)

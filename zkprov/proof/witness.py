@@ -201,6 +201,11 @@ class ProofCase:
             voters.append(Voter(self._id_bit(position), choices))
         return voters
 
+    def has_quorum(self) -> bool:
+        """Whether the servers can elect a leader if all of them run."""
+        everyone = (1 << len(self.servers)) - 1
+        return self._elect(everyone, assume=False) is not None
+
     def witness(self, sides: tuple[int, int], assume: bool, budget: Budget) -> Witness:
         """The counterexample for two sides, as small as `budget` allows.
 

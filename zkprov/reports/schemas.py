@@ -24,6 +24,7 @@ from zkprov.reports.discover import DiscoverDocument
 from zkprov.reports.documents import ChangeDocument, StatusDocument
 from zkprov.reports.fleet import FleetDocument
 from zkprov.reports.fleet_change import FleetChangeDocument
+from zkprov.reports.manifest import ManifestDocument
 from zkprov.reports.monitoring import Notification
 from zkprov.reports.ok_to import LeaveDocument
 from zkprov.reports.proof import ProofDocument
@@ -40,6 +41,7 @@ DOCUMENTS: dict[str, type[Any]] = {
     "salvage": SalvageDocument,
     "differences": DifferencesDocument,
     "leave": LeaveDocument,
+    "manifest": ManifestDocument,
     "connect-string": ConnectStringDocument,
     "backup": BackupDocument,
     "canary": CanaryDocument,

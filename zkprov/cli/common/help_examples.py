@@ -43,6 +43,8 @@ EXAMPLES = {
             "zkprov check --connect zk1:2181 --output nagios",
         "Also compare the data below /kafka on all members.":
             "zkprov check -i hosts.yml --trees --subtree /kafka",
+        "Check a manifest before it is applied to a StatefulSet.":
+            "zkprov check --statefulset kafka/zk --manifest zk.yaml",
     },
     "zkprov prove": {
         "Check the running ensemble.":

@@ -36,6 +36,7 @@ MOST_FOR_NAGIOS = 50_000
 """Znodes to compare by default for a monitoring system, which ends a plugin that takes minutes."""
 
 _NOT_FOR_FLEETS = "--output nagios, --metrics-file, --notify and --trees work with one ensemble only: select it with -E"
+_NOT_FOR_MANIFESTS = "--manifest checks one StatefulSet, without --output nagios, --metrics-file and --trees"
 
 
 class StatusArguments(NamedTuple):
@@ -134,6 +135,7 @@ class CheckArguments(NamedTuple):
     trees: bool
     subtree: str | None
     max_znodes: int | None
+    manifest: str | None
     metrics_file: Path | None
 
 
@@ -160,6 +162,12 @@ class CheckArguments(NamedTuple):
     metavar="N",
     help=f"With --trees: stop after N znodes. [default: all; for nagios, {MOST_FOR_NAGIOS}]",
 )
+@click.option(
+    "--manifest",
+    type=click.Path(allow_dash=True, readable=False),
+    metavar="FILE",
+    help="With --statefulset: check whether this manifest may be applied. - reads it from standard input.",
+)
 @metrics_options
 @errors_as_plugin_result
 @report_options
@@ -169,10 +177,19 @@ def check(args: CheckArguments) -> None:
     """Run all health checks once. Nothing is changed.
 
     Each check (gate) prints pass, fail or unknown, with its evidence. Exit codes: 0 safe, 3 unsafe, 4 degraded or unknown.
+
+    With --manifest, the verdict is about applying that manifest. It is unsafe if that could create a second ensemble, or
+    lose the quorum or the data.
     """
     from zkprov.live.line import working
 
     is_plugin = args.output == "nagios"
+    if args.manifest is not None:
+        from zkprov.cli.inspect.manifest import check_manifest
+
+        if is_plugin or args.fleet.is_used or args.metrics_file or args.trees or args.subtree or args.max_znodes:
+            raise click.UsageError(_NOT_FOR_MANIFESTS)
+        check_manifest(args.target, args.manifest, args.output)
     if args.fleet.is_used:
         if is_plugin or args.metrics_file or args.trees:
             raise click.UsageError(_NOT_FOR_FLEETS)

@@ -52,6 +52,15 @@ class Pods:
         self._shared_until = Deadline(0.0)
         self._asking = threading.Lock()
 
+    @property
+    def cluster_domain(self) -> str:
+        """The DNS domain of the cluster, once the files of a pod have been read."""
+        return self._cluster_domain
+
+    @property
+    def last_readings(self) -> dict[str, LastReading]:
+        return dict(self._last)
+
     def state(self) -> ClusterState:
         """The present state. Raises `ApiError` and `BadInput`."""
         with self._asking:

@@ -125,13 +125,10 @@ def values_of(use: Use, objects: Objects) -> dict[str, str] | None:
 
 def data_of(reference: Reference, document: Document) -> dict[str, str]:
     """Key → text. Raises `MalformedObject`."""
-    try:
-        read = convert(document, _Data)
-        if reference.kind is ObjectKind.SECRET:
-            return {**_decode(read.data), **read.string_data}
-        return {**_decode(read.binary_data), **read.data}
-    except MalformedObject as error:
-        raise MalformedObject(f"{reference}: {error}") from None
+    read = convert(document, _Data)
+    if reference.kind is ObjectKind.SECRET:
+        return {**_decode(read.data), **read.string_data}
+    return {**_decode(read.binary_data), **read.data}
 
 
 def _decode(encoded: dict[str, str]) -> dict[str, str]:

@@ -11,6 +11,7 @@ import msgspec
 from zkprov.model.kubernetes.documents import Document, Metadata, Part, convert
 
 REVISION_LABEL = "controller-revision-hash"
+POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name"
 
 _ELECTION_PORT = 3888
 _CLIENT_PORT = 2181
@@ -119,6 +120,7 @@ class Container(Part, frozen=True):
     volume_mounts: tuple[VolumeMount, ...] = ()
     ports: tuple[Port, ...] = ()
     readiness_probe: dict[str, Any] | None = None
+    startup_probe: dict[str, Any] | None = None
 
     def __repr__(self) -> str:
         return f"Container(name={self.name!r})"
@@ -141,7 +143,13 @@ class PodTemplate(Part, frozen=True):
     metadata: Metadata = Metadata()
 
 
+class PodCondition(Part, frozen=True):
+    type: str = ""
+    status: str = ""
+
+
 class PodStatus(Part, frozen=True):
+    conditions: tuple[PodCondition, ...] = ()
     pod_ip: str = msgspec.field(default="", name="podIP")
     host_ip: str = msgspec.field(default="", name="hostIP")
 
@@ -155,6 +163,11 @@ class Pod(Part, frozen=True):
     def revision(self) -> str:
         """The revision of the StatefulSet that the pod was made from."""
         return self.metadata.labels.get(REVISION_LABEL, "")
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether Kubernetes counts it as Ready. That does not prove that ZooKeeper serves."""
+        return PodCondition("Ready", "True") in self.status.conditions
 
 
 def read_pod(document: Document) -> Pod:

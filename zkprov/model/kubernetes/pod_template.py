@@ -8,7 +8,7 @@ from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.kubernetes.documents import Document
 from zkprov.model.kubernetes.environment import Environment
 from zkprov.model.kubernetes.objects import Objects
-from zkprov.model.kubernetes.pod import Claim, Container, Pod, Volume, read_pod, zookeeper_container
+from zkprov.model.kubernetes.pod import POD_NAME_LABEL, Claim, Container, Pod, Volume, read_pod, zookeeper_container
 from zkprov.model.kubernetes.statefulset import CLUSTER_DOMAIN, StatefulSet, pod_domain, read_statefulset
 from zkprov.model.kubernetes.volumes import MountedFiles
 
@@ -42,7 +42,7 @@ def pod_of(statefulset: StatefulSet, ordinal: int) -> Pod:
     template = statefulset.template
     labels = {
         **template.metadata.labels,
-        "statefulset.kubernetes.io/pod-name": name,
+        POD_NAME_LABEL: name,
         "apps.kubernetes.io/pod-index": str(ordinal),
     }
     claims = [Volume(claim, persistent_volume_claim=Claim(f"{claim}-{name}")) for claim in statefulset.claim_names]

@@ -41,6 +41,7 @@ class StatefulSet(msgspec.Struct, frozen=True):
     `states_replicas`: false if a manifest omits `replicas`
     `partition`: a rolling update leaves this many pods alone, counted from the first
     `max_unavailable`: how many pods a rolling update may replace at once
+    `min_ready_s`: for how long a pod must be Ready before a rolling update replaces the next one
     `is_parallel`: whether pods are created and deleted without waiting for each other
     `claim_names`: the names of its claim templates
     `deletes_scaled_claims`: whether the claims of a pod are deleted when the pod is scaled away
@@ -56,6 +57,7 @@ class StatefulSet(msgspec.Struct, frozen=True):
     strategy: UpdateStrategy
     partition: int
     max_unavailable: int
+    min_ready_s: int
     is_parallel: bool
     service_name: str
     selector: dict[str, str]
@@ -117,6 +119,7 @@ class _Retention(Part, frozen=True):
 class _Spec(Part, frozen=True):
     template: PodTemplate
     replicas: _Count | None = None
+    min_ready_seconds: _Count = 0
     ordinals: _Ordinals = _Ordinals()
     update_strategy: _Strategy = _Strategy()
     pod_management_policy: _PodManagement = _PodManagement.ORDERED_READY
@@ -157,6 +160,7 @@ def read_statefulset(document: Document) -> StatefulSet:
         strategy=spec.update_strategy.type,
         partition=rolling_update.partition,
         max_unavailable=_count_pods(rolling_update.max_unavailable, replicas),
+        min_ready_s=spec.min_ready_seconds,
         is_parallel=spec.pod_management_policy is _PodManagement.PARALLEL,
         service_name=spec.service_name,
         selector=spec.selector.match_labels,

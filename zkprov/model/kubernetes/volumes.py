@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import posixpath
+from typing import NamedTuple
 
 from zkprov.model.container.spec import Mount
 from zkprov.model.kubernetes.environment import Environment
 from zkprov.model.kubernetes.objects import Objects, uses_by_volume, values_of
-from zkprov.model.kubernetes.pod import Container, PodSpec, Volume, VolumeMount
+from zkprov.model.kubernetes.pod import Container, Pod, PodSpec, Volume, VolumeMount
 
 
 class MountedFiles:
@@ -49,6 +50,34 @@ class MountedFiles:
                     self.unknown.add(path)
                 else:
                     self.files[path] = values[name]
+
+
+class Storage(NamedTuple):
+    """Where a folder of a container is kept: the volume, such as `claim data-zk-0`, and the path in it."""
+
+    volume: str
+    path: str
+
+    def __str__(self) -> str:
+        return f"{self.path} on {self.volume}"
+
+
+def storage_of(pod: Pod, container: Container, folder: str, objects: Objects) -> Storage | None:
+    """Where `folder` of the container is kept; None if it ends with the pod."""
+    containing = [mount for mount in container.volume_mounts if Mount(target_of(mount)).contains(folder)]
+    mount = max(containing, key=lambda mount: len(target_of(mount)), default=None)
+    volume = next((volume for volume in pod.spec.volumes if mount and volume.name == mount.name), None)
+    if mount is None or volume is None:
+        return None
+    sub_path = mount.sub_path or Environment(pod, container, objects).expand_argument(mount.sub_path_expr)
+    path = posixpath.normpath(posixpath.join("/", sub_path, posixpath.relpath(folder, target_of(mount))))
+    if volume.persistent_volume_claim is not None:
+        return Storage(f"claim {volume.persistent_volume_claim.claim_name}", path)
+    if volume.host_path is not None:
+        return Storage("the node", posixpath.normpath(f"{volume.host_path.get('path')}/{path}"))
+    if volume.nfs is not None:
+        return Storage(f"NFS server {volume.nfs.get('server')}", posixpath.normpath(f"{volume.nfs.get('path')}/{path}"))
+    return None
 
 
 def target_of(mount: VolumeMount) -> str:

@@ -1,0 +1,110 @@
+"""What to do next: how to finish a manifest that is safe, and the safe sequence in place of one that is not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import msgspec
+
+from zkprov.checks.cluster.newcomers import SEASON_S
+from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.manifest.availability import USE_ON_DELETE
+from zkprov.checks.manifest.servers import Outlook
+from zkprov.model.kubernetes.statefulset import UpdateStrategy
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.text.shell import shell_command
+
+SMALLEST_ENSEMBLE = 3
+"""With fewer voters, an ensemble tolerates no failure."""
+
+
+class SequenceStep(msgspec.Struct, frozen=True):
+    """One manifest of the safe sequence: its `replicas`, and the number of `servers` in its member list."""
+
+    replicas: int
+    servers: int
+
+
+def safe_sequence(outlook: Outlook) -> tuple[SequenceStep, ...]:
+    """The manifests that lead to the wanted size, one server at a time; empty if there are none."""
+    present, wanted = _present_size(outlook), _wanted_size(outlook)
+    if min(present, wanted) < SMALLEST_ENSEMBLE:
+        return ()
+    steps = [SequenceStep(size, size) for size in range(present + 1, wanted + 1)]
+    for size in range(present - 1, wanted - 1, -1):
+        # One pod is gone and one restarts, while the others still count the former members.
+        keeps_quorum = 2 * (size - 1) > size + 1
+        if not keeps_quorum:
+            steps.append(SequenceStep(replicas=size + 1, servers=size))
+        steps.append(SequenceStep(size, size))
+    return tuple(steps)
+
+
+def _is_half_done(outlook: Outlook) -> bool:
+    return len(outlook.running_configs) > 1
+
+
+def _present_size(outlook: Outlook) -> int:
+    if _is_half_done(outlook) or outlook.live is None:
+        return outlook.rollout.before.replicas
+    return len(outlook.live.servers)
+
+
+def _wanted_size(outlook: Outlook) -> int:
+    """The number of servers in the manifest's list; its replicas, if it changes only them."""
+    live, target = outlook.live, outlook.target
+    if target is None or (live is not None and target.ids == live.ids):
+        return outlook.rollout.after.replicas
+    return len(target.servers)
+
+
+def advice_on_members(outlook: Outlook) -> Iterator[Suggestion]:
+    """What to do in place of a change of members that is refused."""
+    if _is_half_done(outlook):
+        yield Suggestion("zkprov restart", "first finishes the change that is half done")
+    present, wanted = _present_size(outlook), _wanted_size(outlook)
+    live, target = outlook.live, outlook.target
+    if sequence := safe_sequence(outlook):
+        yield from _advice_on_sequence(outlook, sequence)
+    elif wanted < min(present, SMALLEST_ENSEMBLE):
+        yield manual_step(f"keep at least {min(present, SMALLEST_ENSEMBLE)} replicas, and name each in the member list")
+    elif wanted > present:
+        yield manual_step("add one server at a time, with OnDelete; writes pause at each restart until there are 3")
+    elif live is not None and target is not None and live.voters != target.voters:
+        yield manual_step("change the vote of one server with each manifest: add a voter before you remove one")
+
+
+def _advice_on_sequence(outlook: Outlook, sequence: tuple[SequenceStep, ...]) -> Iterator[Suggestion]:
+    present, wanted = _present_size(outlook), sequence[-1].servers
+    if outlook.rollout.after.strategy is not UpdateStrategy.ON_DELETE:
+        yield USE_ON_DELETE
+    yield manual_step("check and apply these manifests, one after the other:")
+    for number, step in enumerate(sequence, start=1):
+        yield manual_step(f"{number}. replicas {step.replicas}, with {step.servers} servers in the member list")
+    if wanted > present:
+        yield Suggestion("zkprov status", "after each of them: repeat until the new pod serves")
+        yield Suggestion("zkprov restart", "then: gives the other pods the new list")
+    else:
+        yield Suggestion("zkprov restart", "after each new member list: gives it to the pods")
+    if 2 * (wanted - present) > wanted:
+        minutes = round(SEASON_S / 60)
+        yield manual_step(f"before the new servers become a majority, the check makes you wait up to {minutes} min")
+
+
+def advice_on_safe(outlook: Outlook) -> Iterator[Suggestion]:
+    """How to finish the change."""
+    pods = outlook.rollout.pods
+    for server in outlook.wanted:
+        facts = outlook.topology.survey.by_name(server.name)
+        if facts is not None and leads(facts) and server.following and not server.following.can_start:
+            command = shell_command("zkprov restart --only {}", server.name)
+            yield Suggestion(command, "before you apply: a pod with the new list cannot follow this leader")
+
+    if any(pod.needs_restart for pod in pods):
+        if outlook.rollout.after.strategy is not UpdateStrategy.ON_DELETE:
+            yield USE_ON_DELETE
+        if any(pod.is_added for pod in pods):
+            yield Suggestion("zkprov status", "after you apply: repeat until the new pod serves")
+        yield Suggestion("zkprov restart", "after you apply: replaces the pods, the leader last")
+    elif any(pod.is_added or pod.is_removed or pod.is_rolled for pod in pods):
+        yield Suggestion("zkprov check", "after you apply, when the pods are Ready")

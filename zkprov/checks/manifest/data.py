@@ -1,0 +1,85 @@
+"""Whether a new pod finds the data of the pod that it replaces, and can read it with its release."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zkprov.checks.cluster.server_reports import reported_release
+from zkprov.checks.manifest.availability import USE_ON_DELETE
+from zkprov.checks.manifest.finding import Finding, danger, doubt
+from zkprov.checks.manifest.rollout import PlannedPod
+from zkprov.checks.manifest.servers import Outlook
+from zkprov.checks.verdict import listed
+from zkprov.model.release.release import Release
+from zkprov.model.release.upgrade_path import may_downgrade, may_upgrade
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.text.shell import shell_command
+
+_FOLDERS = ("dataDir", "dataLogDir")
+_EMPTY_QUORUM = "empty servers can elect a leader, and the others then drop their data"
+
+
+def check_data(outlook: Outlook) -> Iterator[Finding]:
+    pods = [server.pod for server in outlook.wanted]
+    moves = {pod.name: move for pod in pods if (move := _describe_move(pod))}
+    if moves:
+        yield danger(
+            Rule.NEWCOMERS,
+            f"{listed(moves)} would start without their data",
+            [*(f"{name}: {move}" for name, move in moves.items()), _EMPTY_QUORUM],
+            manual_step("keep dataDir and dataLogDir at their present places on their volumes"),
+        )
+    elif wiped := [pod.name for pod in pods if pod.is_rolled and pod.following and None in pod.following.storage]:
+        yield danger(
+            Rule.NEWCOMERS,
+            f"the rolling update would erase the data of {listed(wiped)}",
+            ["dataDir or dataLogDir is on no claim", _EMPTY_QUORUM],
+            USE_ON_DELETE,
+        )
+
+
+def _describe_move(pod: PlannedPod) -> str:
+    """Where the pod has its data now, and where a new pod would look for it; empty if that is the same or unknown."""
+    if pod.present is None or pod.following is None:
+        return ""
+    for folder, present, following in zip(_FOLDERS, pod.present.storage, pod.following.storage, strict=False):
+        if present is not None and present != following:
+            return f"{folder} is {present}, and would be {following or 'on no claim'}"
+    return ""
+
+
+def release_changes(outlook: Outlook) -> list[tuple[Release, Release]]:
+    """Each release that runs now, with each other one that new pods would run."""
+    wanted = [server.pod for server in outlook.wanted]
+    running: dict[str, Release] = {}
+    for pod in wanted:
+        facts = outlook.topology.survey.by_name(pod.name)
+        if pod.present and (release := (reported_release(facts) if facts else None) or pod.present.release):
+            running[pod.present.spec.image] = release
+    following = {running.get(pod.following.spec.image, pod.following.release) for pod in wanted if pod.following}
+    return sorted({(old, new) for old in running.values() for new in following if new is not None and new != old})
+
+
+def check_releases(outlook: Outlook) -> Iterator[Finding]:
+    for old, new in release_changes(outlook):
+        step = may_upgrade(old, new) if new > old else may_downgrade(old, new)
+        if step.allowed:
+            continue
+        if not max(old, new).has_known_line:
+            yield doubt(f"cannot determine whether {new} may follow {old}", [step.reason], manual_step("upgrade zkprov"))
+            continue
+        remedy = f"first roll out an image of {step.via[0]}" if step.via else "choose an image of another release"
+        yield danger(Rule.NONE, f"{new} may not follow {old} in a rolling restart", [step.reason], manual_step(remedy))
+
+
+def check_claims(outlook: Outlook) -> Iterator[Finding]:
+    """R5 and R6: a joiner is empty. With the data of another ensemble, it may win an election."""
+    rollout = outlook.rollout
+    if claims := sorted(rollout.old_claims or ()):
+        command = rollout.name.kubectl(shell_command("delete persistentvolumeclaim {}", claims))
+        yield doubt(
+            "cannot determine whether the new pods would start empty",
+            (f"the claim {claim} exists already, and may have the data of a former server" for claim in claims),
+            Suggestion(command, "erases that data; first copy it if it is from a second ensemble"),
+        )

@@ -1,0 +1,88 @@
+"""Gives one verdict on a manifest: safe, degraded, unsafe or unknown."""
+
+from __future__ import annotations
+
+import msgspec
+
+from zkprov.checks.health import Health
+from zkprov.checks.manifest.advice import SequenceStep, advice_on_members, advice_on_safe, safe_sequence
+from zkprov.checks.manifest.availability import check_availability
+from zkprov.checks.manifest.connections import check_connections
+from zkprov.checks.manifest.data import check_claims, check_data, check_releases
+from zkprov.checks.manifest.finding import Finding
+from zkprov.checks.manifest.members import check_members, check_votes, prove_rollout
+from zkprov.checks.manifest.notes import changes_of, notes_on
+from zkprov.checks.manifest.present import check_present
+from zkprov.checks.manifest.rollout import Rollout
+from zkprov.checks.manifest.servers import outlook_of
+from zkprov.checks.manifest.starts import check_starts
+from zkprov.checks.overall import Condition
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.suggestion import Suggestions
+from zkprov.proof.witness import Witness
+
+_WORST_FIRST = (Condition.UNSAFE, Condition.UNKNOWN, Condition.DEGRADED)
+_NOT_IN_SYNC = (
+    "Kubernetes replaces the next pod as soon as the last one is Ready, which does not prove that it has joined; "
+    "with OnDelete, zkprov restart waits for that"
+)
+
+
+class ManifestVerdict(msgspec.Struct, frozen=True):
+    """`findings`: the worst first. `witness`: the two sets of pods that could each elect a leader."""
+
+    findings: tuple[Finding, ...]
+    witness: Witness | None
+    changes: tuple[str, ...]
+    notes: tuple[str, ...]
+    sequence: tuple[SequenceStep, ...]
+    next: Suggestions
+
+    @property
+    def condition(self) -> Condition:
+        return self.findings[0].condition if self.findings else Condition.SAFE
+
+    @property
+    def exit_code(self) -> ExitCode:
+        if self.condition is Condition.SAFE:
+            return ExitCode.DONE
+        return ExitCode.UNSAFE if self.condition is Condition.UNSAFE else ExitCode.NOT_HEALTHY
+
+
+def judge_manifest(rollout: Rollout, health: Health) -> ManifestVerdict:
+    """Whether the rollout keeps one ensemble with its quorum and its data. `health`: that of the ensemble now."""
+    outlook = outlook_of(rollout, health)
+    proof = prove_rollout(outlook)
+    findings = [
+        *check_members(outlook, proof),
+        *check_availability(outlook),
+        *check_connections(outlook),
+        *check_data(outlook),
+        *check_releases(outlook),
+        *check_starts(outlook),
+        *check_claims(outlook),
+        *check_present(outlook),
+    ]
+    # Where a danger of the new members is proved, the rule that prevents such dangers adds nothing.
+    if not any(finding.is_about_members for finding in findings):
+        findings += check_votes(outlook)
+    findings.sort(key=lambda finding: _WORST_FIRST.index(finding.condition))
+
+    notes = list(notes_on(outlook))
+    sequence: tuple[SequenceStep, ...] = ()
+    advice = [suggestion for finding in findings for suggestion in finding.next]
+    if any(finding.is_about_members for finding in findings):
+        sequence = safe_sequence(outlook)
+        advice += advice_on_members(outlook)
+    if not findings:
+        advice += advice_on_safe(outlook)
+        if any(pod.is_rolled for pod in rollout.pods):
+            notes.append(_NOT_IN_SYNC)
+    return ManifestVerdict(
+        findings=tuple(findings),
+        witness=proof.witness,
+        changes=tuple(changes_of(outlook)),
+        notes=tuple(notes),
+        sequence=sequence,
+        next=tuple(dict.fromkeys(advice)),
+    )

@@ -1,0 +1,98 @@
+"""What a manifest changes, and what the operator should know whatever the verdict is."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zkprov.checks.manifest.data import release_changes
+from zkprov.checks.manifest.rollout import Rollout
+from zkprov.checks.manifest.servers import Outlook
+from zkprov.checks.verdict import listed
+from zkprov.model.release.release import concerns
+from zkprov.model.release.upgrade_path import may_upgrade
+
+
+def changes_of(outlook: Outlook) -> Iterator[str]:
+    rollout = outlook.rollout
+    before, after = rollout.before, rollout.after
+    if before.replicas != after.replicas:
+        yield f"replicas {before.replicas} → {after.replicas}"
+    live, target = outlook.live, outlook.target
+    if outlook.following and outlook.following[-1].is_standalone:
+        if any(server.present and not server.present.is_standalone for server in outlook.servers):
+            yield f"members {live} → none: each new pod runs standalone"
+    elif live is not None and target is not None and str(live) != str(target):
+        yield f"members {live} → {target}"
+    for old, new in _image_changes(rollout):
+        yield f"image {old} → {new}"
+    if before.strategy is not after.strategy:
+        yield f"update strategy {before.strategy} → {after.strategy}"
+
+    effects = {
+        "Kubernetes creates": [pod.name for pod in rollout.pods if pod.is_added],
+        "Kubernetes removes": [pod.name for pod in rollout.pods if pod.is_removed],
+        "Kubernetes replaces": [pod.name for pod in reversed(rollout.pods) if pod.is_rolled],
+        "outdated until restarted:": [pod.name for pod in rollout.pods if pod.needs_restart],
+    }
+    yield from (f"{effect} {listed(names)}" for effect, names in effects.items() if names)
+
+
+def _image_changes(rollout: Rollout) -> list[tuple[str, str]]:
+    images = [
+        (pod.present.spec.image, pod.following.spec.image) for pod in rollout.pods if pod.present and pod.following
+    ]
+    return [(old, new) for old, new in dict.fromkeys(images) if old != new and old and new]
+
+
+def notes_on(outlook: Outlook) -> Iterator[str]:
+    rollout = outlook.rollout
+    if not rollout.has_statefulset:
+        yield "the manifest has no StatefulSet, so zkprov assumes that the present one stays as it is"
+    if fields := _changed_immutable_fields(rollout):
+        yield f"Kubernetes refuses to change {', '.join(fields)}; zkprov assumes that you recreate the StatefulSet"
+    for server in outlook.wanted:
+        if server.is_id_assumed and outlook.gets_ids_from_init:
+            yield f"zkprov assumes that an init container gives {server.name} the id {server.id} of its server line"
+    yield from _notes_on_claims(rollout)
+    yield from _notes_on_releases(outlook)
+
+    following = [pod.following for pod in rollout.pods if pod.following]
+    if any(None in start.storage for start in following):
+        yield "dataDir or dataLogDir is on no claim: a pod loses its data when it is replaced"
+    if unread := sorted({reference for start in following for reference in start.unread}):
+        yield f"not checked, for lack of permission: {listed(map(str, unread))}"
+
+
+def _changed_immutable_fields(rollout: Rollout) -> list[str]:
+    before, after = rollout.before, rollout.after
+    differs = {
+        "serviceName": before.service_name != after.service_name,
+        "selector": before.selector != after.selector,
+        "podManagementPolicy": before.is_parallel != after.is_parallel,
+        "volumeClaimTemplates": before.claim_names != after.claim_names,
+    }
+    return [field for field, is_changed in differs.items() if is_changed]
+
+
+def _notes_on_claims(rollout: Rollout) -> Iterator[str]:
+    if rollout.old_claims is None:
+        yield "no permission to get persistentvolumeclaims: make sure that no new pod finds a claim with old data"
+    removed = [pod.name for pod in rollout.pods if pod.is_removed]
+    if removed and rollout.after.claim_names:
+        if rollout.after.deletes_scaled_claims:
+            yield f"Kubernetes also deletes the claims of {listed(removed)}"
+        else:
+            yield f"the claims of {listed(removed)} remain; delete them before you add these pods again"
+
+
+def _notes_on_releases(outlook: Outlook) -> Iterator[str]:
+    for old, new in release_changes(outlook):
+        yield from may_upgrade(old, new).notes
+        for concern in concerns(new):
+            is_spared = all(concern.spares(run.settings) for run in outlook.following)
+            if concern.unless and not concern.concerns(old) and not is_spared:
+                yield f"with {new}, {concern.what}; {concern.unless} avoids that"
+    new_images = {new for _, new in _image_changes(outlook.rollout)}
+    starts = [pod.following for pod in outlook.rollout.pods if pod.following]
+    for image in sorted({start.spec.image for start in starts if start.release is None} & new_images):
+        yield f"the tag of {image} names no release of ZooKeeper, so the upgrade path is not checked"

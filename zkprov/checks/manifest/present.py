@@ -1,0 +1,54 @@
+"""Whether the ensemble is healthy enough for a change."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.health import check_health
+from zkprov.checks.manifest.finding import Finding, danger, doubt, weakness
+from zkprov.checks.manifest.servers import Outlook
+from zkprov.checks.manifest.starts import SHOW_SERVERS
+from zkprov.checks.verdict import GateResult, Verdict, first_stop
+from zkprov.model.rules import Rule
+from zkprov.model.survey.facts import ServerFacts
+
+
+def check_present(outlook: Outlook) -> Iterator[Finding]:
+    """The worst gate that fails now, unless the manifest removes its cause."""
+    health = outlook.health
+    still_stopping = {result.gate for result in _gates_without_causes(outlook) if result.stops}
+    # The proof of the rollout includes the present state.
+    gates = [result for result in health.gates if result.gate in still_stopping - {Gate.ONE_QUORUM}]
+    worst = first_stop(gates)
+    if worst is None:
+        return
+    evidence = [f"{result.name}: {result.summary}" for result in gates if result.stops]
+    if any(result.is_danger for result in gates):
+        yield danger(Rule.ASK_EVERY_SERVER, "the ensemble is unsafe already", evidence, SHOW_SERVERS)
+    elif any(result.stops and result.verdict is Verdict.UNKNOWN for result in gates):
+        yield doubt("cannot determine whether the ensemble is healthy now", evidence, SHOW_SERVERS)
+    else:
+        yield weakness("the ensemble is not healthy now", evidence, SHOW_SERVERS)
+
+
+def _gates_without_causes(outlook: Outlook) -> tuple[GateResult, ...]:
+    """The gates without the present template, and without the pods that the manifest removes and that are no members."""
+    topology = outlook.topology
+    removed = {server.name for server in outlook.servers if server.pod.is_removed}
+    staying = [
+        _without_template(facts)
+        for facts in topology.survey.servers
+        if facts.name not in removed or facts in topology.members or leads(facts)
+    ]
+    return check_health(replace(topology.survey, servers=tuple(staying))).gates
+
+
+def _without_template(facts: ServerFacts) -> ServerFacts:
+    disk = facts.disk.value
+    if disk is None:
+        return facts
+    return replace(facts, disk=replace(facts.disk, value=replace(disk, recreation=None)))

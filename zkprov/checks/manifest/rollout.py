@@ -1,0 +1,96 @@
+"""What applying a manifest does to the pods of a StatefulSet."""
+
+from __future__ import annotations
+
+import msgspec
+
+from zkprov.model.container.new_start import NewStart
+from zkprov.model.container.spec import ContainerSpec
+from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.kubernetes.objects import Reference
+from zkprov.model.kubernetes.statefulset import StatefulSet
+from zkprov.model.kubernetes.volumes import Storage
+from zkprov.model.release.release import Release
+
+
+class PodStart(msgspec.Struct, frozen=True):
+    """What ZooKeeper starts with in one container of a pod.
+
+    `release`: by the tag of the image; None if the tag does not say
+    `storage`: where `dataDir` and `dataLogDir` are kept, each None if it ends with the pod; empty if unknown
+    `uses_objects`: whether the container gets anything from a ConfigMap or a Secret
+    `init_commands`: what the init containers run; they may write `myid`
+    `missing`: the objects that the container cannot start without, and that do not exist or lack a key
+    `unread`: the objects that zkprov may not read
+    `has_probe`: whether a probe delays the moment at which the pod is Ready
+    """
+
+    start: NewStart
+    spec: ContainerSpec = ContainerSpec(image="")
+    release: Release | None = None
+    storage: tuple[Storage | None, ...] = ()
+    uses_objects: bool = False
+    init_commands: tuple[tuple[str, ...], ...] = ()
+    missing: tuple[Reference, ...] = ()
+    unread: tuple[Reference, ...] = ()
+    has_probe: bool = True
+    labels: dict[str, str] = {}
+
+    def __repr__(self) -> str:
+        return f"PodStart(image={self.spec.image!r})"
+
+
+class PlannedPod(msgspec.Struct, frozen=True):
+    """A pod that the StatefulSet has before the manifest is applied, or after.
+
+    `is_outdated`: whether the pod exists, stays, and was made from another template than the manifest's
+    `is_rolled`: whether Kubernetes then replaces it by itself
+    `present`: what the pod has now; None for a pod that the manifest adds
+    `after_crash`: what its container starts with in the same pod, with the manifest's ConfigMaps and Secrets
+    `following`: what a new pod of this name starts with; None for a pod that the manifest removes
+    """
+
+    name: str
+    exists: bool
+    is_ready: bool
+    is_outdated: bool
+    is_rolled: bool
+    present: PodStart | None
+    after_crash: PodStart | None
+    following: PodStart | None
+
+    @property
+    def is_added(self) -> bool:
+        return self.present is None
+
+    @property
+    def is_removed(self) -> bool:
+        return self.following is None
+
+    @property
+    def gets_other_objects(self) -> bool:
+        """Whether the manifest changes a variable or a file that the pod has from a ConfigMap or a Secret."""
+        return self.after_crash is not None and self.present is not None and self.after_crash.spec != self.present.spec
+
+    @property
+    def needs_restart(self) -> bool:
+        """Whether the pod gets the change only when the operator restarts it."""
+        return not self.is_removed and not self.is_rolled and (self.is_outdated or self.gets_other_objects)
+
+
+class Rollout(msgspec.Struct, frozen=True):
+    """`pods`: by rising ordinal.
+
+    `has_statefulset`: false if the manifest has only ConfigMaps or Secrets of the StatefulSet
+    `selectors`: the name of each Service in the manifest → the labels of its pods
+    `old_claims`: the claims of added pods that exist already; None if zkprov may not read claims
+    """
+
+    name: StatefulSetName
+    before: StatefulSet
+    after: StatefulSet
+    pods: tuple[PlannedPod, ...]
+    has_statefulset: bool
+    selectors: dict[str, dict[str, str]]
+    cluster_domain: str
+    old_claims: frozenset[str] | None

@@ -1,0 +1,103 @@
+"""Whether zkprov knows what each pod starts with, and whether each pod can start."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from zkprov.checks.manifest.finding import Finding, doubt, weakness
+from zkprov.checks.manifest.rollout import PodStart
+from zkprov.checks.manifest.servers import Outlook, PodServer
+from zkprov.checks.verdict import listed
+from zkprov.model.kubernetes.objects import Reference
+from zkprov.model.suggestion import Suggestion, manual_step
+
+SHOW_SERVERS = Suggestion("zkprov status", "shows each server, and what to do")
+_STATE_MEMBERS = manual_step("write the members into a variable of the image, or into a zoo.cfg from a ConfigMap")
+
+
+def check_starts(outlook: Outlook) -> Iterator[Finding]:
+    yield from _unknown_starts(outlook)
+    yield from _unknown_ids(outlook)
+    yield from _missing_objects(outlook)
+    yield from _pods_outside_their_config(outlook)
+    if unseen := [server.name for server in outlook.servers if server.is_unseen]:
+        yield doubt(f"cannot determine which members {listed(unseen)} run with now", (), SHOW_SERVERS)
+    if owner := outlook.rollout.before.owner:
+        yield doubt(
+            f"{owner.kind} {owner.name} owns the StatefulSet, and zkprov cannot predict what its operator does",
+            (),
+            manual_step(f"make the change in the {owner.kind}"),
+        )
+
+
+def _unknown_starts(outlook: Outlook) -> Iterator[Finding]:
+    names_by_reason = defaultdict(list)
+    unread: set[Reference] = set()
+    for server in outlook.wanted:
+        if (start := _unknown_start(server)) is not None:
+            names_by_reason[_why_unknown(start, outlook)].append(server.name)
+            unread.update(start.unread)
+    if not names_by_reason:
+        return
+
+    names = [name for names in names_by_reason.values() for name in names]
+    evidence = [f"{listed(names)}: {reason}" for reason, names in names_by_reason.items()]
+    if len(names_by_reason) == 1:
+        evidence = list(names_by_reason)
+    evidence += [f"no permission to read the {reference}" for reference in sorted(unread)]
+    remedy = manual_step("let the Role get these objects, or put them into the manifest") if unread else _STATE_MEMBERS
+    yield doubt(f"cannot determine which members {listed(names)} would start with", evidence, remedy)
+
+
+def _unknown_start(server: PodServer) -> PodStart | None:
+    if server.following is None:
+        return server.pod.following
+    if server.after_crash is None and server.pod.gets_other_objects:
+        return server.pod.after_crash
+    return None
+
+
+def _why_unknown(pod_start: PodStart, outlook: Outlook) -> str:
+    start = pod_start.start
+    if start.is_keeper:
+        return "ClickHouse Keeper is not supported"
+    if start.members is None:
+        return start.why_unknown
+    if outlook.is_misread:
+        return "the pods run with other members than their variables say, so the image may have its own zoo.cfg"
+    return "the server id is unknown"
+
+
+def _unknown_ids(outlook: Outlook) -> Iterator[Finding]:
+    """zkprov does not follow init containers. If they write the ids and their commands stay, it trusts them."""
+    if outlook.gets_ids_from_init:
+        present = {server.pod.present.init_commands for server in outlook.servers if server.pod.present}
+        wanted = [server.pod for server in outlook.wanted]
+        names = [pod.name for pod in wanted if pod.following and pod.following.init_commands not in present]
+    else:
+        names = [server.name for server in outlook.wanted if server.is_id_assumed]
+    if names:
+        remedy = manual_step("set the id in the command of the ZooKeeper container, for example as ZOO_MY_ID")
+        yield doubt(f"cannot determine which ids {listed(names)} would start with", (), remedy)
+
+
+def _missing_objects(outlook: Outlook) -> Iterator[Finding]:
+    starts = [server.pod.following for server in outlook.servers if server.pod.following]
+    if missing := sorted({reference for start in starts for reference in start.missing}):
+        yield doubt(
+            "a new pod could not start",
+            (f"the {reference} does not exist, or lacks a key that the pod needs" for reference in missing),
+            manual_step("add what is missing to the manifest, or create it first"),
+        )
+
+
+def _pods_outside_their_config(outlook: Outlook) -> Iterator[Finding]:
+    """A pod that Kubernetes leaves alone may lose its line: the removal of a server begins so."""
+    started = [server.following for server in outlook.wanted if server.pod.is_added or server.pod.is_rolled]
+    if failing := [run for run in started if run and not run.can_start]:
+        yield weakness(
+            f"{listed(run.name for run in failing)} would not start",
+            (f"{run.name}: its id {run.id} is not among its members {run.members}" for run in failing),
+            manual_step("change replicas and the member list together"),
+        )

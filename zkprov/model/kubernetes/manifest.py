@@ -1,0 +1,150 @@
+"""The objects of a manifest that concern one StatefulSet."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+import msgspec
+
+from zkprov.model.errors import BadInput
+from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.kubernetes.documents import Document, MalformedObject, Part, convert
+from zkprov.model.kubernetes.objects import ObjectKind, Reference, data_of
+from zkprov.model.kubernetes.statefulset import read_statefulset
+from zkprov.model.limits import REPLICAS
+from zkprov.model.text.shell import shell_command
+
+STATEFULSET = "StatefulSet"
+SERVICE = "Service"
+MOST_NAMES_SHOWN = 5
+
+_GROUPS = {STATEFULSET: "apps", SERVICE: "", ObjectKind.CONFIG_MAP: "", ObjectKind.SECRET: ""}
+"""The kinds that zkprov reads, and their API groups. Other groups may have kinds with the same names."""
+_CORRECT_IT = "correct the manifest; Kubernetes would reject it too"
+
+
+class PlacedDocument(NamedTuple):
+    """`place`: the file and the line at which the document begins."""
+
+    place: str
+    value: object
+
+
+class Manifest(msgspec.Struct, frozen=True):
+    """What a manifest has in the namespace of the StatefulSet. Its objects may have secrets.
+
+    `source`: the name of its file
+    `statefulset`: None if the manifest has no StatefulSet
+    `selectors`: the name of each Service → the labels of its pods
+    """
+
+    source: str
+    statefulset: Document | None
+    objects: dict[Reference, Document]
+    selectors: dict[str, dict[str, str]]
+
+    def __repr__(self) -> str:
+        return f"Manifest(source={self.source!r})"
+
+
+class _Name(Part, frozen=True):
+    name: str = ""
+    namespace: str = ""
+
+
+class _Head(Part, frozen=True):
+    kind: str
+    api_version: str
+    metadata: _Name
+
+
+class _ServiceSpec(Part, frozen=True):
+    selector: dict[str, str] = msgspec.field(default_factory=dict)
+
+
+class _Service(Part, frozen=True):
+    spec: _ServiceSpec = _ServiceSpec()
+
+
+class _Object(NamedTuple):
+    place: str
+    head: _Head
+    document: Document
+
+
+def manifest_of(documents: Iterable[PlacedDocument], target: StatefulSetName, source: str) -> Manifest:
+    """Raises `BadInput` if an object is malformed, or if the manifest has only other StatefulSets than `target`."""
+    everything = [each for document in documents for each in _objects_in(document.place, document.value)]
+    if not everything:
+        raise BadInput(
+            "the manifest has no Kubernetes object",
+            place=source,
+            remedy="if a command such as helm template writes it, look at the errors of that command",
+        )
+    known = [each for each in everything if _GROUPS.get(each.head.kind) == each.head.api_version.rpartition("/")[0]]
+    here = _by_name(each for each in known if each.head.metadata.namespace in ("", target.namespace))
+
+    statefulset = None
+    objects = {}
+    selectors = {}
+    for (kind, name), (place, _, document) in here.items():
+        try:
+            if kind == SERVICE:
+                selectors[name] = convert(document, _Service).spec.selector
+            elif kind != STATEFULSET:
+                reference = Reference(ObjectKind(kind), name)
+                data_of(reference, document)
+                objects[reference] = document
+            elif name == target.name:
+                REPLICAS.check(read_statefulset(document).replicas, place)
+                statefulset = {**document, "metadata": {**document["metadata"], "namespace": target.namespace}}
+        except MalformedObject as error:
+            raise BadInput(f"{kind} {name}: {error}", place=place, remedy=_CORRECT_IT) from None
+
+    if statefulset is None and (others := [each.head.metadata for each in everything if each.head.kind == STATEFULSET]):
+        raise _only_others(others, target, source)
+    return Manifest(source, statefulset, objects, selectors)
+
+
+def _objects_in(place: str, value: object) -> Iterator[_Object]:
+    """The objects in a document, which may be empty or a list."""
+    if value is None:
+        return
+    if isinstance(value, Mapping) and str(value.get("kind")).endswith("List") and "items" in value:
+        yield from _objects_in(place, value["items"])
+    elif isinstance(value, list):
+        for item in value:
+            yield from _objects_in(place, item)
+    elif not isinstance(value, Mapping):
+        raise BadInput("not a Kubernetes object", place=place, remedy="check that this is the rendered manifest")
+    # For a chart from a registry, Helm writes `Pulled:` and `Digest:` before the first object.
+    elif value.keys() & {"apiVersion", "kind", "metadata", "spec", "data"}:
+        try:
+            head = convert(value, _Head)
+        except MalformedObject as error:
+            raise BadInput(f"not a Kubernetes object: {error}", place=place, remedy=_CORRECT_IT) from None
+        yield _Object(place, head, value)
+
+
+def _by_name(objects: Iterable[_Object]) -> dict[tuple[str, str], _Object]:
+    """Raises `BadInput` for an object with two different definitions. Kubernetes would apply one after the other."""
+    by_name: dict[tuple[str, str], _Object] = {}
+    for each in objects:
+        kind, name = each.head.kind, each.head.metadata.name
+        first = by_name.setdefault((kind, name), each)
+        if name and first.document != each.document:
+            problem = f"{kind} {name} is defined twice, first at {first.place}"
+            raise BadInput(problem, place=each.place, remedy="remove one of them")
+    return by_name
+
+
+def _only_others(others: list[_Name], target: StatefulSetName, source: str) -> BadInput:
+    names = [f"{other.namespace}/{other.name}".lstrip("/") for other in others[:MOST_NAMES_SHOWN]]
+    remedy = "render it with the release name of the running ensemble, or correct --statefulset"
+    if any(other.name == target.name and other.namespace not in ("", target.namespace) for other in others):
+        option = shell_command("--namespace {}", target.namespace)
+        remedy = f"render it for the namespace of the ensemble; helm template needs {option}"
+    elif any(other.name == target.name for other in others):
+        remedy = "give the StatefulSet the apiVersion apps/v1"
+    return BadInput(f"the manifest has no StatefulSet {target}; it has {', '.join(names)}", place=source, remedy=remedy)

@@ -1,0 +1,1 @@
+"""`zkprov check --manifest`: whether a manifest may be applied to a StatefulSet."""

@@ -1,0 +1,92 @@
+"""Reads what the check of a manifest needs from the API server."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from zkprov.connect.kubernetes.errors import ApiError, Failure
+from zkprov.connect.kubernetes.resources import Resource
+from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
+from zkprov.ensemble.kubernetes.pods import pods_of
+from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.kubernetes.documents import Document, convert
+from zkprov.model.kubernetes.manifest import Manifest
+from zkprov.model.kubernetes.objects import ObjectKind, Reference, needed_objects
+from zkprov.model.kubernetes.pod import NoZooKeeperContainer, PodSpec, PodTemplate, read_pod
+from zkprov.model.kubernetes.statefulset import StatefulSet, read_statefulset
+from zkprov.operations.manifest.rollout import KeptFiles, LiveObjects, statefulset_after
+
+_RESOURCES = {ObjectKind.CONFIG_MAP: Resource.CONFIG_MAP, ObjectKind.SECRET: Resource.SECRET}
+
+
+def read_cluster(name: StatefulSetName, manifest: Manifest) -> LiveObjects:
+    """Call it after a survey, which reads the files of the pods.
+
+    Raises `ApiError`, except for a ConfigMap, a Secret, a claim or a revision that zkprov may not read.
+    """
+    surveyed = pods_of(name)
+    access = surveyed.access
+    document = access.read()
+    before = read_statefulset(document)
+    after = statefulset_after(manifest, document)
+    pods = {pod_name: read_pod(pod) for pod_name, pod in access.pods(document).items()}
+    current_template = _read_current_template(access, before) if after.partition else None
+
+    specs = [before.template.spec, after.template.spec, *(pod.spec for pod in pods.values())]
+    if current_template is not None:
+        specs.append(current_template.spec)
+    new_pods = [after.pod_name(ordinal) for ordinal in after.ordinals if ordinal not in before.ordinals]
+    claims = [f"{claim}-{pod}" for pod in new_pods if pod not in pods for claim in after.claim_names]
+    return LiveObjects(
+        name=access.name,
+        statefulset=document,
+        pods=pods,
+        objects=_read_objects(access, specs),
+        claims=_existing_claims(access, claims),
+        current_template=current_template,
+        cluster_domain=surveyed.cluster_domain,
+        kept_files={pod: KeptFiles(last.pod, last.reading.kept_files) for pod, last in surveyed.last_readings.items()},
+    )
+
+
+def _read_objects(access: StatefulSetAccess, specs: Iterable[PodSpec]) -> dict[Reference, Document | None]:
+    references: set[Reference] = set()
+    for spec in specs:
+        try:
+            references.update(needed_objects(spec))
+        except NoZooKeeperContainer:
+            continue  # The check reports it.
+
+    objects: dict[Reference, Document | None] = {}
+    for reference in sorted(references):
+        try:
+            objects[reference] = access.api.get(_RESOURCES[reference.kind], reference.name) if reference.name else None
+        except ApiError as error:
+            _raise_unless_forbidden(error)
+    return objects
+
+
+def _existing_claims(access: StatefulSetAccess, names: Iterable[str]) -> frozenset[str] | None:
+    try:
+        return frozenset(name for name in names if access.api.get(Resource.CLAIM, name) is not None)
+    except ApiError as error:
+        _raise_unless_forbidden(error)
+        return None
+
+
+def _read_current_template(access: StatefulSetAccess, statefulset: StatefulSet) -> PodTemplate | None:
+    if statefulset.is_observed and statefulset.current_revision == statefulset.update_revision:
+        return statefulset.template
+    if not statefulset.current_revision:
+        return None
+    try:
+        revision = access.api.get(Resource.REVISION, statefulset.current_revision)
+    except ApiError as error:
+        _raise_unless_forbidden(error)
+        return None
+    return convert(revision["data"]["spec"]["template"], PodTemplate) if revision else None
+
+
+def _raise_unless_forbidden(error: ApiError) -> None:
+    if error.kind is not Failure.FORBIDDEN:
+        raise error

@@ -1,0 +1,202 @@
+"""Works out what applying a manifest does to each pod, as the controller of StatefulSets would."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from zkprov.checks.manifest.rollout import PlannedPod, PodStart, Rollout
+from zkprov.model.container.new_start import NewStart, new_start
+from zkprov.model.container.spec import ContainerSpec
+from zkprov.model.errors import BadInput
+from zkprov.model.inventory.statefulset_source import StatefulSetName
+from zkprov.model.kubernetes.documents import Document
+from zkprov.model.kubernetes.kept_files import files_for, start_with_kept_files
+from zkprov.model.kubernetes.manifest import Manifest
+from zkprov.model.kubernetes.objects import ObjectKind, Objects, Reference, uses_of, values_of
+from zkprov.model.kubernetes.pod import Container, NoZooKeeperContainer, Pod, PodTemplate, zookeeper_container
+from zkprov.model.kubernetes.pod_template import pod_of, spec_in_pod
+from zkprov.model.kubernetes.same_template import has_same_template
+from zkprov.model.kubernetes.statefulset import CLUSTER_DOMAIN, StatefulSet, UpdateStrategy, read_statefulset
+from zkprov.model.kubernetes.volumes import storage_of
+from zkprov.operations.restart.images import release_of_image
+
+LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+
+
+class KeptFiles(NamedTuple):
+    """`files`: path in `pod` → text; None for a file that does not exist."""
+
+    pod: Pod
+    files: Mapping[str, str | None]
+
+
+class LiveObjects(msgspec.Struct, frozen=True):
+    """What the API server has now. Its objects may have secrets.
+
+    `objects`: the ConfigMaps and Secrets that the present pods, the template or the manifest's template use
+    `claims`: the names of those claims of new pods that exist already; None if zkprov may not read them
+    `current_template`: the template of the current revision; None if it was not read
+    `kept_files`: pod → the files that a survey has read from its volumes
+    """
+
+    name: StatefulSetName
+    statefulset: Document
+    pods: Mapping[str, Pod]
+    objects: Objects
+    claims: frozenset[str] | None = frozenset()
+    current_template: PodTemplate | None = None
+    cluster_domain: str = CLUSTER_DOMAIN
+    kept_files: Mapping[str, KeptFiles] = {}
+
+    def __repr__(self) -> str:
+        return f"LiveObjects(name={self.name!r})"
+
+
+def statefulset_after(manifest: Manifest, live: Document) -> StatefulSet:
+    """The StatefulSet once the manifest is applied."""
+    before = read_statefulset(live)
+    if manifest.statefulset is None:
+        return before
+    after = read_statefulset(manifest.statefulset)
+    if not after.states_replicas and _was_applied_without_replicas(live):
+        return replace(after, replicas=before.replicas, states_replicas=True)
+    return after
+
+
+def _was_applied_without_replicas(live: Document) -> bool:
+    """Whether `kubectl apply` leaves `replicas` alone. It resets a field that the former manifest had."""
+    annotations = live["metadata"].get("annotations") or {}
+    try:
+        return "replicas" not in json.loads(annotations[LAST_APPLIED])["spec"]
+    except (KeyError, TypeError, ValueError, RecursionError):
+        return False
+
+
+def rollout_of(manifest: Manifest, cluster: LiveObjects) -> Rollout:
+    """Raises `BadInput` if nothing in the manifest concerns the StatefulSet."""
+    if manifest.statefulset is None and not manifest.objects.keys() & _used_objects(cluster):
+        raise BadInput(
+            f"the manifest has neither the StatefulSet {cluster.name}, nor a ConfigMap or a Secret of its servers",
+            place=manifest.source,
+            remedy="check that this is the right manifest, and the right --statefulset",
+        )
+    planner = _PodPlanner(manifest, cluster)
+    before, after = planner.before, planner.after
+    existing = {ordinal for name in cluster.pods if (ordinal := before.ordinal_of(name)) is not None}
+    ordinals = sorted({*before.ordinals, *after.ordinals, *existing})
+    return Rollout(
+        name=cluster.name,
+        before=before,
+        after=after,
+        pods=tuple(planner.plan(ordinal) for ordinal in ordinals),
+        has_statefulset=manifest.statefulset is not None,
+        selectors=manifest.selectors,
+        cluster_domain=cluster.cluster_domain,
+        old_claims=cluster.claims,
+    )
+
+
+def _used_objects(cluster: LiveObjects) -> set[Reference]:
+    spec = read_statefulset(cluster.statefulset).template.spec
+    return {
+        use.reference for container in (*spec.init_containers, *spec.containers) for use in uses_of(spec, container)
+    }
+
+
+class _PodPlanner:
+    def __init__(self, manifest: Manifest, cluster: LiveObjects) -> None:
+        self.before = read_statefulset(cluster.statefulset)
+        self.after = statefulset_after(manifest, cluster.statefulset)
+        self._cluster = cluster
+        self._objects_after: Objects = {**cluster.objects, **manifest.objects}
+        wanted = manifest.statefulset
+        self._changes_template = wanted is not None and not has_same_template(wanted, cluster.statefulset)
+
+    def plan(self, ordinal: int) -> PlannedPod:
+        name = self.before.pod_name(ordinal)
+        pod = self._cluster.pods.get(name)
+
+        present = None
+        if pod is not None or ordinal in self.before.ordinals:
+            present = self._start(pod or pod_of(self.before, ordinal), self._cluster.objects)
+        after_crash = self._start(pod, self._objects_after) if pod else None
+        following = self._following(ordinal) if ordinal in self.after.ordinals else None
+
+        is_outdated = following is not None and pod is not None and self._is_outdated(pod)
+        return PlannedPod(
+            name=name,
+            exists=pod is not None,
+            is_ready=pod is not None and pod.is_ready,
+            is_outdated=is_outdated,
+            is_rolled=is_outdated and self._is_rolling(ordinal),
+            present=present,
+            after_crash=after_crash,
+            following=following,
+        )
+
+    def _is_outdated(self, pod: Pod) -> bool:
+        return self._changes_template or not self.before.is_observed or pod.revision != self.before.update_revision
+
+    def _is_rolling(self, ordinal: int) -> bool:
+        return self.after.strategy is UpdateStrategy.ROLLING_UPDATE and not self._is_below_partition(ordinal)
+
+    def _is_below_partition(self, ordinal: int) -> bool:
+        is_rolling = self.after.strategy is UpdateStrategy.ROLLING_UPDATE
+        return is_rolling and ordinal < self.after.first_ordinal + self.after.partition
+
+    def _following(self, ordinal: int) -> PodStart:
+        """What a new pod starts with. Below the partition, Kubernetes makes it from the current revision."""
+        statefulset = self.after
+        if self._is_below_partition(ordinal):
+            template = self._cluster.current_template
+            if template is None:
+                why = f"it is below the partition, and the revision {self.before.current_revision} cannot be read"
+                return PodStart(NewStart(why_unknown=why))
+            statefulset = replace(statefulset, template=template)
+        return self._start(pod_of(statefulset, ordinal), self._objects_after)
+
+    def _start(self, pod: Pod, objects: Objects) -> PodStart:
+        try:
+            container = zookeeper_container(pod.spec)
+        except NoZooKeeperContainer as error:
+            return PodStart(NewStart(why_unknown=str(error)))
+        spec = spec_in_pod(pod, container, objects, self._cluster.cluster_domain)
+        start = self._new_start(pod, spec)
+        if start.members is None:
+            start = replace(start, why_unknown=self._reason_without_secrets(pod, container, objects, start))
+        folders = (start.data_dir, start.data_log_dir) if start.members is not None else ()
+        uses = list(uses_of(pod.spec, container))
+        unusable = sorted({use.reference for use in uses if values_of(use, objects) is None})
+        return PodStart(
+            start=start,
+            spec=spec,
+            release=release_of_image(container.image),
+            storage=tuple(storage_of(pod, container, folder, objects) for folder in folders),
+            uses_objects=bool(uses),
+            missing=tuple(reference for reference in unusable if reference in objects),
+            unread=tuple(reference for reference in unusable if reference not in objects),
+            init_commands=tuple((*init.command, *init.args) for init in pod.spec.init_containers),
+            has_probe=container.readiness_probe is not None or container.startup_probe is not None,
+            labels=pod.metadata.labels,
+        )
+
+    def _new_start(self, pod: Pod, spec: ContainerSpec) -> NewStart:
+        """If zoo.cfg is on a volume, a new pod finds the one that the survey has read there."""
+        start = new_start(spec)
+        kept = self._cluster.kept_files.get(pod.metadata.name)
+        if start.members is not None or kept is None:
+            return start
+        return start_with_kept_files(spec, files_for(pod, kept.pod, kept.files))
+
+    def _reason_without_secrets(self, pod: Pod, container: Container, objects: Objects, start: NewStart) -> str:
+        """A reason may quote what is wrong in a file or a variable. It is shown only if no Secret has a part in it."""
+        public = {reference: each for reference, each in objects.items() if reference.kind is not ObjectKind.SECRET}
+        without_secrets = self._new_start(pod, spec_in_pod(pod, container, public, self._cluster.cluster_domain))
+        if without_secrets.why_unknown == start.why_unknown:
+            return start.why_unknown
+        return "a value from a Secret is invalid, or zkprov does not understand it"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import os
 import socket
 import subprocess
 import threading
@@ -16,6 +17,8 @@ from tests.support.peers import Stubs, tree
 from zkprov.model.cluster.server import HostPort
 
 START = "export ZOO_MY_ID=$((${HOSTNAME##*-} + 1)); exec /docker-entrypoint.sh zkServer.sh start-foreground"
+LONG_AGO_S = 1
+"""When the data was written: as long ago as its oldest znode, so that no server is a newcomer."""
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 SRVR = """Zookeeper version: 3.9.5-293c, built on 2026-02-11 20:18 UTC
 Latency min/avg/max: 0/0.0/0
@@ -90,7 +93,7 @@ class Container:
         self.write("conf/zoo.cfg", "\n".join([*settings, "admin.enableServer=false", *lines, ""]))
         self.write("data/myid", f"{my_id}\n")
         for name, text in (("acceptedEpoch", "1"), ("currentEpoch", "1"), ("snapshot.0", "s"), ("log.100000001", "l")):
-            self.write(f"data/version-2/{name}", text)
+            os.utime(self.write(f"data/version-2/{name}", text), (LONG_AGO_S, LONG_AGO_S))
         self.write("resolv.conf", f"search {NAMESPACE}.svc.cluster.local svc.cluster.local\n")
         self.start(str(self.zoo_cfg))
 

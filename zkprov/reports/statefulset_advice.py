@@ -76,7 +76,8 @@ def _advice(usual: Sequence[str], health: Health, here: RunsHere, workload: Work
     # what starts a server on a host cannot start one that Kubernetes fails to start
     about_pods = (*_about_stopped_pods(workload), *_about_unread_pods(health, workload))
     if about_pods and not health.incidents:
-        return list(suggestion_lines(about_pods))
+        losses = [gate for gate in health.gates if gate.gate == Gate.NEW_CONTAINER and gate.verdict is Verdict.FAIL]
+        return [*(gate.remedy for gate in losses), *suggestion_lines(about_pods)]
     return [*_possible(usual), *suggestion_lines(_about_outdated_pods(health, workload))]
 
 

@@ -15,6 +15,7 @@ import msgspec
 
 from zkprov.checks.changes.stop_during_change import objections_to_stop
 from zkprov.checks.changes.unknown_server import unknown_server
+from zkprov.checks.cluster.electorate import why_definition_unread
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.server_reports import leads, member_at, own_config
 from zkprov.checks.cluster.topology import Topology
@@ -221,6 +222,9 @@ def in_sync_during_change(health: Health) -> frozenset[int]:
 def _reasons_against_new_containers(topology: Topology, leavers: Sequence[Leaver]) -> Iterator[Reason]:
     """A server may come back in a new container. It must be known what that starts with, and a restart must lose nothing."""
     for leaver in leavers:
+        facts = topology.survey.by_name(leaver.name)
+        if facts is not None and (why := why_definition_unread(facts)):
+            yield Reason(Rule.ASK_EVERY_SERVER, f"cannot determine what {leaver.name} would start with", (why,))
         recreation = recreation_of(topology, leaver.name)
         if recreation is None or leaver.id is None or not leaver.is_member:
             continue

@@ -200,11 +200,12 @@ def _server(
         confirmed=_confirmed_version(server_id, disk, ledger),
         fetch="" if is_seen else _what_is_missing(facts.name, facts.disk),
         oracle=any(files.oracle for files in variants) and (release is None or release.has_oracle),
-        why_unknown=_why_recreation_unknown(recreation, server_id) if recreation else _why_definition_unread(facts),
+        why_unknown=_why_recreation_unknown(recreation, server_id) if recreation else why_definition_unread(facts),
     )
 
 
-def _why_definition_unread(facts: ServerFacts) -> str:
+def why_definition_unread(facts: ServerFacts) -> str:
+    """Why nothing is known about the next start of a server that may be created again; otherwise empty."""
     if not facts.is_recreated or facts.disk.value is not None:
         return ""
     return f"its files cannot be read: {facts.disk.detail or facts.disk.outcome}"

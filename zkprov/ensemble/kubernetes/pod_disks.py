@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
+from zkprov.checks.cluster.static_lists import same_members
 from zkprov.ensemble.kubernetes.cluster_state import ClusterState, LastReading
+from zkprov.model.cluster.members import Members
 from zkprov.model.container.new_start import NewStart
 from zkprov.model.host.disk_facts import Disk, ProcessFacts, Recreation
 from zkprov.model.kubernetes.pod import Pod, zookeeper_container
@@ -49,7 +51,7 @@ class PodDisk:
         if self._existing is None or disk.acting is None or disk.acting.members.version or disk.written_since:
             return ""
         expected = self._start_in(self._existing.pod).members
-        if expected is None or expected.same_servers(disk.acting.members):
+        if expected is None or _are_alike(expected, disk.acting.members):
             return ""
         return f"{disk.acting.source} has other members than the pod's definition gives it; its image may set them"
 
@@ -102,3 +104,9 @@ class PodDisk:
 
     def _fact(self, disk: Disk) -> Fact[Disk]:
         return Fact(f"disk@{self._name}", FactOutcome.OK, disk)
+
+
+def _are_alike(one: Members, other: Members) -> bool:
+    """An entry point may write 0.0.0.0 into the server's own line."""
+    are_standalone = not one.servers and not other.servers
+    return are_standalone or same_members(one, other)

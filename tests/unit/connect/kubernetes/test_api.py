@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import threading
+from pathlib import Path
 
 import pytest
+import yaml
 
-from tests.support.fake_kubernetes import NAMESPACE, TOKEN, Channels, FakeKubernetes, cluster  # noqa: F401
+from tests.support.fake_kubernetes import NAMESPACE, TOKEN, Channels, FakeKubernetes, cluster, kubeconfig  # noqa: F401
 from tests.support.peers import AMPLE_S
 from zkprov import debug_log
 from zkprov.connect.kubernetes.api import EvictionOutcome, KubernetesApi
@@ -28,6 +31,13 @@ def api(cluster: FakeKubernetes) -> KubernetesApi:  # noqa: F811
 @pytest.fixture
 def fake(cluster: FakeKubernetes) -> FakeKubernetes:  # noqa: F811
     return cluster
+
+
+def api_at(listener: socket.socket, timeout_s: float) -> KubernetesApi:
+    """Replaces the server in the test's kubeconfig."""
+    url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+    Path(os.environ["KUBECONFIG"]).write_text(yaml.safe_dump(kubeconfig(url)))
+    return KubernetesApi(Wire(log_in()), NAMESPACE, timeout_s)
 
 
 def read_to_end(sock: socket.socket) -> bytes:
@@ -62,10 +72,10 @@ def test_expired_credentials(api: KubernetesApi, fake: FakeKubernetes) -> None:
     assert raised.value.kind is Failure.UNAUTHORIZED
 
 
-def test_an_unreachable_api_server_does_not_mean_that_servers_are_down(api: KubernetesApi) -> None:
+def test_an_unreachable_api_server_does_not_mean_that_servers_are_down(fake: FakeKubernetes) -> None:
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
-        api.wire.login.configuration.host = f"http://127.0.0.1:{closed.getsockname()[1]}"
+        api = api_at(closed, 10 * AMPLE_S)
         for request in (lambda: api.get(Resource.POD, "zk-0"), lambda: api.forward("zk-0", 2181, 10 * AMPLE_S)):
             with pytest.raises(
                 ApiError, match=r"cannot reach the API server 127.0.0.1:\d+: connection refused"
@@ -74,10 +84,9 @@ def test_an_unreachable_api_server_does_not_mean_that_servers_are_down(api: Kube
             assert raised.value.outcome is FactOutcome.TRUNCATED
 
 
-def test_each_request_to_a_silent_api_server_ends(api: KubernetesApi) -> None:
-    impatient = KubernetesApi(api.wire, NAMESPACE, timeout_s=0.1)
+def test_each_request_to_a_silent_api_server_ends(fake: FakeKubernetes) -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        api.wire.login.configuration.host = f"http://127.0.0.1:{silent.getsockname()[1]}"
+        impatient = api_at(silent, 0.1)
         requests = (
             lambda: impatient.get(Resource.POD, "zk-0"),
             lambda: impatient.evict("zk-0", "old"),

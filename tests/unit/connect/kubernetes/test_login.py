@@ -52,7 +52,7 @@ def test_the_first_file_names_the_current_context(kubeconfigs: Kubeconfigs) -> N
 
 def test_an_unknown_context_names_the_others(kubeconfigs: Kubeconfigs) -> None:
     kubeconfigs.use(kubeconfig("https://one.invalid", "one"))
-    with pytest.raises(BadInput, match="no context on$") as raised:
+    with pytest.raises(BadInput, match=r"no context on$") as raised:
         log_in("on")
     assert raised.value.remedy == "add --context with one of: one"
 

@@ -234,8 +234,11 @@ def test_refuses_the_image_of_keeper(zk: FakeStatefulSet, zkprov: Commands) -> N
     ],
 )
 def test_refuses_wrong_usage_before_any_request(
-    cluster: FakeKubernetes, zkprov: Commands, words: str, message: str
-) -> None:  # noqa: F811
+    cluster: FakeKubernetes,  # noqa: F811
+    zkprov: Commands,
+    words: str,
+    message: str,
+) -> None:
     code, text = zkprov(*words.split())
     assert code == 2
     assert message in text

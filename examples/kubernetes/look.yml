@@ -9,7 +9,7 @@ rules:
     verbs: [get]
   - apiGroups: [""]
     resources: [pods]
-    verbs: [list]
+    verbs: [get, list]
   # Pods may take their members from a ConfigMap.
   - apiGroups: [""]
     resources: [configmaps]

@@ -19,6 +19,7 @@ from tests.pace import patient
 
 T = TypeVar("T")
 MOST_PODS = 7
+ZNODES = 100
 CLIENT_PORT = 2181
 
 
@@ -64,9 +65,12 @@ class Namespace:
         self.wait_for(self._is_observed, "the controller of the StatefulSet")
 
     def install(self, chart: Chart) -> None:
-        """Returns when all servers serve."""
+        """Starts an ensemble, and creates `ZNODES` znodes below /app."""
         self.apply_chart(chart)
         self.wait_until_serving(chart.replicas)
+        with self.session(f"{NAME}-0") as session:
+            for number in range(ZNODES):
+                session.create(f"/app/{number}", makepath=True)
 
     def pods(self) -> dict[str, Document]:
         """The pods of the StatefulSet, by name."""
@@ -93,11 +97,6 @@ class Namespace:
         """How many voters each running server counts. One number means that the servers agree."""
         answers = [self._send(address, "conf") for address in self.addresses().values()]
         return {len(re.findall(r"^server\.\d+=.*:participant", answer, re.MULTILINE)) for answer in answers}
-
-    def create_znodes(self, parent: str, count: int) -> None:
-        with self.session(f"{NAME}-0") as session:
-            for number in range(count):
-                session.create(f"{parent}/{number}", makepath=True)
 
     def wait_until_serving(self, count: int) -> None:
         """Waits until there are `count` pods, all ready, with one leader and otherwise followers."""

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from tests.kubernetes.manifests import NEW, OLD, Chart, Document, disruption_budget
-from tests.kubernetes.namespace import Namespace
+from tests.kubernetes.namespace import ZNODES, Namespace
 from tests.kubernetes.user import QUICK, User, documented_role
 from tests.kubernetes.writes import no_write_is_lost
 
@@ -39,7 +39,6 @@ def replaced_since(namespace: Namespace, before: dict[str, str]) -> list[str]:
 def test_grows_from_3_to_7_and_is_upgraded(namespace: Namespace, operator: User) -> None:
     chart = Chart(release=OLD)
     namespace.install(chart)
-    namespace.create_znodes("/app", 100)
     operator.check(replace(chart, replicas=7)).expect(3, "zkprov restart")
 
     with no_write_is_lost(namespace):
@@ -60,7 +59,7 @@ def test_grows_from_3_to_7_and_is_upgraded(namespace: Namespace, operator: User)
 
     assert {server.release for server in namespace.servers().values()} == {NEW}
     with namespace.session("zk-6") as session:
-        assert len(session.get_children("/app")) == 100
+        assert len(session.get_children("/app")) == ZNODES
     operator("check").expect(0)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.kubernetes.manifests import Chart
-from tests.kubernetes.namespace import Namespace
+from tests.kubernetes.namespace import ZNODES, Namespace
 from tests.kubernetes.user import User
 
 pytestmark = pytest.mark.timeout(600)
@@ -26,7 +26,6 @@ def test_the_manifest_from_3_to_7_is_refused(namespace: Namespace, admin: User, 
 def test_without_zkprov_3_to_7_gives_two_leaders_which_zkprov_recognises(namespace: Namespace, admin: User) -> None:
     """With `OnDelete` the old pods stay as they are, so the two ensembles last and no timing decides the result."""
     namespace.install(Chart())
-    namespace.create_znodes("/app", 100)
 
     namespace.apply_chart(Chart(7))
     namespace.wait_for(lambda: len(namespace.leaders()) == 2, "a second leader")
@@ -34,11 +33,11 @@ def test_without_zkprov_3_to_7_gives_two_leaders_which_zkprov_recognises(namespa
 
     old_leader, new_leader = sorted(namespace.leaders())
     with namespace.session(old_leader) as old, namespace.session(new_leader) as new:
-        assert len(old.get_children("/app")) == 100
+        assert len(old.get_children("/app")) == ZNODES
         assert not new.exists("/app")
 
     status = admin("status", "-o", "json").json
-    assert "second-leader" in [incident["kind"] for incident in status["incidents"]]
+    assert "second-leader" in [incident["shape"] for incident in status["incidents"]]
     admin("check").expect(3, old_leader, new_leader)
     admin("prove").expect(3)
     admin("ok-to-stop", "zk-0").expect(3)

@@ -10,9 +10,9 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list]
-  # Pods may take their members from a ConfigMap.
+  # Pods may take their members from a ConfigMap. A new pod may find a claim with old data.
   - apiGroups: [""]
-    resources: [configmaps]
+    resources: [configmaps, persistentvolumeclaims]
     verbs: [get]
   # zkprov asks the servers through port-forward, and reads their files through exec.
   - apiGroups: [""]

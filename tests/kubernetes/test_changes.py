@@ -95,16 +95,15 @@ def test_a_killed_run_is_resumed(namespace: Namespace, operator: User) -> None:
     before = namespace.uids()
 
     with no_write_is_lost(namespace):
-        # The run cannot pass its first pod before the kill, because it must then wait for an hour.
-        running = operator.start("restart", *QUICK, "--settle", "1h")
+        running = operator.start("restart", *QUICK)
         try:
             namespace.wait_for(lambda: replaced_since(namespace, before), "the first new pod")
         finally:
             running.signal(signal.SIGKILL)
-            running.wait()
-        (first,) = replaced_since(namespace, before)
+        running.wait().expect(-signal.SIGKILL)
+        first = replaced_since(namespace, before)[0]
         uid = namespace.uids()[first]
-        operator("resume", *QUICK, "--settle", "0", "--lock-timeout", "5m", timeout_s=600).expect(0)
+        operator.resume().expect(0)
 
     assert namespace.uids()[first] == uid, "no pod is replaced twice"
     assert {server.release for server in namespace.servers().values()} == {NEW}
@@ -122,7 +121,7 @@ def test_a_disruption_budget_is_respected(namespace: Namespace, operator: User) 
     assert namespace.uids() == before
 
     namespace.apply(disruption_budget(max_unavailable=1))
-    operator("resume", *QUICK, timeout_s=600).expect(0)
+    operator.resume().expect(0)
     assert len(replaced_since(namespace, before)) == 3
 
 

@@ -14,7 +14,7 @@ from tests.kubernetes.namespace import Namespace
 from tests.real.driver import COMMAND, Done, Running, at_pace
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "kubernetes"
-QUICK = ("--yes", "--samples", "2", "--sample-interval", "0.2", "--step-timeout", "120")
+QUICK = ("--yes", "--samples", "2", "--sample-interval", "0.2", "--step-timeout", "120", "--soak", "0s")
 _SURVEY = ("--timeout", "15")
 
 
@@ -51,6 +51,10 @@ class User:
 
     def restart(self, *options: str) -> Done:
         return self("restart", *QUICK, *options, timeout_s=600)
+
+    def resume(self) -> Done:
+        """The lock of a killed run lasts until its session expires."""
+        return self("resume", "--yes", "--lock-timeout", "5m", timeout_s=600)
 
     def _environment(self) -> dict[str, str]:
         return {

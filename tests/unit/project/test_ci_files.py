@@ -86,7 +86,7 @@ def test_ansible_pull_fails_if_a_person_is_needed(code: int, severity: str, fail
 
 
 def test_the_examples_pin_this_version() -> None:
-    pins = {pin for path in EXAMPLES.iterdir() for pin in re.findall(r"zkprov\.git([^']*)'", path.read_text())}
+    pins = {pin for path in EXAMPLES.rglob("*.yml") for pin in re.findall(r"zkprov\.git([^']*)'", path.read_text())}
     assert pins == {f"@v{__version__}"}
 
 

@@ -15,6 +15,7 @@ PROGRAMS = {
     "boot": "server.boot",
     "capacity": "read.capacity",
     "container_facts": "container.facts",
+    "container_actions": "container.actions",
     "disk_files": "backup.disk_files",
     "host_actions": "server.host_actions",
     "host_facts": "read.host_facts",

@@ -110,6 +110,6 @@ def _all_arguments(host: InventoryHost, act: str, of_act: Mapping[str, Any]) -> 
             "install_dir": host.install_dir,
             "flags": list(host.flags),
             "unit": host.unit,
-            "user": "" if host.is_local else host.user,
+            "user": "" if host.is_local or host.has_image else host.user,
         }
     return arguments

@@ -49,7 +49,7 @@ def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None, *, witho
         if step.kind in _OF_ALL_MEMBERS:
             yield host.backups, "gets a backup"
         if step.kind is StepKind.LAY_OUT and host.name in step.hosts:
-            yield f"{host.install_dir}/apache-zookeeper-{step.release}-bin", "is installed"
+            yield _installation(host, step.release)
         elif step.kind is StepKind.REWRITE and host.name in step.hosts:
             yield host.zoo_cfg + "*", "is written"
             # the overwritten file no longer tells where its dynamic configurations were
@@ -86,14 +86,21 @@ def _changes_by_own_step(host: InventoryHost, step: Step, *, without_unit: bool)
     elif step.kind in RETIRING:
         yield _starter(host), "is stopped and disabled"
         yield from _moved_aside(host)
-        yield f"{UNITS}/{host.unit}.service.d/zkprov-retired.conf", "keeps your own unit from starting"
+        if not host.compose_files:
+            yield f"{UNITS}/{host.unit}.service.d/zkprov-retired.conf", "keeps your own unit from starting"
+
+
+def _installation(host: InventoryHost, release: str) -> _Change:
+    if host.has_image:
+        return "the image", "is pulled if it is missing"
+    return f"{host.install_dir}/apache-zookeeper-{release}-bin", "is installed"
 
 
 def _changes_by_restart(host: InventoryHost, step: Step) -> Iterator[_Change]:
-    yield _starter(host), "is restarted" if host.start_command else "is restarted, and enabled"
+    yield _starter(host), "is restarted, and enabled" if host.has_unit else "is restarted"
     if step.reboots:
         yield "the host", "is rebooted"
-    if step.release and step.layout != FORMER:
+    if step.release and step.layout != FORMER and not host.has_image:
         yield f"{host.install_dir}/current", "leads to the release"
     if step.layout:
         yield from _files_of_drop_in(host, "is removed" if step.layout == FORMER else "is written")
@@ -121,7 +128,7 @@ def _moved_aside(host: InventoryHost) -> Iterator[_Change]:
 
 
 def _files_of_drop_in(host: InventoryHost, what: str) -> Iterator[_Change]:
-    if not host.start_command:
+    if not host.start_command and not host.has_image:
         yield f"{UNITS}/{host.unit}.service.d/zkprov-release.conf", what
         plain_unit = host.unit.replace("@", "-")
         yield f"{UNITS}/zkprov-jars-{plain_unit}.service", what
@@ -129,19 +136,26 @@ def _files_of_drop_in(host: InventoryHost, what: str) -> Iterator[_Change]:
 
 
 def _changes_for_new_server(host: InventoryHost, *, without_unit: bool) -> Iterator[_Change]:
-    if not host.start_command:
+    folders = [host.config_dir, host.data_dir, host.data_log_dir]
+    if host.has_image:
+        yield _installation(host, release="")
+    else:
+        folders.append(host.log_dir)
+    if not host.start_command and not host.has_image:
         yield "Java", "is installed if it is missing"
         yield f"the user {host.user}", "is added if it is missing"
         unless = "" if without_unit else ", unless it is your own unit and zkprov has never changed it"
         yield f"{UNITS}/{host.unit}.service*", f"is written{unless}"
         yield host.install_dir, "gets the release"
-    for folder in dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir, host.log_dir)):
+    for folder in dict.fromkeys(folders):
         yield folder, "is set up"
-    yield _starter(host), "is started" if host.start_command else "is started, and enabled"
+    yield _starter(host), "is started, and enabled" if host.has_unit else "is started"
 
 
 def _starter(host: InventoryHost) -> str:
     """What is started and stopped on the host."""
+    if host.compose_files:
+        return f"the container {host.container_name}"
     return "the server" if host.start_command else f"{host.unit}.service"
 
 

@@ -81,6 +81,12 @@ class RealMachines:
             from zkprov.hosts.local.host import LocalHost
 
             return LocalHost(host)
+        if host.container:
+            from zkprov.hosts.container.host import ContainerHost
+            from zkprov.observe.host.container.definition import read_definition
+
+            definition = partial(read_definition, self.connections, host)
+            return ContainerHost(host, self.connections, self._plays(settings), definition)
         from zkprov.hosts.ansible.host import AnsibleHost
 
         return AnsibleHost(host, self.connections, self._plays(settings))

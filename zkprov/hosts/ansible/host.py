@@ -22,31 +22,15 @@ from zkprov.model.host.disk_facts import CONTROL
 from zkprov.model.inventory.hosts import InventoryHost
 
 
-class AnsibleHost(Host):
-    """The `Host` for all connections except `local`. Its control folder is /var/lib/zkprov/<host>.
+class SshHost(Host):
+    """What all hosts over SSH share. Its control folder is /var/lib/zkprov/<host>.
 
     All methods raise `UnreachableError` if the host does not answer.
     """
 
     runs_hooks = True
-
-    def __init__(self, host: InventoryHost, connections: ProgramRunner, plays: Plays) -> None:
-        transport = SshTransport(host, connections, control=f"{CONTROL}/{host.name}")
-        fence = HostFence(transport)
-        host_plays = HostPlays(transport, fence, plays)
-        service = SystemdService(transport, fence, host_plays)
-        layout = DropInLayout(transport)
-        super().__init__(
-            transport=transport,
-            fence=fence,
-            service=service,
-            new_server=SystemdNewServer(transport, fence, host_plays, service),
-            releases=LinkedReleases(transport, fence, host_plays, layout),
-            layout=layout,
-            machine=RemoteMachine(transport, host_plays),
-        )
-        self._connections = connections
-        self._host_plays = host_plays
+    _connections: ProgramRunner
+    _host_plays: HostPlays
 
     def check_python(self) -> None:
         """Raises `NotHealthyError` if the host has no Python that is new enough for Ansible's modules. Called before a run starts."""
@@ -65,6 +49,28 @@ class AnsibleHost(Host):
         call = backup_program(self.host, act, arguments)
         reply = self._connections.run(self.host, call.text, call.arguments, timeout_s=call.timeout_s)
         return result_or_raise(reply, act, self.name)
+
+
+class AnsibleHost(SshHost):
+    """A host whose server runs on the host itself."""
+
+    def __init__(self, host: InventoryHost, connections: ProgramRunner, plays: Plays) -> None:
+        transport = SshTransport(host, connections, control=f"{CONTROL}/{host.name}")
+        fence = HostFence(transport)
+        host_plays = HostPlays(transport, fence, plays)
+        service = SystemdService(transport, fence, host_plays)
+        layout = DropInLayout(transport)
+        super().__init__(
+            transport=transport,
+            fence=fence,
+            service=service,
+            new_server=SystemdNewServer(transport, fence, host_plays, service),
+            releases=LinkedReleases(transport, fence, host_plays, layout),
+            layout=layout,
+            machine=RemoteMachine(transport, host_plays),
+        )
+        self._connections = connections
+        self._host_plays = host_plays
 
 
 class RemoteMachine(HostMachine):

@@ -176,11 +176,16 @@ def _start_arguments(host: InventoryHost, files: Mapping[str, str | bytes]) -> d
         "data_log_dir": host.data_log_dir,
         "log_dir": host.log_dir,
         "address": host.address,
-        "ports": {
-            "zkprov_client_port": host.client_port,
-            "zkprov_quorum_port": host.quorum_port,
-            "zkprov_election_port": host.election_port,
-        },
+        "ports": ports_of(host),
+    }
+
+
+def ports_of(host: InventoryHost) -> dict[str, int]:
+    """Variable → port, for the check that they are free."""
+    return {
+        "zkprov_client_port": host.client_port,
+        "zkprov_quorum_port": host.quorum_port,
+        "zkprov_election_port": host.election_port,
     }
 
 

@@ -5,9 +5,14 @@ from __future__ import annotations
 from typing import Protocol
 
 from zkprov.hosts.transport import FenceHolder
+from zkprov.model.release.defined_release import DefinedRelease
 
 
 class HostReleases(Protocol):
+    def defined(self) -> DefinedRelease | None:
+        """The release that the operator's own file chooses; None if zkprov chooses it. Changes nothing."""
+        return None
+
     def installed(self) -> tuple[str, ...]:
         """The installed releases, oldest first."""
 

@@ -28,7 +28,7 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.operations.configure.assumed import listed_release
-from zkprov.operations.configure.diff import OF_START, UNIT, WantedFiles
+from zkprov.operations.configure.diff import OF_START, UNIT, ZOO_CFG, WantedFiles
 from zkprov.operations.configure.plan import ComparedHost, Drift, configure_plan, member_on
 from zkprov.operations.remove_node.request import live_members
 from zkprov.plan.admission import free_id, ids_seen
@@ -118,6 +118,8 @@ def _with_unit_and_release(
     host = seen.host
     unit = there.unit
     notes = list(seen.notes)
+    if host.has_image:
+        return _without_start(seen, wanted, there)
     running_unit = seen.facts.disk.value.unit if seen.facts and seen.facts.disk.value else ""
     has_other_unit = not host.start_command and running_unit not in ("", f"{host.unit}.service")
     chooses_release = not host.classpath and not host.start_command
@@ -142,6 +144,20 @@ def _with_unit_and_release(
         there = msgspec.structs.replace(there, current="", releases=())
     fact = msgspec.structs.replace(seen.there, value=there)
     return msgspec.structs.replace(seen, wanted=wanted, there=fact, notes=tuple(notes))
+
+
+def _without_start(seen: ComparedHost, wanted: WantedFiles, there: Installed) -> ComparedHost:
+    """The host whose image and definition decide how Java starts. Its zoo.cfg is compared only if a new container finds it."""
+    disk = seen.facts.disk.value if seen.facts else None
+    recreation = disk.recreation if disk else None
+    notes = seen.notes
+    wanted = _without_files(wanted, OF_START)
+    if recreation is not None and not recreation.keeps_config:
+        wanted = _without_files(wanted, frozenset({ZOO_CFG}))
+        notes += (f"zoo.cfg is not compared, because a new container gets it from {recreation.source}",)
+    there = msgspec.structs.replace(there, current="", releases=())
+    fact = msgspec.structs.replace(seen.there, value=there)
+    return msgspec.structs.replace(seen, wanted=wanted, there=fact, notes=notes)
 
 
 def _without_files(wanted: WantedFiles, names: frozenset[str]) -> WantedFiles:

@@ -217,5 +217,6 @@ def _switch_request(
         target=comparison.release,
         installed=installed.by_host,
         unswitchable=installed.unswitchable,
+        defined=installed.defined,
     )
     return msgspec.structs.replace(switch, known=available_releases(ensemble.inventory, switch))

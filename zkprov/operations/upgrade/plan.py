@@ -125,6 +125,8 @@ def available_releases(inventory: Inventory, request: SwitchRequest) -> frozense
     """The releases that every host has, or can get from the inventory."""
     per_host = []
     for name in request.names:
+        if name in request.defined:
+            continue  # the operator can name any image
         releases = set(request.installed.get(name, ()))
         if (host := inventory.host(name)) is not None:
             releases.update(host.releases)

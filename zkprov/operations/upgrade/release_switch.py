@@ -24,6 +24,7 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.release.defined_release import DefinedRelease
 from zkprov.model.release.release import Release, concerns
 from zkprov.model.release.upgrade_path import may_downgrade, may_upgrade, upgrade_path
 from zkprov.model.rules import Rule
@@ -56,6 +57,7 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     `target`: the release that all are to run
     `laid`: host → the releases that are installed there completely
     `fixed`: host → why it cannot be switched, if it reports that itself
+    `defined`: host → the release that a file of the operator chooses, so that zkprov cannot
     `known`: the releases that all hosts can have
     """
 
@@ -63,6 +65,7 @@ class SwitchRequest(RestartRequest, frozen=True, kw_only=True):
     target: Release
     installed: Mapping[str, tuple[str, ...]]
     unswitchable: Mapping[str, str] = {}
+    defined: Mapping[str, DefinedRelease] = {}
     known: frozenset[Release] = frozenset()
 
     @property
@@ -153,6 +156,11 @@ def switch_notes(
     if done := [server_id for server_id, release in running.items() if release == request.target]:
         notes.append(f"{request.target} already runs on {listed(done, names_in(health.topology))}")
     notes += first_start_notes(steps)
+    for name, chosen in request.defined.items():
+        if not chosen.release:
+            notes.append(
+                f"{name} lacks {chosen.image}: it is pulled, and its release is checked, before the first stop"
+            )
     notes += request.notes(old)
     # servers also run the releases in between, and restart under load with them
     notes += [f"{release}: {concern}" for release in path for concern in concerns(release)]
@@ -241,11 +249,48 @@ def refuse_hosts(
         )
 
     hosts = [host for member in asked if (host := inventory.host(member.name)) is not None]
+    # a host whose release the operator's file chooses needs no installation, and still has its former image
+    switched = [host for host in hosts if host.name not in request.defined]
+    switched_members = [member for member in asked if member.name not in request.defined]
     return (
-        _refuse_unswitchable(hosts, request)
+        _refuse_unswitchable(switched, request)
+        or _refuse_other_definition(hosts, path, request)
         or refuse_failing_start(health, hosts, path, then=(again,))
-        or _refuse_unavailable(hosts, path, inventory, request)
-        or _refuse_without_rollback(health, asked, inventory, request)
+        or _refuse_unavailable(switched, path, inventory, request)
+        or _refuse_without_rollback(health, switched_members, inventory, request)
+    )
+
+
+def _refuse_other_definition(
+    hosts: Sequence[InventoryHost], path: Sequence[Release], request: SwitchRequest
+) -> Refusal | None:
+    """Refuse unless each file of the operator chooses the target. The release of a missing image is checked after its pull."""
+    defined = {host.name: request.defined[host.name] for host in hosts if host.name in request.defined}
+    if defined and len(path) > 1:
+        return Refusal(
+            Rule.NONE,
+            f"all members must run {path[0]} before {request.target}.",
+            evidence=(f"upgrade path: {' -> '.join(map(str, path))}", "a Compose file or a unit names only one image"),
+            next=(
+                manual_step(f"name an image of {path[0]} on {', '.join(defined)}"),
+                Suggestion(f"zkprov upgrade --to {path[0]}"),
+            ),
+        )
+
+    others = {name: chosen for name, chosen in defined.items() if chosen.release not in ("", str(request.target))}
+    if not others:
+        return None
+    return Refusal(
+        Rule.NONE,
+        f"not every member's image has {request.target}.",
+        evidence=tuple(
+            f"{name}: {chosen.source} names {chosen.image}, which has {chosen.release}"
+            for name, chosen in others.items()
+        ),
+        next=(
+            manual_step(f"name an image of {request.target} there, but do not restart the container"),
+            Suggestion(request.command, AGAIN),
+        ),
     )
 
 
@@ -287,6 +332,8 @@ def refuse_failing_start(
 def _refuse_unavailable(
     hosts: Sequence[InventoryHost], path: Sequence[Release], inventory: Inventory, request: SwitchRequest
 ) -> Refusal | None:
+    if not hosts:
+        return None
     releases = [str(release) for release in path]
     suggestions = (_add_to_releases(inventory), Suggestion(request.command, AGAIN))
 

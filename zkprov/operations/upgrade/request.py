@@ -54,7 +54,7 @@ def _prepare_switch(
 
     running = running_releases(topology)
     all_run_target = set(running.values()) <= {wanted}
-    installed = InstalledReleases({}, {}) if all_run_target else installed_releases(ensemble, names)
+    installed = InstalledReleases({}, {}, {}) if all_run_target else installed_releases(ensemble, names)
     health = steady_health(ensemble, releases=accept_running(running))
 
     request = kind(
@@ -66,5 +66,6 @@ def _prepare_switch(
         target=wanted,
         installed=installed.by_host,
         unswitchable=installed.unswitchable,
+        defined=installed.defined,
     )
     return request, health

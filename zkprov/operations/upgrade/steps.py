@@ -18,6 +18,7 @@ from zkprov.engine.steps.intent import take_fence
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import NotSwitchable, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.release.defined_release import DefinedRelease
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import manual_step
 from zkprov.operations.restart.releases import allowed_releases, present_releases
@@ -29,17 +30,23 @@ from zkprov.plan.step import Step, StepKind
 
 
 class InstalledReleases(NamedTuple):
-    """`by_host`: host → its releases. `unswitchable`: host → why zkprov cannot switch its release."""
+    """`by_host`: host → its releases. `unswitchable`: host → why zkprov cannot switch its release.
+
+    `defined`: host → the release that a file of the operator chooses; such a host is in neither of the others
+    """
 
     by_host: dict[str, tuple[str, ...]]
     unswitchable: dict[str, str]
+    defined: dict[str, DefinedRelease]
 
 
 def installed_releases(ensemble: Ensemble, names: Sequence[str]) -> InstalledReleases:
     """Hosts whose release cannot be switched according to the inventory are not asked."""
-    installed = InstalledReleases(by_host={}, unswitchable={})
+    installed = InstalledReleases(by_host={}, unswitchable={}, defined={})
     for name in names:
         host = ensemble.inventory.host(name)
+        if host is not None and host.has_image and (defined := ensemble.host(name).releases.defined()):
+            installed.defined[name] = defined
         if host is None or not host.can_switch_release:
             continue
         try:
@@ -78,7 +85,9 @@ class UpgradeHandler(RollingHandler):
     def summary(self, run: ActiveRun) -> Summary:
         """The new release, and what to change in the inventory."""
         target = target_release(run.plan)
-        others = [host.name for host in run.ensemble.inventory.hosts if host.release != target]
+        # with an image, the inventory need not name a release
+        hosts = [host for host in run.ensemble.inventory.hosts if host.release or not host.has_image]
+        others = [host.name for host in hosts if host.release != target]
         write = f"set zkprov_release: {target} in {run.ensemble.inventory.path}, or plan configure reports a difference"
         return Summary(f"all run {target}", next=(manual_step(write),) if others else ())
 

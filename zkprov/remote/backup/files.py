@@ -139,7 +139,11 @@ def dynamic_file(zoo_cfg: str) -> str:
     """The dynamic file that zoo.cfg names; empty if there is none."""
     with opened(zoo_cfg) as file:
         path = properties(file.read(MOST_CONFIG).decode("latin-1")).get("dynamicConfigFile", "")
-    return os.path.join(os.path.dirname(zoo_cfg), path) if path and "\0" not in path else ""
+    if not path or "\0" in path:
+        return ""
+    named = os.path.join(os.path.dirname(zoo_cfg), path)
+    # a server in a container names it by the container's path, and ZooKeeper writes it next to zoo.cfg
+    return named if is_there(named) else os.path.join(os.path.dirname(zoo_cfg), os.path.basename(path))
 
 
 def epoch_files(request: Dict[str, Any]) -> List[Tuple[str, str]]:

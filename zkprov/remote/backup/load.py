@@ -3,7 +3,8 @@
 The temporary server has its own folder, main class and free ports of 127.0.0.1, so it does not affect the host's server.
 
 It runs as ZooKeeper's user. Java and the class path are those of the running server, if its unit, root or we started it. Otherwise they are
-those of the inventory, because any user can start a process that looks like the server.
+those of the inventory, because any user can start a process that looks like the server. If the server runs in a
+container, so does the temporary one.
 """
 
 import contextlib
@@ -20,6 +21,7 @@ import time
 import urllib.request
 from typing import Any, Callable, Dict, Iterator, List, NamedTuple, Optional, Tuple
 
+from ..container.temporary_container import TemporaryContainer
 from ..files.file_changes import create_file, discard, make_folder, remove_tree
 from ..files.locks import lock, try_lock
 from ..files.safe_files import list_folder, open_file, status_of
@@ -161,17 +163,31 @@ def ask_new_server(request: Dict[str, Any], folder: str) -> Dict[str, Any]:
     client_port = free_port()
     admin_port = free_port()
     write_configuration(folder, client_port, admin_port)
-    launch = command(request)
-
-    began = time.monotonic()
-    server = start_server(launch, folder, account_of_server(request))
-    try:
+    with temporary_server(request, folder) as server:
+        began = time.monotonic()
         srvr = wait_until_serving(server, client_port, folder, request["timeout_s"])
         result = parse_figures(srvr, ask(client_port, "mntr"), digests(admin_port))
         return {**result, "took_s": round(time.monotonic() - began, 2)}
-    finally:
-        server.kill()
-        server.wait()
+
+
+@contextlib.contextmanager
+def temporary_server(request: Dict[str, Any], folder: str) -> "Iterator[subprocess.Popen[bytes]]":
+    """The process of a server on the scratch folder. It ends with `with`."""
+    owner = account_of_server(request)
+    with contextlib.ExitStack() as ending:
+        if "container" in request:
+            container = TemporaryContainer(request["container"], request["image"])
+            ending.callback(container.remove)
+            runtime, *options = container.java(folder, owner)
+            flags = kept_flags(request["flags"] + container.flags_of_server())
+            launch = JavaLaunch(runtime, [*options, *flags, "-cp", container.class_path], folder=None)
+            # the runtime passes SIGTERM on to the container, which SIGKILL would leave running
+            server = start_server(launch, folder, become_and_end_with_us(None, signal.SIGTERM))
+        else:
+            server = start_server(command(request), folder, become_and_end_with_us(owner))
+        ending.callback(server.wait)
+        ending.callback(server.kill)
+        yield server
 
 
 def write_configuration(folder: str, client_port: int, admin_port: int) -> None:
@@ -193,7 +209,8 @@ def write_configuration(folder: str, client_port: int, admin_port: int) -> None:
             file.write(text.encode())
 
 
-def start_server(launch: JavaLaunch, folder: str, user: Optional[Tuple[int, int]]) -> "subprocess.Popen[bytes]":
+def start_server(launch: JavaLaunch, folder: str, prepare: "Callable[[], None]") -> "subprocess.Popen[bytes]":
+    """`prepare`: is called by the new process."""
     words = [
         launch.java,
         *launch.flags,
@@ -211,7 +228,7 @@ def start_server(launch: JavaLaunch, folder: str, user: Optional[Tuple[int, int]
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=out,
-                preexec_fn=become_and_end_with_us(user),  # noqa: PLW1509
+                preexec_fn=prepare,  # noqa: PLW1509
             )
         except OSError as error:
             raise NotServing(f"{launch.java} cannot be run: {error.strerror}") from None
@@ -233,15 +250,15 @@ def wait_until_serving(server: "subprocess.Popen[bytes]", port: int, folder: str
     raise NotServing(public_text(last_error_line(folder)) or reason)
 
 
-def become_and_end_with_us(user: Optional[Tuple[int, int]]) -> "Callable[[], None]":
-    """A function for the new process: it takes the rights of `user`, and is killed when we end."""
+def become_and_end_with_us(user: Optional[Tuple[int, int]], ending: int = signal.SIGKILL) -> "Callable[[], None]":
+    """A function for the new process: it takes the rights of `user`, and gets the signal `ending` when we end."""
     libc = ctypes.CDLL(None)
 
     def become() -> None:
         if user is not None:
             become_user(*user)
         # this comes second, because a change of the user clears it
-        libc.prctl(PR_SET_PDEATHSIG, int(signal.SIGKILL), 0, 0, 0)
+        libc.prctl(PR_SET_PDEATHSIG, int(ending), 0, 0, 0)
 
     return become
 

@@ -34,7 +34,9 @@ def systemctl(*arguments: str) -> str:
 
 
 def unit_state(unit: str) -> "Dict[str, str]":
-    """The `STATE_PROPERTIES` of a systemd unit; empty without systemd."""
+    """The `STATE_PROPERTIES` of a systemd unit; empty without systemd, and for a server without a unit."""
+    if not unit:
+        return {}
     command = ["systemctl", "show", "--property=" + ",".join(STATE_PROPERTIES), unit + ".service"]
     try:
         done = run_program(command, timeout_s=20.0)

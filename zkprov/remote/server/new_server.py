@@ -111,15 +111,14 @@ def free_name_beside(path: str, run: str) -> str:
     return name
 
 
-def write_all(files: "dict[str, bytes]", owner: str, zoo_cfg: str) -> None:
+def write_all(files: "dict[str, bytes]", owner: "tuple[int, int]", zoo_cfg: str) -> None:
     """Writes all files under other names, and then renames them. zoo.cfg is last, because no server starts without it."""
     ready: dict[str, str] = {}
-    user = pwd.getpwnam(owner)
     try:
         for path, content in files.items():
             folder, name = os.path.split(path)
             ready[path] = f"{folder}/.{name}.{os.urandom(8).hex()}"
-            with create_file(ready[path], (user.pw_uid, user.pw_gid), PRIVATE.get(name, 0o640)) as file:
+            with create_file(ready[path], owner, PRIVATE.get(name, 0o640)) as file:
                 file.write(content)
                 file.flush()
                 os.fsync(file.fileno())
@@ -132,10 +131,9 @@ def write_all(files: "dict[str, bytes]", owner: str, zoo_cfg: str) -> None:
                 remove_file(unfinished)
 
 
-def make_server_folders(arguments: "dict[str, Any]") -> None:
-    user = pwd.getpwnam(arguments["user"])
+def make_server_folders(arguments: "dict[str, Any]", owner: "tuple[int, int]") -> None:
     for folder in (arguments["config_dir"], arguments["data_dir"], arguments["data_log_dir"], arguments["log_dir"]):
-        make_folders(folder, 0o750, (user.pw_uid, user.pw_gid))
+        make_folders(folder, 0o750, owner)
 
 
 def places_of(arguments: "dict[str, Any]") -> "dict[str, str]":
@@ -155,7 +153,11 @@ def check_unused(arguments: "dict[str, Any]") -> None:
     """Raises `Problem` if a server runs or the host has data."""
     if not at_rest(zoo_cfg_in_use(arguments), arguments["unit"]):
         raise Problem("unhealthy", "a server is running here", "if it is not needed, stop it first")
-    for folder in (arguments["data_dir"], arguments["data_log_dir"]):
+    check_no_data([arguments["data_dir"], arguments["data_log_dir"]])
+
+
+def check_no_data(data_folders: "list[str]") -> None:
+    for folder in data_folders:
         if holds_data(folder):
             text = f"{folder}/version-2 is not empty: a new server must have no data (R5)"
             command = f"mv {shlex.quote(folder)} {shlex.quote(folder)}.set-aside"
@@ -165,10 +167,10 @@ def check_unused(arguments: "dict[str, Any]") -> None:
 class NewFiles:
     """The files that a new server shall have (`wanted`: path → content), compared with those on the host (`before`)."""
 
-    def __init__(self, arguments: "dict[str, Any]", places: "dict[str, str]") -> None:
+    def __init__(self, arguments: "dict[str, Any]", zoo_cfg: str, wanted: "dict[str, bytes]") -> None:
         self.arguments = arguments
-        self.zoo_cfg = places["zoo.cfg"]
-        self.wanted = {places[name]: base64.b64decode(content) for name, content in arguments["files"].items()}
+        self.zoo_cfg = zoo_cfg
+        self.wanted = dict(wanted)
         self.before = {path: content_of(path) for path in self.wanted}
         if is_foreign_unit(arguments["unit"]):
             # a unit of the operator decides how the server starts and logs
@@ -210,12 +212,12 @@ class NewFiles:
             move(named_zoo_cfg, free_name_beside(named_zoo_cfg, run))
         return reported
 
-    def write(self, checksums: "dict[str, str]") -> None:
+    def write(self, checksums: "dict[str, str]", owner: "tuple[int, int]") -> None:
         """Writes the changed files, and adds their checksums to the record."""
         if not self.changed:
             return
         # a file that ZooKeeper itself rewrites gets another mode; the mode of the folder protects it then
-        write_all({path: self.wanted[path] for path in self.changed}, self.arguments["user"], self.zoo_cfg)
+        write_all({path: self.wanted[path] for path in self.changed}, owner, self.zoo_cfg)
         new_checksums = {os.path.basename(path): sha256_of(content) for path, content in self.wanted.items()}
         write(self.arguments["control"] + "/laid", json.dumps({**checksums, **new_checksums}).encode())
 
@@ -232,7 +234,8 @@ def write_new_files(arguments: "dict[str, Any]", check: bool) -> "dict[str, Any]
     expect_server(arguments["user"], data_folders)
     check_fence(control, arguments["run"], arguments["attempt"])
 
-    files = NewFiles(arguments, places)
+    wanted = {places[name]: base64.b64decode(content) for name, content in arguments["files"].items()}
+    files = NewFiles(arguments, places["zoo.cfg"], wanted)
     if not files.changed and not arguments["run"]:
         return {"changed": False}
     check_unused(arguments)
@@ -243,12 +246,14 @@ def write_new_files(arguments: "dict[str, Any]", check: bool) -> "dict[str, Any]
     with control_locked(control):
         # checked again under the lock, so that no other run can take the host now
         check_fence(control, arguments["run"], arguments["attempt"])
-        make_server_folders(arguments)
+        user = pwd.getpwnam(arguments["user"])
+        owner = (user.pw_uid, user.pw_gid)
+        make_server_folders(arguments, owner)
         if forget_layout(control, arguments["unit"]):
             systemctl("daemon-reload")
         checksums = written_checksums(control)
         kept = files.keep_originals(checksums)
-        files.write(checksums)
+        files.write(checksums, owner)
         facts = {"mark": mark_disk(data_folders)}
 
     if kept:

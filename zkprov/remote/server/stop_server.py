@@ -20,7 +20,7 @@ from .unit_stop import runs, stop_unit
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, List, Tuple
+    from typing import Any, Callable, List, Tuple
 
 
 SPREAD_S = 0.03
@@ -63,6 +63,13 @@ def stop(arguments: "dict[str, Any]") -> bool:
 
 
 def await_observer(zoo_cfg: str, running: "List[Tuple[int, int]]", server: int, version: int, wait_s: float) -> bool:
+    """`await_observer_in` for a server whose paths are those of the host."""
+    return await_observer_in(lambda: dynamic_file(zoo_cfg), running, server, version, wait_s)
+
+
+def await_observer_in(
+    file_in_use: "Callable[[], str]", running: "List[Tuple[int, int]]", server: int, version: int, wait_s: float
+) -> bool:
     """Waits until a configuration after `version` is in use in which `server` is an observer.
 
     Once it is committed, ZooKeeper names its file in zoo.cfg. Returns False after `wait_s` seconds, or if the server ends.
@@ -72,7 +79,7 @@ def await_observer(zoo_cfg: str, running: "List[Tuple[int, int]]", server: int, 
         return any(map(runs, running))
 
     def has_handed_over() -> bool:
-        members = dynamic_file(zoo_cfg)
+        members = file_in_use()
         return version_of(members) > version and is_observer(members, server)
 
     is_decided = wait_until(lambda: not is_running() or has_handed_over(), wait_s, interval_s=0.002)

@@ -37,22 +37,28 @@ def start_unit(arguments: "dict[str, Any]", check: bool) -> bool:
     if not servers(zoo_cfg_in_use(arguments)) and state.get("ActiveState") != "active":
         changed = True
         if not check:
-            launch(arguments, unit, state)
+            launch(arguments, state)
     return changed
 
 
-def launch(arguments: "dict[str, Any]", unit: str, state: "dict[str, str]") -> None:
+def launch(arguments: "dict[str, Any]", state: "dict[str, str]") -> None:
     zoo_cfg = zoo_cfg_in_use(arguments)
     if not os.path.isfile(zoo_cfg):
         raise Problem("unhealthy", f"no {zoo_cfg}", "configure the host first")
     check_ports_free(arguments)
+    launch_unit(arguments["unit"], state)
+
+
+def launch_unit(name: str, state: "dict[str, str]") -> None:
+    """Starts a unit that does not run. `name`: without `.service`."""
+    unit = name + ".service"
     if state.get("NeedDaemonReload") == "yes":
         systemctl("daemon-reload")
     # systemd would refuse a unit that was started often (StartLimitBurst), also if each start was requested
     run_program(["systemctl", "reset-failed", unit], 90.0)
     systemctl("start", unit)
 
-    state = unit_state(arguments["unit"])
+    state = unit_state(name)
     if state.get("ActiveState") not in ("active", "activating"):
         text = f"{unit} does not start: {state.get('ActiveState')}, {state.get('Result')}"
         raise Problem("unhealthy", text, f"see: journalctl -u {shlex.quote(unit)}")

@@ -20,7 +20,7 @@ from .bound_units import record_bound_units
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Callable, Dict, Iterator, List, Tuple
+    from typing import Callable, Dict, Iterator, List, Sequence, Tuple
 
 
 ENDED = ("inactive", "failed")
@@ -32,7 +32,7 @@ RUNTIME_UNITS = "/run/systemd/system"
 RELOAD_S = 10.0
 KILL_S = 5.0
 """The time that a process gets to end after SIGKILL."""
-STOP_DROP_IN = b"# Written by zkprov while it stops the server.\n[Service]\nSuccessExitStatus=143 SIGKILL\n"
+STOP_DROP_IN = "# Written by zkprov while it stops the server.\n[Service]\nSuccessExitStatus={} SIGKILL\n"
 
 
 def stop_unit(
@@ -105,13 +105,14 @@ def end_unit(unit: str, timeout_s: float, own: "List[Tuple[int, int]]") -> None:
 
 
 @contextlib.contextmanager
-def expected_end(unit: str, state: "Dict[str, str]") -> "Iterator[None]":
+def expected_end(unit: str, state: "Dict[str, str]", exit_codes: "Sequence[str]" = ("143",)) -> "Iterator[None]":
     """Until the end of `with`, systemd takes an end by SIGKILL, and Java's exit code after SIGTERM, for a normal end of the unit.
 
     Otherwise it would report `Failed with result 'signal'` or `'exit-code'`, and start the units of `OnFailure=`.
+    `exit_codes`: those with which the unit's own program reports these ends.
     """
     normal_ends = state.get("SuccessExitStatus")
-    if normal_ends is None or {"143", "KILL"} <= set(normal_ends.split()):
+    if normal_ends is None or {*exit_codes, "KILL"} <= set(normal_ends.split()):
         yield
         return
     folder = os.path.join(RUNTIME_UNITS, unit + ".service.d")
@@ -119,7 +120,7 @@ def expected_end(unit: str, state: "Dict[str, str]") -> "Iterator[None]":
     # if this fails, the unit is reset after its end
     with contextlib.suppress(OSError, subprocess.TimeoutExpired):
         os.makedirs(folder, mode=0o755, exist_ok=True)
-        write(place, STOP_DROP_IN, 0o644)
+        write(place, STOP_DROP_IN.format(" ".join(exit_codes)).encode(), 0o644)
         run_program(["systemctl", "daemon-reload"], RELOAD_S)
     try:
         yield

@@ -1,0 +1,107 @@
+"""The transport to a host with a container. zkprov uses the host's paths, and the files in the mounts have those of the container."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from threading import Event
+from typing import Any
+
+from zkprov.hosts.ansible.transport import ProgramRunner, SshTransport
+from zkprov.hosts.transport import FenceHolder
+from zkprov.model.container.spec import ContainerSpec
+from zkprov.model.errors import NotHealthyError, UnreachableError
+from zkprov.model.host.disk_facts import CONTROL
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.remote.container.paths import path_in_container, with_container_paths
+
+QUICK_S = 90.0
+"""The time limit for questions to the runtime. Each takes less than a second, unless the runtime hangs."""
+IMAGE_S = 1800.0
+"""The time limit for an act that may pull and read images."""
+
+Mounts = list[list[str]]
+"""[path in the container, path on the host] of each mount, as `remote/container/paths.py` takes them."""
+
+_CHANGE_ZOO_CFG = frozenset({"edit_zoo_cfg", "write_dynamic_file", "lay_list"})
+
+
+class ContainerTransport(SshTransport):
+    def __init__(
+        self, host: InventoryHost, connections: ProgramRunner, read_definition: Callable[[], ContainerSpec]
+    ) -> None:
+        super().__init__(host, connections, control=f"{CONTROL}/{host.name}")
+        if host.container is None:
+            raise ValueError(f"{host.name} has no container")
+        self.container = host.container
+        self.server_user = ""
+        self.own_folders = ()
+        self._read_definition = read_definition
+        self._definition: ContainerSpec | None = None
+
+    def definition(self, *, fresh: bool = False) -> ContainerSpec:
+        """What the next container is made from. It is read again only if `fresh`, because a server may be down meanwhile."""
+        if fresh or self._definition is None:
+            self._definition = self._read_definition()
+        return self._definition
+
+    def arguments(self, act: str, holder: FenceHolder | None = None, **more: Any) -> dict[str, Any]:
+        # the defaults of the inventory name a unit and a user that this host need not have
+        return super().arguments(act, holder, **more) | {"unit": self.container.unit, "user": ""}
+
+    def on_container(
+        self,
+        act: str,
+        holder: FenceHolder | None = None,
+        *,
+        timeout_s: float = QUICK_S,
+        ready: Event | None = None,
+        **more: Any,
+    ) -> Any:
+        """The result of one of the acts in `remote/container/actions.py`."""
+        about = {"container": self.container.arguments, "source": self.container.definition}
+        arguments = self.arguments(act, holder, **about, **more)
+        return self.run("container_actions", arguments, timeout_s=timeout_s, ready=ready)
+
+    def act(self, act: str, holder: FenceHolder | None = None, **arguments: Any) -> Any:
+        if act in _CHANGE_ZOO_CFG:
+            self.check_mounted([self.host.zoo_cfg])
+        elif act == "check_files":
+            self.check_mounted(arguments["files"])
+        elif act == "lay_files":
+            arguments["files"] = self.for_container(arguments["files"])
+        elif act in ("exists", "set_aside"):
+            arguments["folders"] = self._used_by_server(arguments["folders"])
+        return super().act(act, holder, **arguments)
+
+    def for_container(self, files: dict[str, str]) -> dict[str, str]:
+        """`files` (path on the host → text), with the container's paths in zoo.cfg. Raises like `check_mounted`."""
+        self.check_mounted(files)
+        mounts = self._defined_mounts()
+        zoo_cfg = self.host.zoo_cfg
+        return {path: with_container_paths(text, mounts) if path == zoo_cfg else text for path, text in files.items()}
+
+    def check_mounted(self, paths: Iterable[str]) -> None:
+        """Raises `NotHealthyError` for a path of the host that the next container does not see."""
+        mounts = self._defined_mounts()
+        for path in paths:
+            if path_in_container(path, mounts) is None:
+                raise NotHealthyError(
+                    f"{self.container.definition} does not mount {path} into the container",
+                    place=self.host.name,
+                    remedy="mount its folder there, or correct zkprov_config_dir, zkprov_data_dir and zkprov_data_log_dir",
+                )
+
+    def _defined_mounts(self) -> Mounts:
+        return [[mount.target, mount.source] for mount in self.definition().mounts]
+
+    def _used_by_server(self, paths: Iterable[str]) -> list[str]:
+        """The data folders, and those of the other paths that are mounted. Without a mount, config_dir belongs to something else."""
+        try:
+            mounts = self._defined_mounts()
+        except UnreachableError:
+            raise
+        except NotHealthyError:
+            # the operator may have deleted the definition of a server that is being removed
+            mounts = self.on_container("mounts")
+        data_folders = (self.host.data_dir, self.host.data_log_dir)
+        return [path for path in paths if path in data_folders or path_in_container(path, mounts) is not None]

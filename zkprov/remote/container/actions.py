@@ -1,0 +1,154 @@
+"""Starts, stops and sets up a server in a container. `zkprov.hosts.container` has the arguments.
+
+An act continues if zkprov is killed. So acts that change something wait for each other, and then check the fence.
+"""
+
+import contextlib
+import json
+import os
+
+from ..files.locks import lock
+from ..problem import Problem
+from ..process.fence import check_fence
+from ..process.programs import answer_of
+from ..process.server_processes import process_state
+from ..server.disabled_marker import check_enabled, enable_after_repair
+from ..server.host_actions import disable
+from ..server.stop_server import await_observer_in, dynamic_file
+from ..server.unit_start import check_ports_free
+from .by_compose import ByCompose
+from .by_unit import ByUnit
+from .image_choice import ImageChoice
+from .images import pull_if_missing
+from .new_files import write_new_files
+from .paths import mounts_of, path_on_host
+from .runtime import inspect_container, is_running
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, Iterator, Union
+
+
+class ContainerActs(object):
+    def __init__(self, arguments: "Dict[str, Any]") -> None:
+        self._arguments = arguments
+        self._control = arguments["control"]
+        self._container = arguments["container"]
+        self._image = arguments.get("image", "")
+        self._starter = starter_of(self._control, self._container)
+
+    def run(self, act: str) -> "Any":
+        questions = {
+            "is_active": self._starter.is_active,
+            "at_rest": self._starter.is_at_rest,
+            "mounts": lambda: mounts_of(inspect_container(self._container) or {}),
+            "release": lambda: self._images().release_in(self._image),
+            "releases": lambda: self._images().available(self._image),
+            "current": lambda: self._images().current(self._image),
+        }  # type: Dict[str, Callable[[], Any]]
+        changes = {
+            "prepare": lambda: self._images().prepare(self._image, self._arguments["release"]),
+            "pull": lambda: pull_if_missing(self._container["runtime"], self._image),
+            "switch": self._switch,
+            "configure": self._configure,
+            "start": self._start,
+            "stop": self._stop,
+            "restart": self._restart,
+            "stop_observer": self._stop_observer,
+            "disable": self._disable,
+        }  # type: Dict[str, Callable[[], Any]]
+        if act in questions:
+            return questions[act]()
+        if act not in changes:
+            raise Problem("unhealthy", f"unknown action {act!r}")
+        with alone(self._control):
+            self._check_fence()
+            return changes[act]()
+
+    def _images(self) -> ImageChoice:
+        return ImageChoice(self._control, self._container, self._arguments["source"])
+
+    def _check_fence(self) -> None:
+        check_fence(self._control, self._arguments["run"], self._arguments["attempt"])
+
+    def _check_stopped(self) -> None:
+        if not self._starter.is_at_rest():
+            raise Problem("unhealthy", "a server is running here", "stop it first")
+
+    def _check_enabled(self) -> None:
+        if self._arguments["run"]:
+            enable_after_repair(self._control, self._container["unit"])
+        check_enabled(self._control)
+
+    def _switch(self) -> None:
+        self._check_stopped()
+        images = self._images()
+        if images.switch(self._image, self._arguments["release"]):
+            self._starter.check_rollback(self._image, images.rollback_image())
+
+    def _configure(self) -> None:
+        self._check_stopped()
+        check_ports_free(self._arguments)
+        write_new_files(self._arguments)
+
+    def _start(self) -> None:
+        self._check_enabled()
+        self._starter.start(self._image, self._images().rollback_image())
+
+    def _stop(self) -> None:
+        self._starter.prepare_stop()
+        self._starter.stop(self._arguments["patience"])
+
+    def _restart(self) -> None:
+        self._check_enabled()
+        self._stop()
+        # the stop may have taken long
+        self._check_fence()
+        self._start()
+
+    def _stop_observer(self) -> bool:
+        """Returns False, and stops nothing, if the server has not become an observer or if the host cannot see that."""
+        present = inspect_container(self._container)
+        zoo_cfg = self._arguments["zoo_cfg"]
+        if present is None or not is_running(present) or not os.path.isfile(zoo_cfg):
+            return False
+        mounts = mounts_of(present)
+        pid = present["State"]["Pid"]
+        running = [(pid, process_state(pid)[1])]
+
+        def file_in_use() -> str:
+            named = dynamic_file(zoo_cfg)
+            return path_on_host(named, mounts) or named
+
+        # the empty line tells zkprov that it can send the reconfig
+        print(flush=True)
+        if not await_observer_in(file_in_use, running, **self._arguments["observer"]):
+            return False
+        self._check_fence()
+        self._stop()
+        return True
+
+    def _disable(self) -> None:
+        disable(self._control, self._container["unit"], self._arguments["for_repair"])
+        self._starter.disable()
+
+
+def starter_of(control: str, container: "Dict[str, Any]") -> "Union[ByCompose, ByUnit]":
+    return ByUnit(container) if container["unit"] else ByCompose(control, container)
+
+
+@contextlib.contextmanager
+def alone(control: str) -> "Iterator[None]":
+    """Waits for other acts on this container. The fence has a lock of its own, so that a new attempt can take it meanwhile."""
+    os.makedirs(control, mode=0o700, exist_ok=True)
+    with open(os.path.join(control, ".container-lock"), "a") as file:
+        lock(file.fileno())
+        yield
+
+
+def answer(arguments: "Dict[str, Any]") -> "Dict[str, Any]":
+    return answer_of(lambda: ContainerActs(arguments).run(arguments["act"]))
+
+
+if "ARGUMENTS" in globals():
+    print(json.dumps(answer(globals()["ARGUMENTS"])))

@@ -1,0 +1,123 @@
+"""Starts and stops a container that Compose manages. No other service of the project is touched."""
+
+import contextlib
+import json
+import os
+
+from ..files.file_changes import remove_file
+from ..files.records import record_in, write
+from ..problem import Problem
+from .compose import FOLDER, PROJECT, SERVICE, compose_command, project_folder
+from .runtime import inspect, inspect_container, is_running, labels_of, name_of, output_of
+from .stopping import stop_container
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional
+
+UP_S = 180.0
+ONE_OFF = "com.docker.compose.oneoff"
+
+
+class ByCompose(object):
+    """Docker starts a stopped container with `restart: always` again when its daemon starts.
+
+    So the container has a weaker policy from a stop until the next start. The file `restart-policy` in the control folder has its own.
+    """
+
+    def __init__(self, control: str, container: "Dict[str, Any]") -> None:
+        self._container = container
+        self._runtime = container["runtime"]
+        self._policy_record = os.path.join(control, "restart-policy")
+        self._override = os.path.join(control, "former-image.json")
+
+    def is_active(self) -> bool:
+        """A container that has ended, and that the runtime starts again in a moment, does not count."""
+        return any(is_running(found) and not found["State"].get("Restarting") for found in self._containers())
+
+    def is_at_rest(self) -> bool:
+        return not any(map(is_running, self._containers()))
+
+    def prepare_stop(self) -> None:
+        for found in self._containers():
+            if policy_of(found) == "always":
+                self._set_policy(found, "unless-stopped")
+
+    def stop(self, timeout_s: float) -> None:
+        """This is what `compose stop` does. But Compose may take a second to begin, and it needs a valid file."""
+        for found in self._containers():
+            stop_container(self._runtime, found, timeout_s)
+
+    def disable(self) -> None:
+        for found in self._containers():
+            if policy_of(found) != "no":
+                self._set_policy(found, "no")
+
+    def check_rollback(self, image: str, former: str) -> None:
+        """Compose can always start another image."""
+
+    def start(self, image: str, former: str) -> None:
+        """Creates the container if it is missing or outdated. `former`: an image to use in place of `image`, if any."""
+        present = inspect_container(self._container)
+        self._restore_policy()
+        if self.is_active():
+            self._check_name()
+            return
+        words = compose_command(self._container, present)
+        if former:
+            override = {"services": {self._container["service"]: {"image": former}}}  # type: Dict[str, Any]
+            write(self._override, json.dumps(override).encode())
+            words += ["-f", self._override]
+        output_of([*words, "up", "-d", "--no-deps", "--no-build", self._container["service"]], UP_S)
+        self._check_name()
+
+    def _check_name(self) -> None:
+        names = [name_of(found) for found in self._containers()]
+        if self._container["name"] not in names:
+            made = ", ".join(names) or "another container"
+            text = f"Compose has started {made}, not {self._container['name']}"
+            raise Problem("unhealthy", text, "correct zkprov_container, or set container_name in the Compose file")
+
+    def _containers(self) -> "List[Dict[str, Any]]":
+        """The server's container. If none has its name, those of its service: Compose renames one while it replaces it."""
+        named = inspect_container(self._container)
+        if named is not None:
+            return [named]
+        labels = {SERVICE: self._container["service"], FOLDER: project_folder(self._container, None)}
+        if self._container["project"]:
+            labels[PROJECT] = self._container["project"]
+        filters = [f"--filter=label={label}={value}" for label, value in labels.items()]
+        names = output_of([self._runtime, "ps", "--all", "--format", "{{.Names}}", *filters]).split()
+        found = [inspect(self._runtime, "container", name) for name in names]
+        # `compose run` makes a container for one command, such as a client
+        return [inspected for inspected in found if inspected and labels_of(inspected).get(ONE_OFF) != "True"]
+
+    def _set_policy(self, inspected: "Dict[str, Any]", policy: str) -> None:
+        own_policies = record_in(self._policy_record)
+        own_policies.setdefault(inspected["Id"], policy_of(inspected))
+        write(self._policy_record, json.dumps(own_policies).encode())
+        self._update_policy(inspected["Id"], policy)
+
+    def _restore_policy(self) -> None:
+        own_policies = record_in(self._policy_record)
+        for container_id, policy in own_policies.items():
+            if inspect(self._runtime, "container", container_id):
+                self._update_policy(container_id, policy)
+        with contextlib.suppress(FileNotFoundError):
+            remove_file(self._policy_record)
+
+    def _update_policy(self, container_id: str, policy: str) -> None:
+        try:
+            output_of([self._runtime, "update", "--restart=" + policy, container_id])
+        except Problem:
+            # podman has this option only since 5.1, and it has no daemon that starts containers
+            if self._runtime != "podman":
+                raise
+
+
+def policy_of(inspected: "Optional[Dict[str, Any]]") -> str:
+    """The restart policy, as `--restart` takes it."""
+    policy = ((inspected or {}).get("HostConfig") or {}).get("RestartPolicy") or {}
+    name = policy.get("Name") or "no"
+    retries = policy.get("MaximumRetryCount")
+    return f"{name}:{retries}" if retries else str(name)

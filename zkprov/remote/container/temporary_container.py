@@ -1,0 +1,49 @@
+"""The temporary container in which a backup is loaded. It sees only its scratch folder, and listens only on 127.0.0.1."""
+
+import contextlib
+import os
+
+from ..problem import Problem
+from ..process.server_processes import list_server_commands
+from .images import content_of, pull_if_missing
+from .runtime import inspect_container, is_running, output_of
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional, Tuple
+
+
+class TemporaryContainer(object):
+    """`image`: that of the definition; it is used only if the server has no container. Raises `Problem`."""
+
+    def __init__(self, container: "Dict[str, Any]", image: str) -> None:
+        self._runtime = container["runtime"]
+        self._name = "zkprov-verify-" + os.urandom(6).hex()
+        self._present = inspect_container(container)
+        self._image_id = self._present["Image"] if self._present else pull_if_missing(self._runtime, image)
+        jars, _release = content_of(self._runtime, self._image_id).server_jar(image)
+        self.class_path = jars + "/*"
+
+    def java(self, folder: str, owner: "Optional[Tuple[int, int]]") -> "List[str]":
+        """The words that run the image's Java. `owner`: uid and gid; None for root."""
+        user = "%d:%d" % (owner or (0, 0))
+        # `z` lets the container use the folder on a host with SELinux
+        options = ["--rm", "--network=host", "--user", user, "--volume", f"{folder}:{folder}:z", "--entrypoint=java"]
+        return [self._runtime, "run", "--name", self._name, *options, self._image_id]
+
+    def flags_of_server(self) -> "List[str]":
+        """The JVM flags of the host's own server; none if it does not run."""
+        if self._present is None or not is_running(self._present):
+            return []
+        for server in list_server_commands():
+            # it may have ended
+            with contextlib.suppress(OSError):
+                if os.path.samefile("/proc/%d/ns/mnt" % server.pid, "/proc/%d/ns/mnt" % self._present["State"]["Pid"]):
+                    return [os.fsdecode(word) for word in server.words[1:]]
+        return []
+
+    def remove(self) -> None:
+        with contextlib.suppress(Problem):
+            output_of([self._runtime, "kill", self._name])
+        with contextlib.suppress(Problem):
+            output_of([self._runtime, "rm", "--force", "--volumes", self._name])

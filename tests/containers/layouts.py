@@ -6,13 +6,13 @@ import shlex
 import shutil
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
-from pathlib import Path
-from typing import ClassVar, Protocol
+from typing import ClassVar
 
 import yaml
 
 from tests.hosts.machine import Machine
 from tests.hosts.operator import BRIEF, DIGEST
+from tests.images.layer import Image
 
 HOME = "/srv/zk"
 CONTAINER = "zookeeper"
@@ -21,34 +21,30 @@ SERVER_UID = 1000
 """The user `zookeeper` in the image."""
 
 
-class Image(Protocol):
-    @property
-    def name(self) -> str: ...
-
-    @property
-    def archive(self) -> Path: ...
-
-
 class Layout(ABC):
     """The container of one machine. `folders`: those that are mounted from the host."""
 
     runtime: ClassVar[str]
     definition: ClassVar[str]
     """The operator's file that defines the container."""
+    source: ClassVar[str]
+    """How zkprov names that file."""
 
     def __init__(self, machine: Machine, folders: Sequence[str] = FOLDERS) -> None:
         self.machine = machine
         self.folders = folders
         self.environment: dict[str, str] = {}
         self.image = ""
+        self._written: dict[str, str] = {}
 
     @property
     def variables(self) -> dict[str, str]:
         """The inventory's variables for the host."""
+        config = {"zkprov_config_dir": f"{HOME}/conf"} if "conf" in self.folders else {}
         return {
             "zkprov_container": CONTAINER,
             "zkprov_container_runtime": self.runtime,
-            "zkprov_config_dir": f"{HOME}/conf",
+            **config,
             "zkprov_data_dir": f"{HOME}/data",
             "zkprov_data_log_dir": f"{HOME}/datalog",
         }
@@ -98,7 +94,13 @@ class Layout(ABC):
     def is_running(self) -> bool:
         return self.inspect("{{.State.Running}}") == "true"
 
+    @property
+    def is_as_written(self) -> bool:
+        """Whether the operator's files still have the operator's text."""
+        return all((self.machine.root / path[1:]).read_text() == text for path, text in self._written.items())
+
     def _write(self, path: str, text: str) -> None:
+        self._written[path] = text
         (self.machine.root / path[1:]).write_text(text)
 
     @abstractmethod
@@ -117,6 +119,7 @@ class Compose(Layout):
 
     runtime = "docker"
     definition = f"{HOME}/compose.yml"
+    source = definition
 
     @property
     def variables(self) -> dict[str, str]:
@@ -167,6 +170,7 @@ class PodmanUnit(Layout):
 
     runtime = "podman"
     definition = "/etc/systemd/system/zk.service"
+    source = "zk.service"
 
     @property
     def variables(self) -> dict[str, str]:

@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import signal
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
-from tests.containers.layouts import Layout
+from tests.containers.layouts import CONTAINER, Layout
 from tests.hosts.machines import Machines
 from tests.hosts.operator import DIGEST, PASSWORD
 from tests.images import build
-from tests.real.driver import Zkprov, mode, wait_for, word
+from tests.images.layer import Image
+from tests.real.driver import Load, Sampler, Zkprov, events_in, mode, wait_for, word
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
 
 OLD = "3.8.6"
 NEW = "3.9.5"
+QUICK = ("--yes", "--settle", "0", "--samples", "2", "--sample-interval", "0.2", "--timeout", "10")
 
 
 class Site:
@@ -51,6 +57,65 @@ class Site:
         variables = {"zkprov_super_password": PASSWORD, "zkprov_admin_port": 0, "zkprov_lab": True, **variables}
         self.machines.inventory(self.inventory, hosts=hosts, host_vars=host_vars, **variables).chmod(0o600)
         return self.zkprov
+
+    def discover(self) -> Zkprov:
+        """Lets zkprov write the inventory from the members. Adds the other hosts, with the variables of their layouts."""
+        raise NotImplementedError
+
+    def name_image(self, image: Image, *, load: bool = True) -> None:
+        """What an operator does before an upgrade, on all hosts."""
+        for layout in self.layouts.values():
+            if load:
+                layout.load(image)
+            layout.define(image.name)
+
+    def starts(self) -> dict[str, str]:
+        """Host → when its container started; empty if it has none."""
+        return {name: layout.inspect("{{.State.StartedAt}}") for name, layout in self.layouts.items()}
+
+    def followers(self) -> list[str]:
+        return [name for name in self.founders if mode(self.host(name)) == "follower"]
+
+    @contextmanager
+    def under_load(self, remaining: Sequence[str] = ()) -> Iterator[None]:
+        """Clients write meanwhile. At the end each of `remaining`, by default the founders, has every acknowledged write."""
+        everyone = SimpleNamespace(hosts=self.hosts(list(self.layouts)))
+        with Load(self.hosts(), per_s=20) as load, Sampler(everyone, every_s=0.3) as sampler:
+            wait_for(lambda: len(load.acknowledged) > 10, what="the first writes")
+            yield
+            before = len(load.acknowledged)
+            wait_for(lambda: len(load.acknowledged) > before + 20, what="writes after the change")
+        sampler.one_leader()
+        for host in self.hosts(remaining):
+            assert not load.missing(host), host.name
+
+    def kill_at(self, words: str, *command: str, after_s: float = 0.0) -> None:
+        """Runs the command, and kills zkprov `after_s` seconds after it has announced an act with these words."""
+        events = self.folder / "events.jsonl"
+        events.unlink(missing_ok=True)
+        running = self.zkprov.start(*command, "--events", str(events))
+
+        def has_announced() -> bool:
+            assert running.process.poll() is None, f"it ended before {words!r}: {running.wait()!r}"
+            return any(words in str(event["evidence"].get("what")) for event in events_in(events))
+
+        try:
+            wait_for(has_announced, 300, repr(words))
+            time.sleep(after_s)
+        finally:
+            running.signal(signal.SIGKILL)
+            running.wait()
+
+    def check_healthy(self) -> None:
+        """The ensemble is healthy, and zkprov has left no fence, container or drop-in, and has started no other service."""
+        self.zkprov("check").expect(0)
+        for name, layout in self.layouts.items():
+            machine = layout.machine
+            assert not (machine.root / f"var/lib/zkprov/{name}/run").exists(), f"{name} has a fence"
+            containers = machine.shell(f"{layout.runtime} ps --all --format '{{{{.Names}}}}'").split()
+            assert set(containers) <= {CONTAINER}, name
+            assert not machine.shell("find /run/systemd/system -name '*zkprov*'"), name
+            assert layout.is_as_written, f"the definition on {name} was changed"
 
     def host(self, name: str) -> InventoryHost:
         """The server as the helpers of `tests.real.driver` need it."""

@@ -12,7 +12,8 @@ from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.host.disk_facts import CONTROL
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.container.paths import path_in_container, with_container_paths
+from zkprov.remote.container.paths import path_in_container, path_on_host, with_container_paths
+from zkprov.remote.files.zoo_cfg import properties
 
 QUICK_S = 90.0
 """The time limit for questions to the runtime. Each takes less than a second, unless the runtime hangs."""
@@ -76,9 +77,15 @@ class ContainerTransport(SshTransport):
     def for_container(self, files: dict[str, str]) -> dict[str, str]:
         """`files` (path on the host → text), with the container's paths in zoo.cfg. Raises like `check_mounted`."""
         self.check_mounted(files)
-        mounts = self._defined_mounts()
         zoo_cfg = self.host.zoo_cfg
-        return {path: with_container_paths(text, mounts) if path == zoo_cfg else text for path, text in files.items()}
+        return {path: self._translated(text) if path == zoo_cfg else text for path, text in files.items()}
+
+    def _translated(self, zoo_cfg: str) -> str:
+        """A text that was read from the host or from a backup has the container's paths already."""
+        mounts = self._defined_mounts()
+        data_dir = properties(zoo_cfg).get("dataDir", "")
+        is_translated = data_dir != self.host.data_dir and path_on_host(data_dir, mounts) == self.host.data_dir
+        return zoo_cfg if is_translated else with_container_paths(zoo_cfg, mounts)
 
     def check_mounted(self, paths: Iterable[str]) -> None:
         """Raises `NotHealthyError` for a path of the host that the next container does not see."""

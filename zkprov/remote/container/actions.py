@@ -26,7 +26,7 @@ from .runtime import inspect_container, is_running
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, Iterator, Union
+    from typing import Any, Callable, Dict, Iterator, Union
 
 
 class ContainerActs(object):
@@ -38,15 +38,15 @@ class ContainerActs(object):
         self._starter = starter_of(self._control, self._container)
 
     def run(self, act: str) -> "Any":
-        questions = {
+        questions: "Dict[str, Callable[[], Any]]" = {
             "is_active": self._starter.is_active,
             "at_rest": self._starter.is_at_rest,
             "mounts": lambda: mounts_of(inspect_container(self._container) or {}),
             "release": lambda: self._images().release_in(self._image),
             "releases": lambda: self._images().available(self._image),
             "current": lambda: self._images().current(self._image),
-        }  # type: Dict[str, Callable[[], Any]]
-        changes = {
+        }
+        changes: "Dict[str, Callable[[], Any]]" = {
             "prepare": lambda: self._images().prepare(self._image, self._arguments["release"]),
             "pull": lambda: pull_if_missing(self._container["runtime"], self._image),
             "switch": self._switch,
@@ -56,7 +56,7 @@ class ContainerActs(object):
             "restart": self._restart,
             "stop_observer": self._stop_observer,
             "disable": self._disable,
-        }  # type: Dict[str, Callable[[], Any]]
+        }
         if act in questions:
             return questions[act]()
         if act not in changes:

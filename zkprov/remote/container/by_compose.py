@@ -65,7 +65,7 @@ class ByCompose(object):
             return
         words = compose_command(self._container, present)
         if former:
-            override = {"services": {self._container["service"]: {"image": former}}}  # type: Dict[str, Any]
+            override: "Dict[str, Any]" = {"services": {self._container["service"]: {"image": former}}}
             write(self._override, json.dumps(override).encode())
             words += ["-f", self._override]
         output_of([*words, "up", "-d", "--no-deps", "--no-build", self._container["service"]], UP_S)

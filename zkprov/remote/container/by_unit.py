@@ -16,7 +16,7 @@ from .stopping import stop_container
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict
+    from typing import Any, Dict, List
 
 EXIT_CODES = ("137", "143")
 """How a runtime reports that its container has ended by SIGKILL or SIGTERM."""
@@ -114,7 +114,7 @@ class ByUnit(object):
 def with_image(unit_text: str, image: str, other: str) -> str:
     """The unit's `ExecStart` with `other` in place of `image`; empty unless it is one command that names `image` once."""
     lines = [line for line in unit_text.splitlines() if not line.lstrip().startswith(("#", ";"))]
-    commands = []  # type: List[str]
+    commands: "List[str]" = []
     for value in EXEC_START.findall("\n".join(lines).replace("\\\n", " ")):
         # an empty value removes the commands before it
         commands = [*commands, value.strip()] if value.strip() else []

@@ -28,9 +28,9 @@ class ImageChoice(object):
         self._source = source
         self._path = os.path.join(control, "images")
         record = record_in(self._path)
-        self._releases = record.get("releases", {})  # type: Dict[str, str]
-        self._former = record.get("former", {})  # type: Dict[str, str]
-        self._rollback = record.get("rollback", "")  # type: str
+        self._releases: "Dict[str, str]" = record.get("releases", {})
+        self._former: "Dict[str, str]" = record.get("former", {})
+        self._rollback: "str" = record.get("rollback", "")
 
     def release_in(self, image: str) -> str:
         """Empty if the host does not have the image."""

@@ -13,7 +13,7 @@ from .runtime import inspect, output_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import IO, Iterator, Optional, Tuple
+    from typing import IO, Dict, Iterator, Optional, Tuple
 
 PULL_S = 900.0
 READ_S = 300.0
@@ -27,7 +27,7 @@ class Content(object):
     """What the files of an image say. `jars`: folder → the releases whose main jar is in it. `passwd`: the text of /etc/passwd."""
 
     def __init__(self) -> None:
-        self.jars = {}  # type: Dict[str, List[str]]
+        self.jars: "Dict[str, List[str]]" = {}
         self.passwd = ""
 
     def server_jar(self, image: str) -> "Tuple[str, str]":
@@ -97,7 +97,7 @@ def unstarted_container(runtime: str, image: str) -> "Iterator[str]":
 
 def read_archive(stream: "IO[bytes]") -> "Optional[Content]":
     """None if the stream is no complete tar archive. The stream is read to its end, and nothing is unpacked."""
-    content = Content()  # type: Content
+    content = Content()
     try:
         with tarfile.open(fileobj=stream, mode="r|", bufsize=1 << 16) as archive:
             for member in archive:
@@ -118,7 +118,7 @@ def read_archive(stream: "IO[bytes]") -> "Optional[Content]":
 
 def owner_in(passwd: str, user: str) -> "Tuple[int, int]":
     """uid and gid of the server. `user`: as `--user` takes it; empty for root. Raises `Problem` for an unknown name."""
-    accounts = {}  # type: Dict[str, Tuple[int, int]]
+    accounts: "Dict[str, Tuple[int, int]]" = {}
     for line in passwd.splitlines():
         fields = line.split(":")
         if len(fields) > 3 and fields[2].isdigit() and fields[3].isdigit():
@@ -135,5 +135,5 @@ def owner_in(passwd: str, user: str) -> "Tuple[int, int]":
 
 def server_owner(runtime: str, image: str, user: str) -> "Tuple[int, int]":
     """uid and gid of the server in a container of this image. `user`: the one that its definition names, if any."""
-    settings = (inspect(runtime, "image", image) or {}).get("Config") or {}  # type: Dict[str, Any]
+    settings: "Dict[str, Any]" = (inspect(runtime, "image", image) or {}).get("Config") or {}
     return owner_in(content_of(runtime, image).passwd, user or settings.get("User") or "")

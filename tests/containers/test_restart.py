@@ -1,0 +1,69 @@
+"""Rolling restarts of containers under load."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from tests.containers.conftest import MakeSite
+from tests.containers.layouts import HOME, Compose, Layout, PodmanUnit
+from tests.containers.site import QUICK
+from tests.real.driver import epoch, word
+
+pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
+
+
+def test_a_discovered_ensemble_is_restarted_without_a_loss(
+    make_site: MakeSite, layout: type[Layout], rng: random.Random
+) -> None:
+    site = make_site([layout] * 3)
+    with site.under_load():
+        zkprov = site.discover()
+        zkprov("plan", "configure", "--detailed-exitcode").expect(0, "no drift")
+
+        before = site.starts()
+        epoch_before = epoch(site.host("zk1"))
+        zkprov("restart", *QUICK, timeout_s=300).expect(0, "hand over leadership")
+        assert all(site.starts()[name] != started for name, started in before.items())
+        assert epoch(site.host("zk1")) == epoch_before + 1
+
+        # the containers are outdated now, and zkprov is killed while it replaces the first one
+        for member in site.layouts.values():
+            member.define(EDITED="yes")
+        site.kill_at(": stop", "restart", *QUICK, after_s=rng.random() * 2)
+        zkprov("resume", timeout_s=300).expect(0)
+
+    assert all("EDITED=yes" in member.inspect("{{.Config.Env}}") for member in site.layouts.values())
+    if layout is Compose:
+        assert {member.inspect("{{.HostConfig.RestartPolicy.Name}}") for member in site.layouts.values()} == {"always"}
+    site.check_healthy()
+
+
+def test_a_missing_image_stops_no_server(make_site: MakeSite) -> None:
+    site = make_site([Compose, PodmanUnit, Compose])
+    before = site.starts()
+    for name, member in site.layouts.items():
+        image = member.image
+        member.define("localhost/zookeeper:mistyped")
+        done = site.zkprov("restart", "--only", name, *QUICK, timeout_s=200)
+        assert done.code in (3, 4) and "localhost/zookeeper:mistyped" in done.said, done
+        member.define(image)
+        site.zkprov("abort", "--yes").expect(0)
+    assert site.starts() == before
+    site.check_healthy()
+
+
+def test_sync_writes_settings_with_the_paths_of_the_container(make_site: MakeSite) -> None:
+    site = make_site([Compose, PodmanUnit, Compose])
+    zkprov = site.discover()
+    zkprov("sync", *QUICK).expect(0, "nothing to do")
+
+    site.change_inventory(lambda group: group["vars"].setdefault("zkprov_settings", {}).update(maxClientCnxns=77))
+    with site.under_load():
+        zkprov("sync", *QUICK, timeout_s=300).expect(0)
+    for name, member in site.layouts.items():
+        assert "maxClientCnxns=77" in word(site.host(name), "conf")
+        assert HOME not in member.machine.shell(f"cat {HOME}/conf/zoo.cfg")
+    zkprov("sync", *QUICK).expect(0, "nothing to do")
+    site.check_healthy()

@@ -27,6 +27,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.host.boot import Boot
 from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import STOPPED, ReleaseSource
+from zkprov.model.release.defined_release import DefinedRelease
 from zkprov.model.release.release import Release
 from zkprov.model.repair.split_brain import Split
 from zkprov.operations.add_node.plan import AddRequest, plan_add
@@ -253,6 +254,9 @@ def upgraded(made: FakeSurvey, words: list[str], kind: type[SwitchRequest] = Upg
     known = [host(i, releases=named) for i in range(1, 10) if str(i) != given.get("unknown")]
     if "ssh" in words:
         known = [msgspec.structs.replace(h, connection="ssh") for h in known]
+    # `images=3.9.5,,3.8.6`: the release in the image of each host; none if the host lacks the image
+    images = dict(zip((h.name for h in known), given["images"].split(","), strict=False)) if "images" in given else {}
+    known = [msgspec.structs.replace(h, container_name="zk") if h.name in images else h for h in known]
     listed = msgspec.structs.replace(inventory(9), hosts=tuple(known))
     options = Options(
         settle_s=0.0, soak_s=seconds(given.get("soak", "60s")), handover="plain" not in words, backup="backup" in words
@@ -265,7 +269,8 @@ def upgraded(made: FakeSurvey, words: list[str], kind: type[SwitchRequest] = Upg
         tuple(s.name for s in topology.members),
         no_right=given.get("right", "").replace("_", " "),
         target=Release.parse(words[0]),
-        installed={h.name: tuple(given.get("laid", "3.8.6,3.9.5").split(",")) for h in known},
+        installed={h.name: tuple(given.get("laid", "3.8.6,3.9.5").split(",")) for h in known if h.name not in images},
+        defined={name: DefinedRelease("compose.yml", "zk:next", release) for name, release in images.items()},
     )
     health = check_health(topology.survey, Purpose.CHANGE, releases=told)
     if isinstance(request, DowngradeRequest):

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import signal
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
+
+import pytest
+import yaml
 
 from tests.containers.layouts import CONTAINER, Layout
 from tests.hosts.machines import Machines
@@ -59,8 +62,34 @@ class Site:
         return self.zkprov
 
     def discover(self) -> Zkprov:
-        """Lets zkprov write the inventory from the members. Adds the other hosts, with the variables of their layouts."""
-        raise NotImplementedError
+        """Lets zkprov write the inventory from the address of one member, and checks it against the layouts."""
+        self.inventory.unlink()
+        connect = ("--connect", f"{self.machines[0].address}:2181", "--timeout", "20")
+        reach = ("--ssh-user", "ops", "--ssh-key", str(self.machines.key), "--foreign-config-manager", "stopped")
+        ssh_options = f"-o UserKnownHostsFile={self.machines.known_hosts}"
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("ANSIBLE_SSH_COMMON_ARGS", ssh_options)
+            done = self.zkprov("discover", *connect, *reach, "--out", str(self.inventory), inventory=False)
+        done.expect(0, f"{len(self.founders)} servers found")
+
+        def complete(group: dict[str, Any]) -> None:
+            assert list(group["hosts"]) == self.founders
+            for name, own in group["hosts"].items():
+                found = {"zkprov_container_runtime": "docker", **group["vars"], **own}
+                expected = self.layouts[name].variables
+                assert {variable: found.get(variable) for variable in expected} == expected
+            group["vars"] |= {"ansible_ssh_common_args": ssh_options, "zkprov_super_password": PASSWORD}
+
+        self.change_inventory(complete)
+        return self.zkprov
+
+    def change_inventory(self, change: Callable[[dict[str, Any]], object]) -> None:
+        """`change` gets the ensemble's group."""
+        document = yaml.safe_load(self.inventory.read_text())
+        (group,) = document["all"]["children"].values()
+        change(group)
+        self.inventory.write_text(yaml.safe_dump(document, sort_keys=False))
+        self.inventory.chmod(0o600)
 
     def name_image(self, image: Image, *, load: bool = True) -> None:
         """What an operator does before an upgrade, on all hosts."""

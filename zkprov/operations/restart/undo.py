@@ -150,7 +150,10 @@ def _undo_changes(
     runs = host.service.is_active() or _try_start(run, host, step, survey, on_abort=on_abort)
     if not runs or not serves_in_time(run, host, step.host):
         return None
-    return _with_its_vote(run, step, f"{step.host} " + " and ".join([*restored, "serves again"]))
+    done = f"{step.host} " + " and ".join([*restored, "serves again"])
+    if changes.switched and (defined := host.releases.defined()):
+        done += f"; {defined.source} still names {defined.image}, which a new container would get"
+    return _with_its_vote(run, step, done)
 
 
 def _leave_serving(run: ActiveRun, step: Step, changes: _HostChanges, *, on_abort: bool) -> str | None:

@@ -13,7 +13,7 @@ from .runtime import inspect, output_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import IO, Dict, Iterator, Optional, Tuple
+    from typing import IO, Any, Dict, Iterator, List, Optional, Tuple
 
 PULL_S = 900.0
 READ_S = 300.0

@@ -23,6 +23,7 @@
         zoo_cfg: "{{ zkprov_config_file }}"
         data_dir: "{{ zkprov_data_dir }}"
         data_log_dir: "{{ zkprov_data_log_dir }}"
+        container: "{{ zkprov_container }}"
         about:
           host: "{{ inventory_hostname }}"
           by: ansible-playbook

@@ -21,6 +21,7 @@
         log_dir: "{{ zkprov_log_dir }}"
         control: "{{ zkprov_control }}"
         unit: "{{ zkprov_unit }}"
+        container: "{{ zkprov_container }}"
         user: "{{ zkprov_user }}"
         run: "{{ zkprov_run }}"
         attempt: "{{ zkprov_attempt }}"

@@ -20,6 +20,7 @@
       java: "{{ zkprov_java }}"
       least_java: "{{ zkprov_least_java }}"
       unit: "{{ zkprov_unit }}"
+      container: "{{ zkprov_container }}"
       user: "{{ zkprov_user }}"
       release: "{{ zkprov_release }}"
       heap: "{{ zkprov_heap }}"

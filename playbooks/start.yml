@@ -14,6 +14,7 @@
       zkprov_service:
         state: started
         unit: "{{ zkprov_unit }}"
+        container: "{{ zkprov_container }}"
         user: "{{ zkprov_user }}"
         config_dir: "{{ zkprov_config_dir }}"
         zoo_cfg: "{{ zkprov_config_file }}"

@@ -8,6 +8,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.backup.actions import backup_problem, copy, seal
+from ansible.module_utils.zkprov.files.safe_files import follow_no_links_in
 from ansible.module_utils.zkprov_failure import failing_on_problem
 
 
@@ -17,6 +18,7 @@ def main() -> None:
         argument_spec={
             **{name: {"type": "str", "required": True} for name in required},
             "zoo_cfg": {"type": "str", "default": ""},
+            "container": {"type": "str", "default": ""},
             "data": {"type": "bool", "default": True},
             "seal": {"type": "bool", "default": True},
             "keep": {"type": "int", "default": 5},
@@ -25,6 +27,8 @@ def main() -> None:
         supports_check_mode=True,
     )
     params: dict[str, Any] = {**module.params, "host": str(module.params["about"].get("host", ""))}
+    if params["container"]:
+        follow_no_links_in([params["config_dir"], params["data_dir"], params["data_log_dir"]])
     with failing_on_problem(module, lambda error: backup_problem(error, params)):
         saved = copy(params, module.check_mode)
         if params["seal"] and not module.check_mode:

@@ -4,7 +4,7 @@
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.server.new_server import write_new_files
-from ansible.module_utils.zkprov_failure import failing_on_problem
+from ansible.module_utils.zkprov_failure import check_no_container, failing_on_problem
 
 
 def main() -> None:
@@ -13,6 +13,7 @@ def main() -> None:
         argument_spec={
             **{name: {"type": "str", "required": True} for name in required},
             "zoo_cfg": {"type": "str", "default": ""},
+            "container": {"type": "str", "default": ""},
             "run": {"type": "str", "default": ""},
             "attempt": {"type": "int", "default": 0},
             "files": {"type": "dict", "required": True, "no_log": True},
@@ -20,6 +21,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     with failing_on_problem(module):
+        check_no_container(module.params)
         try:
             result = write_new_files(module.params, module.check_mode)
         except KeyError:

@@ -20,7 +20,7 @@ from ansible.module_utils.zkprov.process.systemd import systemctl, unit_state
 from ansible.module_utils.zkprov.process.systemd_version import systemd_version
 from ansible.module_utils.zkprov.server.data_folders import holds_data
 from ansible.module_utils.zkprov.software.releases import current, has_release
-from ansible.module_utils.zkprov_failure import failing_on_problem
+from ansible.module_utils.zkprov_failure import check_no_container, failing_on_problem
 from ansible.module_utils.zkprov_owned import differs
 
 OURS = "Written by zkprov"
@@ -146,7 +146,7 @@ def main() -> None:
         "user",
         "release",
     )
-    optional = ("heap", "classpath", "archive", "start_command")
+    optional = ("heap", "classpath", "archive", "start_command", "container")
     module = AnsibleModule(
         argument_spec={
             **{name: {"type": "str", "required": True} for name in required},
@@ -160,6 +160,7 @@ def main() -> None:
         no_log=True,  # the URL of the archive may have a token, which must not reach the host's syslog
     )
     with failing_on_problem(module):
+        check_no_container(module.params)
         seen = read_host(module.params)
     problems = missing(module.params, seen) if module.params["require"] else []
     if len(problems) == 1:

@@ -19,7 +19,7 @@ from ansible.module_utils.zkprov.server.host_actions import disable
 from ansible.module_utils.zkprov.server.operator_commands import OperatorCommands
 from ansible.module_utils.zkprov.server.unit_start import start_unit
 from ansible.module_utils.zkprov.server.unit_stop import stop_unit
-from ansible.module_utils.zkprov_failure import failing_on_problem
+from ansible.module_utils.zkprov_failure import check_no_container, failing_on_problem
 
 
 def start(params: "dict[str, Any]", check: bool) -> bool:
@@ -89,6 +89,7 @@ def main() -> None:
             "state": {"type": "str", "required": True, "choices": ["started", "stopped", "retired"]},
             **{name: {"type": "str", "required": True} for name in ("unit", "config_dir", "control")},
             **{name: {"type": "str", "default": ""} for name in optional},
+            "container": {"type": "str", "default": ""},
             "attempt": {"type": "int", "default": 0},
             "timeout": {"type": "float", "default": 30.0},
             "folders": {"type": "list", "elements": "str", "default": []},
@@ -102,6 +103,7 @@ def main() -> None:
     expect_server(params["user"], ())
     acts = {"started": start, "stopped": stop, "retired": retire}
     with failing_on_problem(module):
+        check_no_container(params)
         # an operator may start and stop a server manually, even if a run has the fence
         if params["run"] or params["state"] == "retired":
             check_fence(params["control"], params["run"], params["attempt"])

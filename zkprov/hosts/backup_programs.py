@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from zkprov.debug_log import Exchange
+from zkprov.hosts.paths import mounted_folders
 from zkprov.hosts.transport import result_or_raise
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
@@ -101,6 +102,7 @@ def _all_arguments(host: InventoryHost, act: str, of_act: Mapping[str, Any]) -> 
         "config_dir": host.config_dir,
         "data_dir": host.data_dir,
         "data_log_dir": host.data_log_dir,
+        "mounted_folders": mounted_folders(host),
         **of_act,
     }
     if act == "load":

@@ -89,6 +89,7 @@ def variables_of(host: InventoryHost, control: str, interpreter: Interpreter) ->
             name: {"archive": source.archive, "sha512": source.sha512} for name, source in host.releases.items()
         },
         "zkprov_control": control,
+        "zkprov_container": host.container_name,
     }
     if host.release:
         variables["zkprov_release"] = host.release

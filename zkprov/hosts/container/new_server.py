@@ -13,6 +13,9 @@ from zkprov.hosts.parts.fence import HostFence
 from zkprov.hosts.parts.new_server import NewServer
 from zkprov.hosts.paths import place_of
 from zkprov.hosts.transport import FenceHolder
+from zkprov.model.container.config_mount import how_to_keep_config
+from zkprov.model.container.new_start import new_start
+from zkprov.model.errors import NotHealthyError
 from zkprov.remote.server.new_server import OF_UNIT
 
 
@@ -28,11 +31,26 @@ class ContainerNewServer(NewServer):
         self._service = service
         self._host = transport.host
 
+    def check_configurable(self) -> None:
+        container = self._transport.container
+        definition = self._transport.definition(fresh=True)
+        start = new_start(definition)
+        if start.rewrites_config:
+            problem = f"{definition.image} rewrites zoo.cfg at every start, so zkprov cannot configure its server"
+            remedy = f"change {container.definition} manually, or use another image"
+            raise NotHealthyError(problem, place=self._host.name, remedy=remedy)
+        if lines := how_to_keep_config(container, definition, start):
+            problem = "no mount keeps the folder of zoo.cfg, so zkprov cannot configure its server"
+            needed = " ".join(line.strip() for line in lines)
+            remedy = f"add this to {container.definition}, and set zkprov_config_dir to that folder: {needed}"
+            raise NotHealthyError(problem, place=self._host.name, remedy=remedy)
+        self._transport.check_mounted([self._host.zoo_cfg, self._host.data_dir, self._host.data_log_dir])
+
     def install(self) -> None:
         """Pulls the image if it is missing."""
         self._plays.run_hooks("before", "install")
-        image = self._transport.definition(fresh=True).image
-        self._transport.check_mounted([self._host.zoo_cfg, self._host.data_dir, self._host.data_log_dir])
+        self.check_configurable()
+        image = self._transport.definition().image
         self._transport.on_container("pull", self._fence.holder, timeout_s=IMAGE_S, image=image)
         self._plays.run_hooks("after", "install")
 

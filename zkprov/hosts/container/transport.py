@@ -7,6 +7,7 @@ from threading import Event
 from typing import Any
 
 from zkprov.hosts.ansible.transport import ProgramRunner, SshTransport
+from zkprov.hosts.paths import mounted_folders
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.errors import NotHealthyError, UnreachableError
@@ -47,7 +48,8 @@ class ContainerTransport(SshTransport):
 
     def arguments(self, act: str, holder: FenceHolder | None = None, **more: Any) -> dict[str, Any]:
         # the defaults of the inventory name a unit and a user that this host need not have
-        return super().arguments(act, holder, **more) | {"unit": self.container.unit, "user": ""}
+        own = {"unit": self.container.unit, "user": "", "mounted_folders": mounted_folders(self.host)}
+        return super().arguments(act, holder, **more) | own
 
     def on_container(
         self,

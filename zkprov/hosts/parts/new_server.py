@@ -9,6 +9,10 @@ from zkprov.hosts.transport import FenceHolder
 
 
 class NewServer(Protocol):
+    def check_configurable(self) -> None:
+        """Raises `NotHealthyError` if its server would not start with the files of `configure`. Changes nothing."""
+        return
+
     def install(self) -> None:
         """Install the software, or raise `NotHealthyError` that names what is missing."""
 

@@ -6,6 +6,7 @@ from zkprov.checks.health import check_health
 from zkprov.checks.security.certificates import founders_certificates
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_stores
+from zkprov.ensemble.hosts.new_servers import check_configurable
 from zkprov.ensemble.hosts.server_files import with_super_user
 from zkprov.inventory.super_user import SETTING, credential_of
 from zkprov.model.errors import BadInput
@@ -48,6 +49,7 @@ def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> BootstrapP
         sleep(ensemble.clock, SURVEY_EVERY_S)
 
     if isinstance(planned, BootstrapPlan) and planned.stage in (Stage.BARE, Stage.BEGUN):
+        check_configurable(ensemble, (planned.host, *planned.others))
         planned = _refuse_unfit_certificates(ensemble, health.topology.survey.began) or planned
     has_super_user = _has_super_user(ensemble.inventory, founder)
     if isinstance(planned, BootstrapPlan) and not has_super_user:

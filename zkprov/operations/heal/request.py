@@ -20,6 +20,7 @@ from zkprov.checks.incidents.sides import LETTERS, Side, by_data, sides_of
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.hosts.new_servers import check_configurable
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.dependents import watch_brokers
 from zkprov.ensemble.surveys.next_digest import trigger_new_digest
@@ -33,6 +34,7 @@ from zkprov.operations.heal.fencing import HealRequest
 from zkprov.operations.heal.plan import plan_heal
 from zkprov.operations.heal.proposal import HealSurvey, histories_differ, identity_text, propose
 from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.step import StepKind
 
 SURVEY_INTERVAL_S = 0.4
 """Seconds between two surveys. By then, the zxid of a leader that accepts writes has grown."""
@@ -298,4 +300,13 @@ def request_heal(  # noqa: PLR0913, PLR0917 - the arguments of every `request_â€
     request = HealRequest(
         new_provenance(ensemble, made_by), options, keep=keep, attested=dict(attested), told_by=survey.told_by
     )
-    return plan_heal(survey.health, survey.sides, survey.proposal, ensemble.inventory, request)
+    plan = plan_heal(survey.health, survey.sides, survey.proposal, ensemble.inventory, request)
+    if isinstance(plan, Plan):
+        check_configurable(ensemble, _hosts_that_get_files(plan))
+    return plan
+
+
+def _hosts_that_get_files(plan: Plan) -> list[str]:
+    returning = [step.host for step in plan.steps if step.kind in (StepKind.SEED, StepKind.RETURN)]
+    corrected = [name for step in plan.steps if step.kind is StepKind.ELECT and step.files for name in step.hosts]
+    return returning + corrected

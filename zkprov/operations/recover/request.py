@@ -6,6 +6,7 @@ import msgspec
 
 from zkprov.checks.health import check_health
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.hosts.new_servers import check_configurable
 from zkprov.hosts import backups, data_copy
 from zkprov.hosts.host import Host
 from zkprov.hosts.paths import folders_of, place_aside
@@ -40,6 +41,7 @@ def request_recovery(ensemble: Ensemble, attested: Attested) -> Recovery | Refus
     planned = plan_recovery(health, _read_extents(ensemble, survey), ensemble.inventory, attested)
     if not isinstance(planned, Recovery):
         return planned
+    check_configurable(ensemble, (planned.host, *planned.others))
     releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in planned.survivors}
     return with_release(planned, releases, ensemble.inventory_host(planned.host).release or "")
 

@@ -12,6 +12,7 @@ from zkprov.engine.admission.open_run import open_run_error
 from zkprov.engine.admission.write_access import paused_error
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_capacities
+from zkprov.ensemble.hosts.new_servers import check_configurable
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
 from zkprov.ensemble.write.write_session import acting_session
@@ -48,6 +49,7 @@ def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Ref
     if isinstance(recovery, Refusal):
         return recovery
 
+    check_configurable(ensemble, (recovery.host, *recovery.others))
     if serves(health):
         _check_may_change(ensemble, health, recovery)
     inherited_fence = earlier.run if earlier else None

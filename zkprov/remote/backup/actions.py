@@ -25,7 +25,7 @@ from ..files.file_changes import (
     sync_folder,
     write_file,
 )
-from ..files.safe_files import Refused, is_folder, is_there, list_folder, status_of
+from ..files.safe_files import Refused, follow_no_links_in, is_folder, is_there, list_folder, status_of
 from ..problem import BECOME_ROOT, Problem, refusal, result_of
 from .files import (
     CHUNK,
@@ -473,6 +473,7 @@ def answer(request: Dict[str, Any]) -> Dict[str, Any]:
         except ValueError as error:
             raise Problem("unhealthy", f"invalid path in the backup: {error}", "zkprov backup list") from None
 
+    follow_no_links_in(request.get("mounted_folders", []))
     return result_of(act, lambda error: backup_problem(error, request))
 
 

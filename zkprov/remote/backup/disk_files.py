@@ -6,7 +6,7 @@ import os
 import stat
 from typing import Any, Dict, List
 
-from ..files.safe_files import entries, is_there, status_of
+from ..files.safe_files import entries, follow_no_links_in, is_there, status_of
 from ..problem import Problem, access_problem, result_of
 from .files import LOG, SNAPSHOT, opened, saved_size, size_in_bytes
 
@@ -56,6 +56,7 @@ ACTS = {"disk_files": list_files, "disk_read": read_piece}
 
 
 def answer(request: Dict[str, Any]) -> Dict[str, Any]:
+    follow_no_links_in(request.get("mounted_folders", []))
     return result_of(lambda: ACTS[request["act"]](request), lambda error: access_problem(error, request["data"]))
 
 

@@ -8,6 +8,7 @@ import json
 import os
 
 from ..files.locks import lock
+from ..files.safe_files import follow_no_links_in
 from ..problem import Problem
 from ..process.fence import check_fence
 from ..process.programs import answer_of
@@ -147,6 +148,7 @@ def alone(control: str) -> "Iterator[None]":
 
 
 def answer(arguments: "Dict[str, Any]") -> "Dict[str, Any]":
+    follow_no_links_in(arguments["mounted_folders"])
     return answer_of(lambda: ContainerActs(arguments).run(arguments["act"]))
 
 

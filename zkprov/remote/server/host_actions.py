@@ -7,6 +7,7 @@ import json
 import os
 
 from ..files.records import own_zoo_cfg, write
+from ..files.safe_files import follow_no_links_in
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..problem import Problem
 from ..process.command_user import ServerFiles
@@ -108,6 +109,7 @@ def run_act(arguments: "Dict[str, Any]") -> "Any":
     unit = arguments.get("unit", "")
     kept = os.path.join(control, "before-" + run)
 
+    follow_no_links_in(arguments.get("mounted_folders", []))
     expect_server(arguments.get("user", ""), arguments.get("data_folders", []))
     if act in FENCED:
         check_fence(control, run, arguments["attempt"])

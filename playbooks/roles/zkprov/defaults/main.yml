@@ -51,6 +51,8 @@ zkprov_admin_port: 8080
 zkprov_start_command: ""
 zkprov_stop_command: ""
 zkprov_is_active_command: ""
+# The name of the server's container, if it has one. Playbooks do not install, configure, start or stop such a server.
+zkprov_container: ""
 
 # --- one play
 # Seconds that a server has to end by itself.

@@ -31,7 +31,7 @@ class Host:
         container = HostContainer(NAME, compose_files=(str(self.folder / "compose.yml"),), service="zookeeper")
         shared = {"control": self.control, "container": container.arguments, "source": "compose.yml", "unit": ""}
         of_act = {"run": self.run, "attempt": 1, "image": self.docker.defined, "patience": 0.02, "for_repair": False}
-        return actions.answer({"act": act, **shared, **of_act, **more})
+        return actions.answer({"act": act, "mounted_folders": [], **shared, **of_act, **more})
 
     def do(self, act: str, **more: Any) -> Any:
         answer = self.answer(act, **more)

@@ -70,7 +70,10 @@ def new_container(
         files=answer.texts,
         unknown_files=frozenset(answer.unread),
     )
-    start = new_start(spec) if image else NewStart(why_unknown=_why_no_image(container, definition))
+    start = new_start(spec)
+    if image is None and not start.unread_files and (start.members is None or not start.keeps_data):
+        # As for a pod, the name of a known image is enough. Otherwise its entry point and its volumes are needed.
+        start = NewStart(why_unknown=_why_no_image(container, definition))
     lacking = [path for path in start.unread_files if path not in (*answer.absent, *answer.unread)]
     questions = replace(questions, files=tuple(dict.fromkeys((*asked.files, *lacking))), zoo_cfg=start.zoo_cfg)
     has_other_zoo_cfg = start.zoo_cfg and answer.zoo_cfg not in (start.zoo_cfg, spec.path_on_host(start.zoo_cfg))

@@ -217,4 +217,6 @@ class _Request(BaseHTTPRequestHandler):
 
 def _is_selected(item: Document, query: dict[str, list[str]]) -> bool:
     labels = {f"{key}={value}" for key, value in item["metadata"].get("labels", {}).items()}
-    return all(wanted in labels for selector in query.get("labelSelector", ()) for wanted in selector.split(","))
+    labels.add(f"metadata.name={item['metadata']['name']}")
+    selectors = [*query.get("labelSelector", ()), *query.get("fieldSelector", ())]
+    return all(wanted in labels for selector in selectors for wanted in selector.split(","))

@@ -63,10 +63,12 @@ class KubernetesApi:
             return None
         return self._object_in(answer, Permission("get", resource))
 
-    def list(self, resource: Resource, selector: str = "") -> Sequence[Object]:
-        """The objects with the labels of `selector`, such as `app=zk`."""
+    def list(self, resource: Resource, selector: str = "", *, name: str = "") -> Sequence[Object]:
+        """The objects with the labels of `selector`, such as `app=zk`. `name`: only that one, without the verb `get`."""
         query = [("labelSelector", selector)] if selector else []
-        answer = self._request(f"list {resource.plural}", resource.path_in(self.namespace), query)
+        if name:
+            query.append(("fieldSelector", f"metadata.name={name}"))
+        answer = self._request(f"list {resource.plural} {name}".rstrip(), resource.path_in(self.namespace), query)
         return self._object_in(answer, Permission("list", resource)).get("items") or []
 
     def log(self, pod: str, container: str, *, previous: bool = False, lines: int = 200) -> str:

@@ -58,8 +58,8 @@ class StatefulSetAccess:
                 by_ordinal[ordinal] = pod
         REPLICAS.check(parsed.replicas, "--statefulset")
         for ordinal in parsed.ordinals:
-            if ordinal not in by_ordinal and (unlabelled := self.api.get(Resource.POD, self.name.pod(ordinal))):
-                by_ordinal[ordinal] = unlabelled
+            if ordinal not in by_ordinal and (unlabelled := self.api.list(Resource.POD, name=self.name.pod(ordinal))):
+                by_ordinal[ordinal] = unlabelled[0]
         return {self.name.pod(ordinal): by_ordinal[ordinal] for ordinal in sorted(by_ordinal)}
 
 

@@ -21,6 +21,8 @@ EXAMPLES = {
             "zkprov -i hosts.yml -E zk_prod status",
         "Show how a server would be added, and change nothing.":
             "zkprov -i hosts.yml plan add-node zk4",
+        "Look at an ensemble on Kubernetes.":
+            "zkprov --statefulset kafka/zk status",
     },
     "zkprov config": {
         "Show which configuration file is in use, and its values.":
@@ -37,12 +39,10 @@ EXAMPLES = {
             "zkprov status -i hosts.yml --all",
     },
     "zkprov check": {
-        "Show the result of every check.":
-            "zkprov check -i hosts.yml",
+        "Show the result of every check, and compare the data below /kafka on all members.":
+            "zkprov check -i hosts.yml --trees --subtree /kafka",
         "Run as a plugin of Nagios or Icinga.":
             "zkprov check --connect zk1:2181 --output nagios",
-        "Also compare the data below /kafka on all members.":
-            "zkprov check -i hosts.yml --trees --subtree /kafka",
         "Check a manifest before it is applied to a StatefulSet.":
             "zkprov check --statefulset kafka/zk --manifest zk.yaml",
     },
@@ -57,6 +57,8 @@ EXAMPLES = {
             "zkprov ok-to-stop zk2 -i hosts.yml",
         "Check that the servers with the ids 4 and 5 may be down together.":
             "zkprov ok-to-stop 4 5 -i hosts.yml",
+        "Check that the pod zk-1 may be deleted now.":
+            "zkprov ok-to-stop zk-1 --statefulset kafka/zk",
     },
     "zkprov ok-to-remove": {
         "Check that zk5 may be removed.":

@@ -12,7 +12,15 @@ OWN = "Options"
 
 HEADINGS = {
     OWN: ("dry_run", "yes"),
-    "Selecting the ensemble": ("inventory", "ensemble", "connect", "fleet_all", "fleet_limit"),
+    "Selecting the ensemble": (
+        "inventory",
+        "ensemble",
+        "statefulset",
+        "context",
+        "connect",
+        "fleet_all",
+        "fleet_limit",
+    ),
     "Changing several ensembles": ("canaries", "parallel", "max_fail"),
     "Pace and time limits": (
         "settle_s",

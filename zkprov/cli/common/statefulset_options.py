@@ -41,13 +41,7 @@ def add_statefulset_options(command: click.Command, path: tuple[str, ...]) -> No
             callback=_store if is_supported or isinstance(command, click.Group) else _refuse,
             help=text,
         )
-        command.params.insert(_place_among(command.params), option)
-
-
-def _place_among(params: list[click.Parameter]) -> int:
-    """After the other options that select an ensemble."""
-    places = [place for place, param in enumerate(params) if param.name in ("ensemble", "statefulset")]
-    return places[-1] + 1 if places else len(params)
+        command.params.append(option)
 
 
 def _store(ctx: click.Context, param: click.Parameter, value: str | None) -> None:

@@ -24,7 +24,7 @@ class StatefulSetAccess:
         self.name = name
         self.api = api
 
-    def read(self) -> Object:
+    def definition(self) -> Object:
         """The StatefulSet. Raises `BadInput` if it does not exist."""
         statefulset = self.api.get(Resource.STATEFULSET, self.name.name)
         if statefulset is None:

@@ -48,7 +48,7 @@ class ClusterState:
     """
 
     def __init__(self, access: StatefulSetAccess) -> None:
-        document = access.read()
+        document = access.definition()
         self.statefulset = read_statefulset(document)
         self.pods = {name: _existing_pod(pod) for name, pod in access.pods(document).items()}
         self._api = access.api

@@ -47,7 +47,7 @@ class PodService(Service):
         return read_pod(document).metadata.uid
 
     def other_manager(self) -> OtherManager | None:
-        document = self._access.read()
+        document = self._access.definition()
         statefulset = read_statefulset(document)
         if statefulset.owner is not None:
             owner = printable(f"{statefulset.owner.kind} {statefulset.owner.name}")

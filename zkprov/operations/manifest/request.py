@@ -26,7 +26,7 @@ def read_cluster(name: StatefulSetName, manifest: Manifest) -> LiveObjects:
     """
     surveyed = pods_of(name)
     access = surveyed.access
-    document = access.read()
+    document = access.definition()
     before = read_statefulset(document)
     after = statefulset_after(manifest, document)
     pods = {pod_name: read_pod(pod) for pod_name, pod in access.pods(document).items()}

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from zkprov.checks.cluster.newcomers import newcomers_rule, newcomers_to_await
 from zkprov.checks.manifest.finding import Finding, danger, danger_by_members, doubt, weakness
-from zkprov.checks.manifest.servers import Incarnation, Outlook, under_proof
+from zkprov.checks.manifest.servers import Outlook, under_proof
 from zkprov.checks.verdict import listed
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids
@@ -25,16 +25,22 @@ def prove_rollout(outlook: Outlook) -> Proof:
     A pod may crash or be evicted at any moment, whatever the update strategy is. A pod that the manifest removes
     runs until Kubernetes has stopped it. A new pod may vote, even with `db.autocreate=false`, once it has joined.
     """
-    servers: list[ServerUnderProof] = [under_proof([run]) for run in outlook.outside]
+    # This counterexample needs no restart, so it is the one to show.
+    at_once = prove(_servers_under_proof(outlook, with_restarts=False))
+    return at_once if at_once.verdict is Verdict.UNSAFE else prove(_servers_under_proof(outlook, with_restarts=True))
+
+
+def _servers_under_proof(outlook: Outlook, *, with_restarts: bool) -> list[ServerUnderProof]:
+    servers = [under_proof([run]) for run in outlook.outside]
     for server in outlook.servers:
-        present = server.present if server.pod.exists else None
-        runs_by_id: dict[int, list[Incarnation]] = defaultdict(list)
-        for run in (present, server.following, server.after_crash):
-            if run is not None and run.can_start:
-                runs_by_id[run.id].append(run)
+        possible = [server.present if server.pod.exists else server.following]
+        if with_restarts:
+            possible += [server.following, server.after_crash]
+        runs = [run for run in possible if run is not None and run.can_start]
         # With two ids, a pod would count as two servers. `_changed_ids` refuses that anyway.
-        servers += [under_proof(runs) for runs in list(runs_by_id.values())[:1]]
-    return prove(servers)
+        if runs:
+            servers.append(under_proof(run for run in runs if run.id == runs[0].id))
+    return servers
 
 
 def check_members(outlook: Outlook, proof: Proof) -> Iterator[Finding]:

@@ -22,7 +22,8 @@ def check_present(outlook: Outlook) -> Iterator[Finding]:
     health = outlook.health
     still_stopping = {result.gate for result in _gates_without_causes(outlook) if result.stops}
     # The proof of the rollout includes the present state.
-    gates = [result for result in health.gates if result.gate in still_stopping - {Gate.ONE_QUORUM}]
+    replaced = {Gate.ONE_QUORUM, Gate.SAME_CONFIG} if _ends_present_change(outlook) else {Gate.ONE_QUORUM}
+    gates = [result for result in health.gates if result.gate in still_stopping - replaced]
     worst = first_stop(gates)
     if worst is None:
         return
@@ -33,6 +34,12 @@ def check_present(outlook: Outlook) -> Iterator[Finding]:
         yield doubt("cannot determine whether the ensemble is healthy now", evidence, SHOW_SERVERS)
     else:
         yield weakness("the ensemble is not healthy now", evidence, SHOW_SERVERS)
+
+
+def _ends_present_change(outlook: Outlook) -> bool:
+    """Whether a change by one is half done, and the manifest continues it or takes it back."""
+    change, target = outlook.topology.change, outlook.target
+    return change is not None and target is not None and target.ids in (change.smaller.ids, change.larger.ids)
 
 
 def _gates_without_causes(outlook: Outlook) -> tuple[GateResult, ...]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
@@ -21,6 +22,8 @@ MOST_NAMES_SHOWN = 5
 
 _GROUPS = {STATEFULSET: "apps", SERVICE: "", ObjectKind.CONFIG_MAP: "", ObjectKind.SECRET: ""}
 """The kinds that zkprov reads, and their API groups. Other groups may have kinds with the same names."""
+_NAME = re.compile(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?|")
+"""The name of an object. It is empty if Kubernetes is to generate one."""
 _CORRECT_IT = "correct the manifest; Kubernetes would reject it too"
 
 
@@ -89,6 +92,9 @@ def manifest_of(documents: Iterable[PlacedDocument], target: StatefulSetName, so
     objects = {}
     selectors = {}
     for (kind, name), (place, _, document) in here.items():
+        if not _NAME.fullmatch(name):
+            problem = f"{kind} {name!r:.80}: a name has only lower-case letters, digits, - and ."
+            raise BadInput(problem, place=place, remedy=_CORRECT_IT)
         try:
             if kind == SERVICE:
                 selectors[name] = convert(document, _Service).spec.selector

@@ -148,12 +148,17 @@ def _syntax_error(error: yaml.YAMLError, text: str, source: str) -> BadInput:
     if mark is None:
         return BadInput("not YAML: it has a control character", place=source, remedy="check that this is a text file")
     place = f"{source}:{mark.line + 1}"
-    line = "".join(text.split("\n")[mark.line : mark.line + 1])
+    # YAML often notices a mistake only in the next line.
+    previous, line = ["", *text.split("\n"), "", ""][mark.line : mark.line + 2]
     if _TEMPLATE_ACTION.search(line):
         return BadInput("this is a template", place=place, remedy="render it first, for example with helm template")
     problem = _QUOTED.sub("", str(getattr(error, "problem", "")))
     if odd := odd_character(line):
         problem = f"the line has {odd}"
+    elif odd := odd_character(previous):
+        place, problem = f"{source}:{mark.line}", f"the line has {odd}"
+    elif line.lstrip().startswith("```"):
+        problem = "the line is the fence of a Markdown block"
     elif "\t" in line[: mark.column + 1]:
         problem = "the line has a tab, where YAML needs blanks"
     return BadInput(f"not YAML: {problem}", place=place, remedy="correct that line")

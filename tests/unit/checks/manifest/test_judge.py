@@ -66,6 +66,7 @@ def test_explains_the_outage_and_names_the_safe_sequence() -> None:
     expect(verdict, UNSAFE, "could create a second ensemble (R1)", "have no data", "OnDelete", "zkprov restart")
     assert verdict.exit_code == 3
     assert verdict.witness is not None
+    assert [side.ids for side in verdict.witness.sides] == [{1, 2, 3}, {4, 5, 6, 7}]
     assert sizes_of(verdict) == [(4, 4), (5, 5), (6, 6), (7, 7)]
     assert max(map(len, text_of(verdict).splitlines())) <= 80
 
@@ -146,6 +147,12 @@ def test_a_second_change_waits_for_the_first(lists: tuple[int, ...]) -> None:
     verdict = running(Chart(4), lists=lists, older=Chart(3)).check(Chart(5))
     expect(verdict, UNSAFE, "first finishes the change that is half done")
     assert sizes_of(verdict) == [(5, 5)]
+
+
+def test_a_change_that_is_half_done_may_be_continued_or_taken_back() -> None:
+    cluster = running(Chart(4), lists=(3, 3, 4, 4), older=Chart(3))
+    expect(cluster.check(Chart(4)), SAFE, "outdated until restarted: zk-0, zk-1 ")
+    expect(cluster.check(Chart(4, members=3)), SAFE)
 
 
 def test_a_dangerous_manifest_may_be_taken_back_before_any_old_pod_has_it() -> None:

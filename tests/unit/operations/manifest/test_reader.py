@@ -75,6 +75,9 @@ def test_reads_values_as_kubernetes_does() -> None:
         ("kind: StatefulSet\n", "missing required field `apiVersion`"),
         ("a: 1\nb:\n  {{- include . }}\n", "zk.yaml:3: this is a template"),
         ("a:\n\tb: 1\n", "zk.yaml:2: not YAML: the line has a tab"),
+        ("a:\u00a01\nb: 2\n", "zk.yaml:1: not YAML: the line has a no-break space"),
+        (f"```yaml\n{TEXT}```\n", "fence of a Markdown block"),
+        (LOGIN.replace("login", "Login"), "Secret 'Login': a name has only lower-case"),
         ("a: \x00", "control character"),
         (TEXT.replace("  replicas: 5", "\u00a0\u00a0replicas: 5"), "no-break space"),
         (

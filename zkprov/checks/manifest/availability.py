@@ -85,6 +85,7 @@ class _Simulation:
 
     def restart_pods(self) -> Finding | None:
         """The restarts that the operator, or a crash, must add until each pod has the members of the manifest."""
+        until_then = self._check_tolerance(self._running)
         for server in reversed(self._outlook.wanted):
             present = self._running.get(server.name)
             if present is None or server.following is None or not server.following.can_start:
@@ -95,7 +96,7 @@ class _Simulation:
                 what = f"the ensemble would lose its quorum when {server.name} restarts to get the new members"
                 return danger_by_members(Rule.SPARE_VOTER, what, self._describe(left))
             self._start(server)
-        return self._check_result()
+        return self._check_result() or until_then
 
     def _check_result(self) -> Finding | None:
         ending = [server for server in self._outlook.wanted if server.following and not server.following.can_start]
@@ -103,9 +104,12 @@ class _Simulation:
         if not _has_quorum(result):
             what = "the new pods would have no quorum"
             return danger_by_members(Rule.SPARE_VOTER, what, self._describe(result))
-        if self._tolerated_failure and (name := _fatal_failure(result)):
+        return self._check_tolerance(result)
+
+    def _check_tolerance(self, running: Running) -> Finding | None:
+        if self._tolerated_failure and (name := _fatal_failure(running)):
             what = f"the ensemble would tolerate no failure: it would lose its quorum if {name} fails"
-            return danger_by_members(Rule.SPARE_VOTER, what, self._describe(result))
+            return danger_by_members(Rule.SPARE_VOTER, what, self._describe(running))
         return None
 
     def _await_unready_pods(self) -> None:
@@ -134,7 +138,7 @@ class _Simulation:
         return replace(run, members=live) if live is not None and self._outlook.adopts_live(run) else run
 
     def _describe(self, running: Running) -> list[str]:
-        """Who would run with which configuration, and who would not run."""
+        """Which servers would run with which configuration, and which would not run."""
         lines = []
         in_order = sorted(running.values(), key=lambda run: run.id)
         for config in {run.config.voters: run.config for run in in_order}.values():

@@ -153,6 +153,7 @@ def test_a_change_that_is_half_done_may_be_continued_or_taken_back() -> None:
     cluster = running(Chart(4), lists=(3, 3, 4, 4), older=Chart(3))
     expect(cluster.check(Chart(4)), SAFE, "outdated until restarted: zk-0, zk-1 ")
     expect(cluster.check(Chart(4, members=3)), SAFE)
+    expect(cluster.check(Chart(3)), UNSAFE, "would tolerate no failure", "1. replicas 4, with 3 servers")
 
 
 def test_a_dangerous_manifest_may_be_taken_back_before_any_old_pod_has_it() -> None:

@@ -82,7 +82,8 @@ def new_start(spec: ContainerSpec) -> NewStart:
     except NotUnderstood as problem:
         start = _unknown_start(spec, family, str(problem))
     except BadInput as problem:
-        start = _unknown_start(spec, family, f"ZooKeeper does not start with its configuration: {problem}")
+        # the text of the problem quotes the file, which may have secrets
+        start = _unknown_start(spec, family, f"ZooKeeper does not start with its configuration: see {problem.place}")
     return msgspec.structs.replace(start, unread_files=tuple(sorted(unread)))
 
 

@@ -151,3 +151,9 @@ def test_unknown_password_does_not_hide_the_members() -> None:
 def test_says_why_the_members_are_unknown(start, why) -> None:
     assert start.members is None
     assert why in start.why_unknown
+
+
+@pytest.mark.parametrize("line", ["server.1=s3cret", r"ssl.keyStore.password=\us3cret"])
+def test_does_not_quote_an_invalid_line(line) -> None:
+    start = official(mounts=(CONF,), files={"/conf/zoo.cfg": f"dataDir=/data\n{line}\n"})
+    assert start.why_unknown.endswith("see /conf/zoo.cfg:2")

@@ -50,8 +50,8 @@ class SurveyTargets:
 
     def _of_host(self, host: InventoryHost, read_disk: DiskReader) -> Target:
         is_tunneled = host.client in self._tunnels
-        # With TLS or a tunnel, the configuration does not name the address that zkprov connects to.
-        is_hidden = host.posture.clients or is_tunneled
+        # With TLS, a tunnel or published ports, the configuration may not name the address that zkprov connects to.
+        is_hidden = host.posture.clients or is_tunneled or host.has_image
         return Target(
             host.name,
             host.client,

@@ -70,7 +70,8 @@ def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> DiscoveredEns
     live = _reported_configuration(topology)
     if live is not None:
         members = reader.members([(line, topology.member(line.id)) for line in live.servers])
-        gaps = tuple(_gaps_of_non_members(topology, asked))
+        unmatched = [facts for facts in asked if not any(_is_published_by(member, facts) for member in members)]
+        gaps = tuple(_gaps_of_non_members(topology, unmatched))
     else:
         # without a quorum, no server reports the others, but their files name them
         members = reader.members([(None, facts) for facts in asked])
@@ -89,6 +90,14 @@ def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> DiscoveredEns
 
 def _reported_configuration(topology: Topology) -> Members | None:
     return topology.live if topology.live and topology.live.servers else None
+
+
+def _is_published_by(member: Member, asked: ServerFacts) -> bool:
+    """Whether the member's container publishes the port that was asked. The configuration has another number for it."""
+    if member.setup is None or member.setup.container is None or asked.client is None:
+        return False
+    is_same_host = asked.client.host == member.reach or bool(member.host.addresses.get(asked.client.host))
+    return is_same_host and for_clients(member).get("client_port") == asked.client.port
 
 
 def _gaps_of_non_members(topology: Topology, asked: Sequence[ServerFacts]) -> Iterator[Gap]:

@@ -9,7 +9,7 @@ import msgspec
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
 from zkprov.checks.changes.stop_or_remove import Reason, current_blockers
 from zkprov.checks.cluster.newcomers import newcomers_to_await
-from zkprov.checks.cluster.server_reports import client_of, expected_elsewhere
+from zkprov.checks.cluster.server_reports import expected_elsewhere, is_at_client_port
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.configuration import dynamic
@@ -194,7 +194,7 @@ def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:
     return (
         "inventory" in facts.known_as
         and facts.is_port_closed
-        and facts.client == client_of(server)
+        and is_at_client_port(facts, server)
         and not expected_elsewhere(facts)
     )
 

@@ -104,6 +104,15 @@ def expected_elsewhere(facts: ServerFacts) -> bool:
     return not facts.up and facts.client is not None and facts.srvr.place not in ("", str(facts.client))
 
 
+def is_at_client_port(facts: ServerFacts, server: Server) -> bool:
+    """Whether the server was asked at the client endpoint of this line, or at the port that its container publishes for that."""
+    endpoint = client_of(server)
+    if endpoint is None or facts.client is None:
+        return endpoint == facts.client
+    published = (facts.disk.value.published if facts.disk.value else None) or {}
+    return facts.client == endpoint or facts.client.port == published.get(endpoint.port)
+
+
 def same_server(one: Server | None, other: Server | None) -> bool:
     """Whether two server lines have an address in common."""
     return one is not None and other is not None and bool(set(one.addresses) & set(other.addresses))

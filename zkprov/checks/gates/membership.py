@@ -10,6 +10,7 @@ from zkprov.checks.cluster.quorum_state import QuorumState, quorum_state
 from zkprov.checks.cluster.server_reports import (
     client_of,
     config_in_force,
+    is_at_client_port,
     is_standalone,
     reported_release,
     reports_mode,
@@ -76,7 +77,7 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
 def _other_port_in_line(server: Server, facts: ServerFacts) -> int | None:
     """The client port in the server's line, if another port was asked and nothing listens there."""
     endpoint = client_of(server)
-    if not facts.is_port_closed or endpoint is None or not facts.client:
+    if not facts.is_port_closed or endpoint is None or not facts.client or is_at_client_port(facts, server):
         return None
     return endpoint.port if endpoint.port != facts.client.port else None
 

@@ -42,7 +42,7 @@ def facts_of(host: InventoryHost, reading: Reading) -> RemoteHostFacts:
     )
     if facts.servers and not facts.servers[0].here:
         disk = _with_other_server(disk, host)
-    elif disk.missing_zoo_cfg and answer.present is None:
+    elif disk.missing_zoo_cfg and not answer.is_mounted and not facts.servers:
         disk = _as_in_new_container(disk, recreation)
     elif recreation.zoo_cfg not in ("", host.zoo_cfg):
         disk = _with_other_zoo_cfg(disk, host, recreation)

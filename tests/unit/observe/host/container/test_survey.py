@@ -1,0 +1,228 @@
+"""The disk and the next container of a server, from answers that were recorded on hosts with Docker Compose 1.29 and podman 4.3."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, cast
+
+import pytest
+from msgspec.structs import replace
+
+from zkprov.connect.ssh.connections import Connections
+from zkprov.model.errors import NotHealthyError
+from zkprov.model.host.disk_facts import Disk, Recreation
+from zkprov.model.host.start_facts import StartPart
+from zkprov.model.inventory.container import Runtime
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import FactOutcome
+from zkprov.observe.host.container.definition import read_definition
+from zkprov.observe.host.container.disk import read_container_host
+from zkprov.observe.host.container.next_start import read_container_start
+from zkprov.observe.host.remote import read_remote_host
+
+Document = dict[str, Any]
+VOLUMES = "/var/lib/docker/volumes"
+IMAGE = "localhost/zookeeper:3.8.6"
+MOUNTED = InventoryHost(
+    "zk1",
+    "10.0.0.1",
+    config_dir="/srv/zk/conf",
+    data_dir="/srv/zk/data",
+    data_log_dir="/srv/zk/datalog",
+    container_name="zookeeper",
+)
+BY_COMPOSE = replace(MOUNTED, compose_files=("/srv/zk/compose.yml",), compose_service="zookeeper")
+UNMOUNTED = InventoryHost(
+    "zk1",
+    "10.0.0.1",
+    data_dir=f"{VOLUMES}/odd_data/_data",
+    data_log_dir=f"{VOLUMES}/a8e20b32e8ec7fa5185cb3d44ce9108d4fa2600366ee993eef23ea6340c93c5a/_data",
+    container_name="odd_zoo_1",
+    compose_files=("/srv/odd/docker-compose.yml",),
+    compose_service="zoo",
+)
+BY_UNIT = InventoryHost("zk2", "10.0.0.2", container_name="odd", unit="odd")
+HOSTS = {
+    "compose_mounted": BY_COMPOSE,
+    "compose_empty": BY_COMPOSE,
+    "compose_unmounted": UNMOUNTED,
+    "compose_stopped": UNMOUNTED,
+    "podman_run": replace(MOUNTED, container_runtime=Runtime.PODMAN, unit="zk"),
+    "podman_start": replace(BY_UNIT, data_dir="/srv/odd/data", data_log_dir="/srv/odd/log"),
+    "confluent_run": replace(BY_UNIT, data_dir=f"{VOLUMES}/zkdata/_data", data_log_dir=f"{VOLUMES}/zklog/_data"),
+}
+
+
+class RecordedHost:
+    """Answers as a host did. It follows zkprov's questions as far as an edited definition needs that."""
+
+    def __init__(self, name: str) -> None:
+        self.host = HOSTS[name]
+        self.document: Document = json.loads((Path(__file__).parent / "recorded" / f"{name}.json").read_text())
+        self.container: Document = self.document["container"]
+        self.asked: list[Document] = []
+
+    def run(self, _host: InventoryHost, _program: str, arguments: Document, **_: object) -> Document:
+        asked = arguments["asked"]
+        self.asked.append(asked)
+        container = dict(self.container)
+        container["mounts"] = asked["mounts"] or container["mounts"]
+        container["images"] = {asked["image"]: None} | container["images"]
+        container["volumes"] = dict.fromkeys(asked["volumes"], "") | container["volumes"]
+        container["absent"] = [
+            *container["absent"],
+            *(path for path in asked["files"] if path not in container["texts"]),
+        ]
+        if asked["stamp"] and asked["stamp"] == container["definition"].get("ok", {}).get("stamp"):
+            container["definition"] = {"ok": {"stamp": asked["stamp"]}}
+        return {"ok": self.document | {"container": container}}
+
+    def edit(self, old: str, new: str) -> RecordedHost:
+        written = self.container["definition"]["ok"]
+        assert old in written["text"]
+        written["text"] = written["text"].replace(old, new)
+        written["stamp"] += "e"
+        return self
+
+    @property
+    def connections(self) -> Connections:
+        return cast(Connections, self)
+
+    @property
+    def disk(self) -> Disk:
+        fact = read_remote_host(self.connections, self.host, read_container_host).disk
+        assert fact.value is not None, fact
+        return fact.value
+
+    @property
+    def recreation(self) -> Recreation:
+        recreation = self.disk.recreation
+        assert recreation is not None
+        return recreation
+
+
+@pytest.mark.parametrize(
+    ("name", "keeps_config", "is_on_restart"),
+    [
+        ("compose_mounted", True, False),
+        ("compose_unmounted", False, False),
+        ("compose_stopped", False, False),
+        ("podman_run", True, True),
+        ("podman_start", False, False),
+        ("confluent_run", False, True),
+    ],
+)
+def test_an_unchanged_definition_raises_no_alarm(name: str, keeps_config: bool, is_on_restart: bool) -> None:
+    host = RecordedHost(name)
+    disk, recreation = host.disk, host.recreation
+    assert (disk.problems, disk.start_problems, disk.has_data) == ((), (), True)
+    assert disk.active is (name != "compose_stopped")
+    assert disk.settings["dataDir"] == recreation.settings["dataDir"] == host.host.data_dir
+    assert disk.acting is not None
+    assert recreation.config is not None
+    assert recreation.config.members == disk.acting.members
+    assert (recreation.my_id, recreation.keeps_data, recreation.is_outdated) == (disk.my_id, True, False)
+    assert (recreation.keeps_config, recreation.is_on_restart) == (keeps_config, is_on_restart)
+    assert recreation.rewrites_config is (name == "confluent_run")
+
+
+def test_other_members_in_the_compose_file_are_those_of_a_new_container() -> None:
+    recreation = RecordedHost("compose_unmounted").edit("server.3=", "server.7=").recreation
+    assert recreation.config is not None
+    assert recreation.config.members.ids == {1, 2, 7}
+    assert (recreation.is_outdated, recreation.is_on_restart) == (True, True)
+
+
+def test_a_mounted_zoo_cfg_counts_more_than_the_variable() -> None:
+    recreation = RecordedHost("compose_mounted").edit("server.3=", "server.7=").recreation
+    assert recreation.config is not None
+    assert recreation.config.members.ids == {1, 2, 3}
+    assert recreation.config.source == "/srv/zk/conf/zoo.cfg.dynamic.100000000"
+
+
+@pytest.mark.parametrize("volume", ["renamed:/data:rw", "/srv/elsewhere:/data:rw", "data:/data:ro"])
+def test_another_volume_loses_the_data(volume: str) -> None:
+    assert not RecordedHost("compose_unmounted").edit("data:/data:rw", volume).recreation.keeps_data
+
+
+def test_a_new_mount_keeps_no_reconfig_of_the_present_container() -> None:
+    host = RecordedHost("compose_unmounted").edit("- data:/data:rw", "- data:/data:rw\n    - /srv/conf:/conf:rw")
+    assert "mounts /srv/conf/zoo.cfg, but the inventory says /etc/zookeeper/zoo.cfg" in host.disk.problems[0]
+    host.host = replace(host.host, config_dir="/srv/conf")
+    assert host.disk.problems == ()
+    assert (host.recreation.keeps_config, host.recreation.to_keep_config) == (False, ())
+
+
+def test_anonymous_volumes_do_not_survive_run() -> None:
+    host = RecordedHost("podman_run")
+    words = host.container["definition"]["ok"]["words"]
+    at = words.index("/srv/zk/datalog:/datalog")
+    del words[at - 1 : at + 1]
+    assert not host.recreation.keeps_data
+
+
+def test_a_removed_container_has_the_configuration_of_the_next_one() -> None:
+    host = RecordedHost("confluent_run")
+    host.container |= {"present": None, "is_running": False}
+    host.document |= {"servers": [], "unit": None}
+    host.document["paths"] |= {"/etc/kafka": {"errno": 2}, "/etc/kafka/zookeeper.properties": {"errno": 2}}
+    disk = host.disk
+    assert (disk.active, disk.problems) == (False, ())
+    assert disk.acting is not None
+    assert disk.acting.members.ids == {1, 2, 3}
+
+
+@pytest.mark.parametrize(
+    ("mistake", "why"),
+    [
+        (lambda host: host.edit(IMAGE, "zookeeper:3.9.5"), "run there: docker pull zookeeper:3.9.5"),
+        (lambda host: host.edit("  zoo:", "  keeper:"), "has no service zoo (it has keeper)"),
+        (lambda host: host.edit("    ports:", "    container_name: zk\n    ports:"), "correct zkprov_container"),
+        (lambda host: host.edit("    ports:", "    volumes_from: [a]\n    ports:"), "volumes_from"),
+        (lambda host: host.edit("    ports:", "    hostname: [pla$nted]\n    ports:"), "does not understand"),
+        (lambda host: host.edit("services:", "services: {"), "not YAML"),
+        (lambda host: host.container.update(definition={"text": "Compose failed", "remedy": "ask"}), "failed; ask"),
+    ],
+)
+def test_an_unknown_definition_is_never_safe(mistake: Callable[[RecordedHost], object], why: str) -> None:
+    host = RecordedHost("compose_unmounted")
+    mistake(host)
+    assert (host.recreation.config, host.recreation.is_on_restart) == (None, True)
+    assert why in host.recreation.why_unknown
+    assert "nted" not in repr(host.disk)
+
+
+def test_an_unknown_definition_stops_a_restart() -> None:
+    host = RecordedHost("compose_unmounted").edit("  zoo:", "  keeper:")
+    start = read_container_start(host.connections, host.host).value
+    assert start is not None
+    assert [obstacle.part for obstacle in start.obstacles] == [StartPart.DEFINITION]
+    with pytest.raises(NotHealthyError, match="has no service zoo"):
+        read_definition(host.connections, host.host)
+
+
+def test_an_empty_host_has_no_disk_but_a_next_container() -> None:
+    host = RecordedHost("compose_empty")
+    assert read_remote_host(host.connections, host.host, read_container_host).disk.outcome is FactOutcome.ABSENT
+    start = read_container_start(host.connections, host.host).value
+    assert start is not None
+    assert start.recreation is not None
+    assert (start.recreation.keeps_config, start.recreation.zoo_cfg) == (True, "/srv/zk/conf/zoo.cfg")
+
+
+def test_a_later_survey_needs_one_question_and_no_compose() -> None:
+    host = RecordedHost("compose_unmounted")
+    first = host.disk
+    host.asked.clear()
+    assert host.disk == first
+    assert [asked["stamp"] for asked in host.asked] == [host.container["definition"]["ok"]["stamp"]]
+
+
+def test_a_runtime_that_does_not_answer_leaves_the_disk_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+    host = RecordedHost("compose_mounted")
+    monkeypatch.setattr(host, "run", lambda *_, **__: {"problem": "unhealthy", "text": "docker ps: no daemon"})
+    fact = read_remote_host(host.connections, host.host, read_container_host).disk
+    assert (fact.value, fact.outcome) == (None, FactOutcome.JUNK)
+    assert "no daemon" in fact.detail

@@ -1,0 +1,72 @@
+"""An inventory of servers in containers."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec.structs import replace
+
+from tests.support.surveys import server
+from tests.unit.operations.discover.test_plan import LIVE, document, drafted, setup, three
+from zkprov.inventory.host_variables import host_of
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.server_setup import ContainerSetup, HostSetup, ServerSetup
+from zkprov.model.inventory.container import Runtime
+from zkprov.operations.discover.matching import server_on
+from zkprov.operations.discover.plan import wrong_values
+from zkprov.operations.discover.request import USUAL
+from zkprov.operations.discover.values import GivenAccess
+
+BY_COMPOSE = ContainerSetup(
+    "zk",
+    Runtime.DOCKER,
+    published=((2181, 12181), (3888, 3888)),
+    has_mounted_file=True,
+    has_mounted_folder=True,
+    compose_files=("/srv/compose.yml",),
+    service="zoo",
+)
+BY_UNIT = ContainerSetup("zk", Runtime.PODMAN, unit="zk")
+
+
+def contained(one: ServerSetup, container: ContainerSetup, **changes: Any) -> ServerSetup:
+    return replace(one, contained=True, container=container, user="", unit="", **changes)
+
+
+def test_the_inventory_describes_each_container_and_nothing_of_another() -> None:
+    containers = {1: BY_COMPOSE, 2: BY_UNIT}
+    members = three(lambda one: contained(one, containers[one.my_id]) if one.my_id in (1, 2) else one)
+    hosts, shared = document(drafted(members, stopped=True))
+    shared.pop("zkprov_releases")
+    zk1, zk2, zk3 = (host_of(name, shared | variables, "hosts.yml") for name, variables in hosts.items())
+
+    assert (zk1.compose_files, zk1.config_dir, zk1.client_port) == (("/srv/compose.yml",), "/srv/zk/conf", 12181)
+    assert zk2.container is not None
+    assert (zk2.container.unit, zk2.container.runtime, zk2.config_dir) == ("zk", Runtime.PODMAN, "/etc/zookeeper")
+    assert (zk3.container, zk3.unit) == (None, "zk-prod")
+    assert wrong_values(list(zip((zk1, zk2, zk3), members, strict=True)), LIVE, GivenAccess(), USUAL) == ()
+
+
+def test_a_single_mounted_file_leaves_its_folder_to_the_operator() -> None:
+    members = three(lambda one: contained(one, replace(BY_COMPOSE, has_mounted_folder=False)))
+    hosts, shared = document(drafted(members, stopped=True))
+    assert hosts["zk1"]["zkprov_config_file"] == "/srv/zk/conf/zoo.cfg"
+    assert shared["zkprov_config_dir"] == "/data/zk.config"
+    assert "zkprov_releases" not in shared
+
+
+def test_a_container_without_a_definition_or_a_volume_is_reported() -> None:
+    members = three(lambda one: contained(one, replace(BY_UNIT, unit=""), data_log_dir=""))
+    assert [gap.what for gap in drafted(members, stopped=True).gaps] == [
+        "neither Compose nor a systemd unit starts the container zk",
+        "its data is in no mount, so a new container would lose it",
+    ]
+
+
+def test_containers_of_one_host_are_told_apart_by_id_and_published_port() -> None:
+    first = contained(setup(1), BY_COMPOSE)
+    second = contained(setup(2), replace(BY_COMPOSE, published=((2181, 22181),)))
+    host = HostSetup((first, second))
+    assert server_on(host, server(2), None) == second
+    assert server_on(host, server(3), None) is None
+    assert server_on(host, None, HostPort("10.0.0.1", 12181)) == first

@@ -8,9 +8,8 @@ import base64
 import errno
 import json
 import os
-import socket
+import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 from ..files.disk_space import disk_space_at, last_failed_write
 from ..files.history import history_at
@@ -139,17 +138,37 @@ class MountedFiles:
             self.add(os.path.join(settings["dataDir"], "myid"))
 
 
+class ImageQuery(threading.Thread):
+    """Asks for an image while other facts are read. `concurrent.futures` would take too long to import."""
+
+    def __init__(self, runtime: str, image: str) -> None:
+        super().__init__(daemon=True)
+        self.runtime = runtime
+        self.image = image
+        self.answer = {}  # type: Dict[str, Any]
+        self.start()
+
+    def run(self) -> None:
+        self.answer = answer_of(lambda: inspect(self.runtime, "image", self.image))
+
+    def result(self) -> "Any":
+        """None if the host lacks the image. Raises `Problem`."""
+        self.join()
+        if "ok" not in self.answer:
+            raise Problem("unhealthy", self.answer["text"], self.answer["remedy"])
+        return self.answer["ok"]
+
+
 def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
     """Raises `Problem` if the runtime does not answer."""
     container = wanted["container"]
     runtime = container["runtime"]
     asked = wanted["asked"]
     unit_query = start_unit_query(container["unit"])
-    with ThreadPoolExecutor(1) as pool:
-        asking = pool.submit(inspect, runtime, "image", asked["image"]) if asked["image"] else None
-        inspected = inspect_container(container)
-        definition = answer_of(lambda: read_definition(container, inspected, asked["stamp"]))
-        images = {asked["image"]: asking.result()} if asking else {}
+    image_query = ImageQuery(runtime, asked["image"]) if asked["image"] else None
+    inspected = inspect_container(container)
+    definition = answer_of(lambda: read_definition(container, inspected, asked["stamp"]))
+    images = {asked["image"]: image_query.result()} if image_query else {}
     if inspected is not None and not images:
         # most definitions name this one
         name = inspected["Config"]["Image"]
@@ -177,7 +196,7 @@ def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
         "absent": mounted.absent,
         "unread": mounted.unread,
         **{key: answer.pop(key) for key in ("zoo_cfg", "is_mounted", "listeners")},
-        "hostname": socket.gethostname(),
+        "hostname": os.uname().nodename,
         "memory_kb": memory_kb(),
     }
     return answer
@@ -246,7 +265,7 @@ def read_server(
         "room": {path: disk_space_at(path) for path in (data_dir, data_log_dir) if path != os.devnull},
         "unwritten": last_failed_write(wanted["log"], time.time()) if files.is_on_host(wanted["log"]) else None,
         "connected": peers_of(own, wanted["ports"], inspected),
-        "listeners": listeners_of(own) if wanted["with_listeners"] else [],
+        "listeners": listeners_of(own) if shares_network(inspected) else [],
         "fence": record(wanted["fence"], AnswerBudget(MOST_FENCE_BYTES, left=MOST_FENCE_BYTES)),
         "command": None,
     }
@@ -290,10 +309,13 @@ def may_write_config(command: ServerCommand) -> "Optional[bool]":
     return True if user.st_gid == status.st_gid else None
 
 
+def shares_network(inspected: "Optional[Dict[str, Any]]") -> bool:
+    return bool(((inspected or {}).get("HostConfig") or {}).get("NetworkMode") == "host")
+
+
 def peers_of(own: "Optional[ServerCommand]", ports: "List[int]", inspected: "Optional[Dict[str, Any]]") -> "List[Any]":
     """Behind published ports, connections come from the address of a proxy, which says nothing about the peer."""
-    shares_network = ((inspected or {}).get("HostConfig") or {}).get("NetworkMode") == "host"
-    if own is None or not shares_network:
+    if own is None or not shares_network(inspected):
         return []
     try:
         users = {os.stat("/proc/%d" % own.pid).st_uid}

@@ -69,3 +69,12 @@ def test_two_addresses_may_be_two_machines() -> None:
 @pytest.mark.parametrize("made", [healthy(3), outage()])
 def test_other_configurations_stay(made) -> None:
     assert with_own_addresses(made.servers) == made.servers
+
+
+def test_an_own_line_has_the_ports_that_its_container_publishes() -> None:
+    published = msgspec.structs.replace(STATIC.get(1).address, quorum_port=12888, election_port=13888)
+    live = STATIC.with_server(msgspec.structs.replace(STATIC.get(1), addresses=(published,)))
+    first, *others = each_with("0.0.0.0", live)
+    disk = msgspec.structs.replace(first.disk.value, published={2888: 12888, 3888: 13888})
+    first = msgspec.structs.replace(first, disk=msgspec.structs.replace(first.disk, value=disk))
+    assert with_own_addresses([first, *others])[0].disk.value.acting.members.same_list(live)

@@ -8,14 +8,14 @@ from zkprov.model.host.start_facts import Obstacle, StartFacts, StartPart
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.container.disk import recreation_in
-from zkprov.observe.host.container.reader import Reading, read_container
+from zkprov.observe.host.container.reader import Reading, recent_reading
 from zkprov.observe.host.next_start import SOURCE
 
 
 def read_container_start(connections: Connections, host: InventoryHost) -> Fact[StartFacts]:
     """Never raises for what the host does."""
     try:
-        return Fact(SOURCE, FactOutcome.OK, start_facts_of(read_container(connections, host, listeners=True)))
+        return Fact(SOURCE, FactOutcome.OK, start_facts_of(recent_reading(connections, host)))
     except UnreachableError as problem:
         return Fact(SOURCE, FactOutcome.JUNK, detail=problem.problem)
 
@@ -27,7 +27,7 @@ def start_facts_of(reading: Reading) -> StartFacts:
     has_own_network = present is not None and present.published is not None
     return StartFacts(
         obstacles=obstacles,
-        listeners=() if has_own_network else reading.answer.listeners,
+        listeners=reading.answer.listeners,
         has_own_network=has_own_network,
         recreation=recreation,
     )

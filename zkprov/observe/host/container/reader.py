@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
@@ -23,6 +24,7 @@ from zkprov.resources import program
 ROUNDS = 12
 WITHIN_S = 45.0
 """Time for one answer. Compose may have to resolve its files, which takes seconds on a busy host."""
+SAME_MOMENT_S = 0.5
 DEFAULT_CONFIG_DIR = InventoryHost("", "").config_dir
 
 
@@ -41,21 +43,21 @@ class _Known(NamedTuple):
 
     questions: Questions = Questions()
     written: Written | None = None
+    reading: Reading | None = None
+    read_at: float = 0.0
 
 
-_known: WeakKeyDictionary[Connections, dict[tuple[str, HostContainer], _Known]] = WeakKeyDictionary()
+_known: WeakKeyDictionary[Connections, dict[tuple[str, HostContainer | None], _Known]] = WeakKeyDictionary()
 
 
-def read_container(
-    connections: Connections, host: InventoryHost, more: dict[str, list[str]] | None = None, *, listeners: bool = False
-) -> Reading:
+def read_container(connections: Connections, host: InventoryHost, more: dict[str, list[str]] | None = None) -> Reading:
     """`more`: see `arguments_of`. Raises `UnreachableError` if the host or its runtime does not answer."""
     container = host.container
     if container is None:
         raise ValueError(f"{host.name} has no container")
     of_hosts = _known.setdefault(connections, {})
     key = (host.name, container)
-    questions, written = of_hosts.get(key, _Known())
+    questions, written, *_ = of_hosts.get(key, _Known())
 
     for _ in range(ROUNDS):
         arguments = arguments_of(host, more) | {
@@ -63,7 +65,6 @@ def read_container(
             "asked": msgspec.to_builtins(questions),
             "zoo_cfg": host.zoo_cfg,
             "host_folders": _host_folders(host),
-            "with_listeners": listeners,
         }
         host_facts, answer = _ask(connections, host, arguments)
         definition = answer.definition
@@ -76,12 +77,24 @@ def read_container(
         questions = replace(questions, stamp=written.stamp)
         of_hosts[key] = _Known(questions, written)
         try:
-            return Reading(container, host_facts, answer, new_container(container, written, answer, questions))
+            new = new_container(container, written, answer, questions)
         except UnknownDefinition as unknown:
             return Reading(container, host_facts, answer, None, f"{container.definition}: {unknown}")
         except NeedsAnswer as needs:
             questions = needs.questions
+            continue
+        reading = Reading(container, host_facts, answer, new)
+        of_hosts[key] = _Known(questions, written, reading, time.monotonic())
+        return reading
     raise UnreachableError("its definition changes each time it is read", outcome=FactOutcome.JUNK, place=host.name)
+
+
+def recent_reading(connections: Connections, host: InventoryHost) -> Reading:
+    """As `read_container`. A survey asks for the next start right after the disk, and one answer has both."""
+    known = _known.get(connections, {}).get((host.name, host.container), _Known())
+    if known.reading is not None and time.monotonic() - known.read_at < SAME_MOMENT_S:
+        return known.reading
+    return read_container(connections, host)
 
 
 def read_ahead(connections: Connections, host: InventoryHost) -> None:

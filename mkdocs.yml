@@ -34,6 +34,7 @@ nav:
   - Tasks:
       - Rehearse in a lab: rehearsing.md
       - Hosts and inventory: hosts.md
+      - Servers in containers: containers.md
       - Adopt an existing ensemble: adopting.md
       - Make the ensemble match the inventory: sync.md
       - Add, remove and replace servers: members.md

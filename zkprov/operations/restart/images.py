@@ -83,7 +83,7 @@ class ImageCheck:
             evidence=(_image_line(recreation), "its tag is no release of ZooKeeper"),
             next=(
                 manual_step(f"use a tag such as 3.9.5 in {recreation.source}"),
-                self._accepting(OTHER_RELEASE, "if you know the release; zkprov checks it in the first new container"),
+                self._accepting(OTHER_RELEASE, "checks the release only in the first new container"),
             ),
         )
 

@@ -1,0 +1,238 @@
+"""`zkprov restart` on the pods of a StatefulSet."""
+
+from __future__ import annotations
+
+from functools import partial
+from random import Random
+
+import pytest
+
+from tests.simulation.outcome import CommandOutcome
+from tests.simulation.statefulset import BUDGET, Deploy, StatefulSet, deploy
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.rules import Rule
+from zkprov.plan.run_state import State
+
+ALL = ["zk1", "zk2", "zk3"]
+RESTART = "zkprov restart --soak 5s"
+
+
+@pytest.fixture
+def deployed(monkeypatch: pytest.MonkeyPatch) -> Deploy:
+    return partial(deploy, monkeypatch)
+
+
+@pytest.fixture
+def outdated(deployed: Deploy) -> StatefulSet:
+    statefulset = deployed()
+    statefulset.apply(heap="2g")
+    return statefulset
+
+
+def said(outcome: CommandOutcome) -> str:
+    return " ".join(outcome.text.split())
+
+
+def members_in_use(statefulset: StatefulSet) -> list[int]:
+    """How many members the server of each pod has; 0 if it does not serve."""
+    servers = [statefulset.scene[name].server for name in statefulset.pods]
+    return [len(server.config.servers) if server and server.serves else 0 for server in servers]
+
+
+def test_all_pods_are_replaced_if_none_is_outdated(deployed: Deploy) -> None:
+    statefulset = deployed()
+    assert statefulset.scene.play(RESTART).exit_code == 0
+    assert statefulset.evicted == ALL
+
+
+def test_only_outdated_pods_are_replaced(outdated: StatefulSet) -> None:
+    outdated.replace_pod("zk1")
+    outcome = outdated.scene.play("wait 20s", RESTART)
+    assert (outcome.exit_code, outdated.evicted) == (0, ["zk2", "zk3"])
+    assert outcome.plan.format == 8
+
+
+def test_a_pod_that_has_become_the_leader_is_last(outdated: StatefulSet) -> None:
+    assert outdated.scene.play(RESTART, "before step 1: bounce zk3").exit_code == 0
+    assert outdated.evicted == ["zk1", "zk3", "zk2"]
+
+
+@pytest.mark.parametrize("wait", ["0s", "4s", "30s"], ids=["terminating", "missing", "serving"])
+@pytest.mark.parametrize("point", ["before evict zk2", "after evict zk2", "after evict zk3"])
+def test_resume_evicts_no_pod_twice(deployed: Deploy, point: str, wait: str) -> None:
+    statefulset = deployed(release="3.8.6")
+    statefulset.apply(tag="3.9.5")
+    statefulset.scene.play(RESTART, f"at {point}: kill", f"wait {wait}")
+    assert statefulset.scene.play("resume").exit_code == 0
+    assert statefulset.evicted == ALL
+    assert statefulset.scene.releases == ["3.9.5"] * 3
+
+
+def test_a_pod_that_was_replaced_after_the_survey_is_left_alone(outdated: StatefulSet) -> None:
+    def replace_now() -> None:
+        outdated.replace_pod("zk1")
+        outdated.scene.world.advance(6)
+
+    assert outdated.scene.play(RESTART, at={"before evict zk1": replace_now}).exit_code == 0
+    assert outdated.evicted == ["zk2", "zk3"]
+
+
+def test_a_budget_is_waited_for(outdated: StatefulSet) -> None:
+    def use_up_budget() -> None:
+        outdated.is_budget_used_up = True
+        outdated.scene.world.after(20, partial(setattr, outdated, "is_budget_used_up", False))
+
+    outcome = outdated.scene.play(RESTART, at={"before evict zk2": use_up_budget})
+    assert (outcome.exit_code, outdated.evicted) == (0, ALL)
+    assert any(BUDGET in str(event.evidence.get("summary")) for event in outcome.events)
+
+
+def test_the_gates_are_asked_again_after_a_budget(outdated: StatefulSet) -> None:
+    def use_up_budget() -> None:
+        outdated.is_budget_used_up = True
+        outdated.scene.world.after(10, partial(outdated.scene.world.stop, outdated.scene["zk2"]))
+        outdated.scene.world.after(20, partial(setattr, outdated, "is_budget_used_up", False))
+
+    outcome = outdated.scene.play(RESTART, at={"before evict zk1": use_up_budget})
+    assert outcome.exit_code == ExitCode.NOT_HEALTHY and not outdated.evicted
+
+
+def test_a_budget_is_never_bypassed(outdated: StatefulSet) -> None:
+    outdated.is_budget_used_up = True
+    outcome = outdated.scene.play(RESTART)
+    assert (outcome.result.state, outdated.evicted) == (State.UNDONE, [])
+    assert BUDGET in " ".join(outcome.plan.notes) and BUDGET in said(outcome)
+
+
+def test_a_missing_permission_is_named(outdated: StatefulSet) -> None:
+    outdated.may_evict = False
+    outcome = outdated.scene.play(RESTART)
+    assert (outcome.exit_code, outcome.result.state) == (ExitCode.NOT_HEALTHY, State.UNDONE)
+    assert "create pods/eviction" in outcome.result.headline
+
+
+def test_the_statefulset_of_an_operator_is_refused(outdated: StatefulSet) -> None:
+    outdated.owners = [{"kind": "ZookeeperCluster", "name": "zk", "apiVersion": "x/v1", "controller": True}]
+    assert "belongs to ZookeeperCluster zk" in outdated.scene.play(RESTART).refusal.evidence[0]
+
+
+def test_a_rolling_update_of_kubernetes_is_refused(outdated: StatefulSet) -> None:
+    outdated.strategy = "RollingUpdate"
+    patch = """'{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}'"""
+    assert outdated.scene.play(RESTART).refusal.next[0].command == f"kubectl -n ns patch statefulset zk -p {patch}"
+
+
+def test_a_finished_rolling_update_is_no_obstacle(deployed: Deploy) -> None:
+    statefulset = deployed()
+    statefulset.strategy = "RollingUpdate"
+    assert statefulset.scene.play(RESTART).exit_code == 0
+
+
+def test_a_template_that_changes_stops_the_run(outdated: StatefulSet) -> None:
+    outcome = outdated.scene.play(RESTART, at={"after evict zk1": partial(outdated.apply, heap="3g")})
+    assert (outcome.exit_code, outdated.evicted) == (ExitCode.INTERRUPTED, ["zk1"])
+    assert "statefulset/zk has changed since the plan was made" in outcome.result.headline
+    assert outdated.scene.play("resume").exit_code == ExitCode.INTERRUPTED
+
+    assert [outdated.scene.play(command).exit_code for command in outcome.commands] == [0, 0]
+    assert {pod.template.heap for pod in outdated.pods.values()} == {"3g"}
+
+
+@pytest.mark.parametrize(
+    ("image", "problem"),
+    [({"is_broken": True}, "exited after its start"), ({"release": "3.7.2"}, "runs 3.7.2 in its new container")],
+    ids=["it crashes", "its tag is wrong"],
+)
+def test_the_rollback_in_the_message_works(deployed: Deploy, image: dict[str, object], problem: str) -> None:
+    statefulset = deployed(release="3.8.6")
+    statefulset.apply(tag="3.9.5", **image)
+    outcome = statefulset.scene.play(RESTART)
+    assert (outcome.exit_code, statefulset.evicted) == (ExitCode.INTERRUPTED, ["zk1"])
+    assert problem in said(outcome) and "restore the former statefulset/zk" in said(outcome)
+
+    statefulset.apply(tag="3.8.6", release="", is_broken=False)
+    rollback = outcome.commands[outcome.commands.index("abort") :][:2]
+    statefulset.scene.play(f"zkprov {rollback[0]}")
+    assert statefulset.scene.play(f"zkprov {rollback[1]}").exit_code == 0
+    assert (statefulset.evicted, statefulset.scene.releases) == (["zk1", "zk1"], ["3.8.6"] * 3)
+
+
+def test_a_tag_that_has_moved_stops_the_run(deployed: Deploy) -> None:
+    statefulset = deployed(release="3.8.6")
+    statefulset.apply(release="3.9.5")
+    assert "runs 3.9.5 in its new container, not 3.8.6" in said(statefulset.scene.play(RESTART))
+    assert statefulset.evicted == ["zk1"]
+
+
+def test_an_unknown_tag_needs_acceptance(deployed: Deploy) -> None:
+    statefulset = deployed(release="3.8.6")
+    statefulset.apply(tag="latest", release="3.9.5")
+    (accepting,) = statefulset.scene.play(RESTART).commands
+    assert not statefulset.evicted
+    assert statefulset.scene.play(f"zkprov {accepting}").exit_code == 0
+    assert statefulset.scene.releases == ["3.9.5"] * 3
+
+
+def test_an_ensemble_grows_to_seven_and_waits_for_its_newcomers(deployed: Deploy) -> None:
+    statefulset = deployed()
+    for size in (4, 5, 6):
+        statefulset.apply(size, members=size)
+        assert statefulset.scene.play(RESTART).exit_code == 0
+        assert members_in_use(statefulset) == [size] * size
+
+    statefulset.apply(7, members=7)
+    assert statefulset.scene.play(RESTART).refusal.rule is Rule.NEWCOMERS
+    assert statefulset.scene.play("wait 15m", RESTART).exit_code == 0
+    assert members_in_use(statefulset) == [7] * 7
+
+
+@pytest.mark.parametrize("point", ["after evict zk1", "after evict zk3"])
+def test_a_growth_is_resumed(deployed: Deploy, point: str) -> None:
+    statefulset = deployed()
+    statefulset.apply(4, members=4)
+    statefulset.scene.play(RESTART, f"at {point}: kill", "wait 30s")
+    assert statefulset.scene.play("resume").exit_code == 0
+    assert (statefulset.evicted, members_in_use(statefulset)) == (ALL, [4] * 4)
+    assert [row.id for row in statefulset.scene.play("status").status.servers if row.role == "newcomer"] == [4]
+
+
+@pytest.mark.parametrize(("size", "replicas"), [(4, 4), (5, 4)], ids=["the last pod stays", "it goes at once"])
+def test_an_ensemble_shrinks(deployed: Deploy, size: int, replicas: int) -> None:
+    statefulset = deployed(size)
+    last = f"zk{size}"
+    assert statefulset.scene.play(f"{RESTART} {last}").exit_code == 0
+
+    statefulset.apply(replicas, members=size - 1)
+    outcome = statefulset.scene.play(RESTART)
+    assert outcome.exit_code == 0 and statefulset.evicted.count(last) == 1
+    statefulset.apply(size - 1)
+    assert members_in_use(statefulset) == [size - 1] * (size - 1)
+    assert statefulset.scene.play("status").verdict == "safe"
+
+
+@pytest.mark.parametrize("replicas", [3, 4], ids=["three of four run", "the last pod leads"])
+def test_a_shrink_that_would_stop_writes_is_refused(deployed: Deploy, replicas: int) -> None:
+    statefulset = deployed(4)
+    statefulset.apply(replicas, members=3)
+    assert statefulset.scene.play(RESTART).refusal.rule is Rule.SPARE_VOTER
+
+
+@pytest.mark.parametrize(("size", "members"), [(3, 4), (4, 5), (4, 3), (5, 4)])
+@pytest.mark.parametrize("seed", range(2))
+def test_every_stop_that_is_allowed_keeps_a_leader(deployed: Deploy, size: int, members: int, seed: int) -> None:
+    """An operator deletes any pod that `ok-to-stop` allows. The change always ends, and each pod joins again."""
+    statefulset = deployed(size)
+    scene = statefulset.scene
+    scene.play(f"bounce zk{size}", "wait 10s")
+    statefulset.apply(max(size, members), members=members)
+    staying = [f"zk{number}" for number in range(1, members + 1)]
+    random = Random(seed)
+
+    while members_in_use(statefulset)[:members] != [members] * members:
+        shuffled = random.sample(staying, len(staying))
+        name = next(name for name in shuffled if scene.play(f"zkprov ok-to-stop {name}").exit_code == 0)
+        statefulset.replace_pod(name)
+        scene.world.advance(4.9)
+        assert len(scene.world.leaders) == 1
+        scene.world.advance(10)
+        assert all(members_in_use(statefulset)[:members])

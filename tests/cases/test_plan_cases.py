@@ -40,7 +40,7 @@ from zkprov.operations.heal.proposal import identity_text, propose
 from zkprov.operations.registry import HANDLERS
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
 from zkprov.operations.replace_node.plan import NewDiskRequest, ReplaceRequest, plan_new_disk, plan_replace
-from zkprov.operations.restart.plan import RestartRequest, excused_in_restart, plan_restart
+from zkprov.operations.restart.plan import RestartRequest, excused_in_restart, members_to_restart, plan_restart
 from zkprov.operations.set_address.plan import SetAddressRequest, plan_address
 from zkprov.operations.set_role.plan import SetRoleRequest, plan_role
 from zkprov.operations.upgrade.plan import DowngradeRequest, UpgradeRequest, plan_upgrade
@@ -84,6 +84,7 @@ def planned(lines: tuple[str, ...]) -> str:
             "renew": renewed,
             "role": turned,
             "restart": restarted,
+            "recreate": recreated,
             "move": moved,
             "upgrade": upgraded,
             "downgrade": downgraded,
@@ -218,6 +219,17 @@ def restarted(made: FakeSurvey, words: list[str]) -> Plan | Refusal:
         patched="patched" in words,
     )
     return plan_restart(health, listed, request)
+
+
+def recreated(made: FakeSurvey, words: list[str]) -> Plan | Refusal:
+    """`recreate zk1 accept=other-release`: as `zkprov restart` plans it, with new containers and changes of members."""
+    given = dict(w.split("=", 1) for w in words if "=" in w)
+    every = [facts.name for facts in made.topology.members]
+    names = tuple(w for w in words if "=" not in w)
+    options = Options(settle_s=0.0, accepted=tuple(given.get("accept", "").split()))
+    asked = names or members_to_restart(made.topology, every)
+    request = RestartRequest(PROVENANCE, options, asked, every=not names, recreates=True)
+    return plan_restart(made.health(Purpose.CHANGE, may_change=True), inventory(9), request)
 
 
 def booted(made: FakeSurvey, given: dict[str, str]) -> dict[str, Boot | str]:

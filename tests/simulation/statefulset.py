@@ -186,8 +186,13 @@ class _Access:
 Deploy = Callable[..., StatefulSet]
 
 
-def deploy(monkeypatch: pytest.MonkeyPatch, replicas: int = 3, release: str = "3.9.5") -> StatefulSet:
-    """A healthy ensemble with static members, whose last pod leads."""
+def deploy(
+    monkeypatch: pytest.MonkeyPatch, replicas: int = 3, release: str = "3.9.5", *, evicts: bool = True
+) -> StatefulSet:
+    """A healthy ensemble with static members, whose last pod leads.
+
+    `evicts`: False for hosts that only have `Service.restart`, like those with Compose
+    """
     scene = Scene(f"static {replicas}", f"release {release}", checked=False)
     statefulset = StatefulSet(scene, Template(replicas, release))
     for name in scene.world.machines:
@@ -198,7 +203,8 @@ def deploy(monkeypatch: pytest.MonkeyPatch, replicas: int = 3, release: str = "3
         return PodHost(entry, access)
 
     no_obstacles = Fact("next start", FactOutcome.OK, StartFacts(has_own_network=True))
-    monkeypatch.setattr(SimulatedMachines, "host", host)
+    if evicts:
+        monkeypatch.setattr(SimulatedMachines, "host", host)
     monkeypatch.setattr(SimulatedMachines, "disk_reader", lambda _: statefulset.disk)
     monkeypatch.setattr(SimulatedMachines, "next_start", lambda *_: no_obstacles)
     return statefulset

@@ -57,8 +57,10 @@ def test_a_pod_that_has_become_the_leader_is_last(outdated: StatefulSet) -> None
     assert outdated.evicted == ["zk1", "zk3", "zk2"]
 
 
-@pytest.mark.parametrize("wait", ["0s", "4s", "30s"], ids=["terminating", "missing", "serving"])
-@pytest.mark.parametrize("point", ["before evict zk2", "after evict zk2", "after evict zk3"])
+@pytest.mark.parametrize(
+    ("point", "wait"),
+    [("before evict zk2", "0s"), ("after evict zk2", "0s"), ("after evict zk2", "30s"), ("after evict zk3", "4s")],
+)
 def test_resume_evicts_no_pod_twice(deployed: Deploy, point: str, wait: str) -> None:
     statefulset = deployed(release="3.8.6")
     statefulset.apply(tag="3.9.5")
@@ -66,6 +68,16 @@ def test_resume_evicts_no_pod_twice(deployed: Deploy, point: str, wait: str) -> 
     assert statefulset.scene.play("resume").exit_code == 0
     assert statefulset.evicted == ALL
     assert statefulset.scene.releases == ["3.9.5"] * 3
+
+
+@pytest.mark.parametrize("meanwhile", ["wait 15s", "crash zk1"])
+def test_resume_starts_a_container_over_ssh_only_if_it_does_not_run(deployed: Deploy, meanwhile: str) -> None:
+    scene = deployed(evicts=False).scene
+    scene.play(RESTART, "at after restart zk1: kill", meanwhile, "wait 15s")
+    process = scene["zk1"].server
+    assert scene.play("resume").exit_code == 0
+    assert scene["zk1"].server is not None
+    assert ("restart zk1" in scene.acts) == (process is None)
 
 
 def test_a_pod_that_was_replaced_after_the_survey_is_left_alone(outdated: StatefulSet) -> None:

@@ -172,6 +172,8 @@ def _about_unread_pods(health: Health, workload: Workload) -> Iterator[Suggestio
 
 
 def _about_outdated_pods(health: Health, workload: Workload) -> Iterator[Suggestion]:
+    if health.topology.change is not None:
+        return  # the gate `same config` says how to finish it
     disks = {facts.name: facts.disk.value for facts in health.topology.members}
     outdated = [name for name, disk in disks.items() if disk and disk.recreation and disk.recreation.is_outdated]
     gates = [gate for gate in health.gates if gate.gate in (Gate.ONE_QUORUM, Gate.NEW_CONTAINER)]

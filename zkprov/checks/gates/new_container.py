@@ -104,7 +104,7 @@ def _lost_members(recreation: Recreation, live: Members) -> Iterator[Loss]:
     elif config.members.ids == live.ids:
         yield Loss(f"a new container would have other addresses or roles ({config.source})", write_members)
     elif live.version:
-        what = f"a new container would forget the reconfig to {live}, and start with {config.members} ({config.source})"
+        what = f"a new container would forget any reconfig: it has {config.members} ({config.source}), not {live}"
         yield Loss(what, write_members)
     else:
         what = f"a new container would start with {config.members} ({config.source}); the ensemble has {live}"

@@ -19,6 +19,7 @@ from zkprov.ensemble.hosts.host_files import read_failure
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.model.text.shell import shell_command
@@ -200,7 +201,7 @@ class StartWatch:
         """A failure with this summary and the cause from the log. It is based on `failing_result`, or else on `own_gate`."""
         host = self._run.ensemble.inventory_host(self._name)
         if failing_result is None:
-            failed = failed_gate(self.own_gate, summary, remedy=log_advice(host))
+            failed = failed_gate(self.own_gate, summary, remedy=log_advice(host, self._run.ensemble.inventory.path))
         else:
             failed = msgspec.structs.replace(failing_result, verdict=Verdict.FAIL, summary=summary)
         if cause is None:
@@ -249,9 +250,11 @@ class ProcessWatch:
             self._next_check = next_question_at(self._clock, began, PROCESS_CHECK_INTERVAL_S)
 
 
-def log_advice(host: InventoryHost) -> str:
+def log_advice(host: InventoryHost, inventory_path: str = "") -> str:
     """Where to find the log of a server that does not start."""
-    if host.container:
+    if statefulset := statefulset_of(inventory_path):
+        advice = "see its log: " + statefulset.kubectl(shell_command("logs {}", host.name))
+    elif host.container:
         advice = f"see its log: {host.container.log_command} on {host.name}"
     elif host.has_unit:
         journalctl = shell_command("journalctl -u {}", host.unit)

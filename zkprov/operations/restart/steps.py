@@ -490,7 +490,7 @@ class RollingHandler(Handler):
         member = live.get(step.server)
         meant = run.plan.server(step.server)
         if not run.ensemble.probes.ask(step.host).serving:
-            see_log = manual_step(log_advice(run.ensemble.inventory_host(step.host)))
+            see_log = manual_step(log_advice(run.ensemble.inventory_host(step.host), run.ensemble.inventory.path))
             again = Suggestion(f"zkprov restart --only {step.host}")
             return ServerState("does not serve", needs=(see_log, again))
         if member is not None and meant.votes and not member.votes:
@@ -513,7 +513,8 @@ class RestartHandler(RollingHandler):
         survey = run.ensemble.surveys.last
         members = topology_of(survey).members if survey else ()
         down = {facts.name for facts in members if not facts.serving}
-        if not down - {step.host}:
+        # a change of members cannot leave out a server
+        if not down - {step.host} or run.plan.other_members is not None:
             return ()
 
         present = owning_step(run.plan, step).number

@@ -115,10 +115,7 @@ def _change_in_progress(change: ChangeByOne, purpose: Purpose) -> GateResult:
 def _how_to_continue(change: ChangeByOne) -> Suggestions:
     extra = change.name_of(change.extra)
     if change.is_only_extra_left:
-        return (
-            manual_step(f"to remove {extra}: stop it for good"),
-            manual_step(f"to add it: give all members {change.larger}, then: zkprov restart"),
-        )
+        return (manual_step(f"stop {extra} for good; or, to add it, give all servers the members {change.larger}"),)
     if change.target is None:
         return (manual_step("give all servers the same members, then: zkprov restart"),)
     finish = Suggestion("zkprov restart", "finishes the change, the leader last")
@@ -224,6 +221,10 @@ def _how_to_read(members: Sequence[ServerFacts]) -> Suggestion:
         return manual_step(
             "check the server lines in every zoo.cfg; then restart these servers manually, one at a time, the leader last"
         )
+
+    unread = [facts for facts in members if facts.disk.value is None]
+    if unread and all(facts.serving and facts.disk.outcome is FactOutcome.TIMEOUT for facts in unread):
+        return manual_step("if their hosts are only slow, give a longer --timeout")
     return READ_DISKS
 
 

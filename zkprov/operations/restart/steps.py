@@ -388,8 +388,10 @@ def _change_text(step: Step) -> str:
 
 def _may_hand_over(run: ActiveRun, health: Health, step: Step) -> bool:
     """Whether the leader hands over leadership, also if it leads only since now. Only if the plan changes configurations."""
+    if step.definition:
+        return False  # the plan has said so
     why_not = "the plan does not include it"
-    if run.plan.reconfigures and not step.definition:
+    if run.plan.reconfigures:
         why_not = why_no_transfer(health, step.server, voters_in_sync(health))
     if why_not:
         summary = f"{step.host} is stopped without handing over leadership: {why_not}"

@@ -9,6 +9,7 @@ from zkprov.checks.manifest.availability import USE_ON_DELETE
 from zkprov.checks.manifest.finding import Finding, danger, doubt
 from zkprov.checks.manifest.rollout import PlannedPod
 from zkprov.checks.manifest.servers import Outlook
+from zkprov.checks.manifest.starts import SHOW_SERVERS
 from zkprov.checks.verdict import listed
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_downgrade, may_upgrade
@@ -37,6 +38,18 @@ def check_data(outlook: Outlook) -> Iterator[Finding]:
             ["dataDir or dataLogDir is on no claim", _EMPTY_QUORUM],
             USE_ON_DELETE,
         )
+    elif unknown := [pod.name for pod in pods if _has_unknown_folders(pod)]:
+        yield doubt(f"cannot determine where {listed(unknown)} have their data now", (), SHOW_SERVERS)
+
+
+def _has_unknown_folders(pod: PlannedPod) -> bool:
+    """Whether zkprov knows where a new pod looks for its data, but not where the present pod has it."""
+    return (
+        pod.present is not None
+        and pod.following is not None
+        and bool(pod.following.storage)
+        and not pod.present.storage
+    )
 
 
 def _describe_move(pod: PlannedPod) -> str:
@@ -67,7 +80,9 @@ def check_releases(outlook: Outlook) -> Iterator[Finding]:
         if step.allowed:
             continue
         if not max(old, new).has_known_line:
-            yield doubt(f"cannot determine whether {new} may follow {old}", [step.reason], manual_step("upgrade zkprov"))
+            yield doubt(
+                f"cannot determine whether {new} may follow {old}", [step.reason], manual_step("upgrade zkprov")
+            )
             continue
         remedy = f"first roll out an image of {step.via[0]}" if step.via else "choose an image of another release"
         yield danger(Rule.NONE, f"{new} may not follow {old} in a rolling restart", [step.reason], manual_step(remedy))

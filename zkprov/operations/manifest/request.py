@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from zkprov.connect.kubernetes.errors import ApiError, Failure
 from zkprov.connect.kubernetes.resources import Resource
 from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
+from zkprov.ensemble.kubernetes.cluster_state import LastReading
 from zkprov.ensemble.kubernetes.pods import pods_of
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.documents import Document, convert
@@ -14,7 +15,7 @@ from zkprov.model.kubernetes.manifest import Manifest
 from zkprov.model.kubernetes.objects import ObjectKind, Reference, needed_objects
 from zkprov.model.kubernetes.pod import NoZooKeeperContainer, PodSpec, PodTemplate, read_pod
 from zkprov.model.kubernetes.statefulset import StatefulSet, read_statefulset
-from zkprov.operations.manifest.rollout import KeptFiles, LiveObjects, statefulset_after
+from zkprov.operations.manifest.rollout import LiveObjects, SurveyedPod, statefulset_after
 
 _RESOURCES = {ObjectKind.CONFIG_MAP: Resource.CONFIG_MAP, ObjectKind.SECRET: Resource.SECRET}
 
@@ -45,8 +46,15 @@ def read_cluster(name: StatefulSetName, manifest: Manifest) -> LiveObjects:
         claims=_existing_claims(access, claims),
         current_template=current_template,
         cluster_domain=surveyed.cluster_domain,
-        kept_files={pod: KeptFiles(last.pod, last.reading.kept_files) for pod, last in surveyed.last_readings.items()},
+        surveyed={pod_name: _surveyed_pod(last) for pod_name, last in surveyed.last_readings.items()},
     )
+
+
+def _surveyed_pod(last: LastReading) -> SurveyedPod:
+    _, data_dir, data_log_dir = last.reading.folders
+    folders = (data_dir, data_log_dir or data_dir)
+    is_known = all(folder.startswith("/") for folder in folders)
+    return SurveyedPod(last.pod, last.reading.kept_files, folders if is_known else ())
 
 
 def _read_objects(access: StatefulSetAccess, specs: Iterable[PodSpec]) -> dict[Reference, Document | None]:

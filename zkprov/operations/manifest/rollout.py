@@ -15,7 +15,7 @@ from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.documents import Document
-from zkprov.model.kubernetes.kept_files import files_for, start_with_kept_files
+from zkprov.model.kubernetes.kept_files import KeptFiles, files_for, start_with_kept_files
 from zkprov.model.kubernetes.manifest import Manifest
 from zkprov.model.kubernetes.objects import ObjectKind, Objects, Reference, uses_of, values_of
 from zkprov.model.kubernetes.pod import Container, NoZooKeeperContainer, Pod, PodTemplate, zookeeper_container
@@ -28,11 +28,12 @@ from zkprov.operations.restart.images import release_of_image
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
-class KeptFiles(NamedTuple):
-    """`files`: path in `pod` → text; None for a file that does not exist."""
+class SurveyedPod(NamedTuple):
+    """What a survey has read in a pod. `data_folders`: its `dataDir` and `dataLogDir`; empty if they are unknown."""
 
     pod: Pod
-    files: Mapping[str, str | None]
+    files: KeptFiles
+    data_folders: tuple[str, ...] = ()
 
 
 class LiveObjects(msgspec.Struct, frozen=True):
@@ -41,7 +42,7 @@ class LiveObjects(msgspec.Struct, frozen=True):
     `objects`: the ConfigMaps and Secrets that the present pods, the template or the manifest's template use
     `claims`: the names of those claims of new pods that exist already; None if zkprov may not read them
     `current_template`: the template of the current revision; None if it was not read
-    `kept_files`: pod → the files that a survey has read from its volumes
+    `surveyed`: by the name of the pod
     """
 
     name: StatefulSetName
@@ -51,7 +52,7 @@ class LiveObjects(msgspec.Struct, frozen=True):
     claims: frozenset[str] | None = frozenset()
     current_template: PodTemplate | None = None
     cluster_domain: str = CLUSTER_DOMAIN
-    kept_files: Mapping[str, KeptFiles] = {}
+    surveyed: Mapping[str, SurveyedPod] = {}
 
     def __repr__(self) -> str:
         return f"LiveObjects(name={self.name!r})"
@@ -123,7 +124,9 @@ class _PodPlanner:
 
         present = None
         if pod is not None or ordinal in self.before.ordinals:
-            present = self._start(pod or pod_of(self.before, ordinal), self._cluster.objects)
+            surveyed = self._cluster.surveyed.get(name)
+            folders = surveyed.data_folders if surveyed else ()
+            present = self._start(pod or pod_of(self.before, ordinal), self._cluster.objects, folders)
         after_crash = self._start(pod, self._objects_after) if pod else None
         following = self._following(ordinal) if ordinal in self.after.ordinals else None
 
@@ -160,7 +163,8 @@ class _PodPlanner:
             statefulset = replace(statefulset, template=template)
         return self._start(pod_of(statefulset, ordinal), self._objects_after)
 
-    def _start(self, pod: Pod, objects: Objects) -> PodStart:
+    def _start(self, pod: Pod, objects: Objects, data_folders: tuple[str, ...] = ()) -> PodStart:
+        """`data_folders`: those that count if the definition of the pod does not tell them."""
         try:
             container = zookeeper_container(pod.spec)
         except NoZooKeeperContainer as error:
@@ -169,7 +173,7 @@ class _PodPlanner:
         start = self._new_start(pod, spec)
         if start.members is None:
             start = replace(start, why_unknown=self._reason_without_secrets(pod, container, objects, start))
-        folders = (start.data_dir, start.data_log_dir) if start.members is not None else ()
+        folders = (start.data_dir, start.data_log_dir) if start.members is not None else data_folders
         uses = list(uses_of(pod.spec, container))
         unusable = sorted({use.reference for use in uses if values_of(use, objects) is None})
         return PodStart(
@@ -188,7 +192,7 @@ class _PodPlanner:
     def _new_start(self, pod: Pod, spec: ContainerSpec) -> NewStart:
         """If zoo.cfg is on a volume, a new pod finds the one that the survey has read there."""
         start = new_start(spec)
-        kept = self._cluster.kept_files.get(pod.metadata.name)
+        kept = self._cluster.surveyed.get(pod.metadata.name)
         if start.members is not None or kept is None:
             return start
         return start_with_kept_files(spec, files_for(pod, kept.pod, kept.files))

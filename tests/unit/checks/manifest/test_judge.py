@@ -30,7 +30,7 @@ from zkprov.checks.overall import Condition
 from zkprov.model.errors import BadInput
 from zkprov.model.kubernetes.objects import ObjectKind, Reference
 from zkprov.model.survey.facts import FactOutcome, Mode
-from zkprov.operations.manifest.rollout import LAST_APPLIED, KeptFiles
+from zkprov.operations.manifest.rollout import LAST_APPLIED, SurveyedPod
 from zkprov.reports.documents import as_json
 from zkprov.reports.manifest import manifest_document, manifest_lines
 
@@ -324,6 +324,21 @@ def test_a_rolling_update_erases_data_that_is_on_no_claim() -> None:
     expect(cluster.check(without_claim(max_clients=99)), SAFE, "a pod loses its data when it is replaced")
 
 
+@pytest.mark.parametrize(
+    ("folder", "condition", "words"),
+    [
+        ("/data", SAFE, ""),
+        ("/data/zk", UNSAFE, "dataDir is /zk on claim data-zk-0"),
+        ("", UNKNOWN, "have their data now"),
+    ],
+)
+def test_a_move_from_an_unknown_image_must_find_the_data(folder: str, condition: Condition, words: str) -> None:
+    cluster = running(with_container(Chart(), image="example/own:3.9.5", command=["start"], env=[]))
+    folders = (folder, folder) if folder else ()
+    surveyed = {name: SurveyedPod(pod, {}, folders) for name, pod in cluster.cluster.pods.items()}
+    expect(cluster.having(surveyed=surveyed).check(Chart()), condition, words)
+
+
 def test_a_new_pod_must_not_find_an_old_claim() -> None:
     verdict = running(Chart()).having(claims=frozenset({"data-zk-3"})).check(Chart(4))
     expect(verdict, UNKNOWN, "kubectl -n kafka delete persistentvolumeclaim data-zk-3")
@@ -403,10 +418,10 @@ def test_a_zoo_cfg_on_the_claim_is_known_from_the_survey() -> None:
 
     zoo_cfg = "\n".join(("dataDir=/data", "standaloneEnabled=false", *members_of(3).lines))
     kept = {
-        name: KeptFiles(pod, {"/conf/zoo.cfg": zoo_cfg, "/data/myid": f"{number}\n"})
+        name: SurveyedPod(pod, {"/conf/zoo.cfg": zoo_cfg, "/data/myid": f"{number}\n"})
         for number, (name, pod) in enumerate(cluster.cluster.pods.items(), 1)
     }
-    expect(cluster.having(kept_files=kept).check(manifest), SAFE)
+    expect(cluster.having(surveyed=kept).check(manifest), SAFE)
 
 
 def test_an_operator_makes_the_result_unknown() -> None:

@@ -70,10 +70,11 @@ def judge_manifest(rollout: Rollout, health: Health) -> ManifestVerdict:
 
     notes = list(notes_on(outlook))
     sequence: tuple[SequenceStep, ...] = ()
-    advice = [suggestion for finding in findings for suggestion in finding.next]
+    advice = [suggestion for finding in findings if finding.is_about_members for suggestion in finding.next]
     if any(finding.is_about_members for finding in findings):
         sequence = safe_sequence(outlook)
         advice += advice_on_members(outlook)
+    advice += [suggestion for finding in findings if not finding.is_about_members for suggestion in finding.next]
     if not findings:
         advice += advice_on_safe(outlook)
         if any(pod.is_rolled for pod in rollout.pods):

@@ -100,6 +100,9 @@ class _Values(yaml.SafeLoader):
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
         return {str(key): value for key, value in super().construct_mapping(node, deep).items()}
 
+    def construct_text(self, node: yaml.ScalarNode) -> str:
+        return str(node.value)
+
     def construct_number(self, node: yaml.ScalarNode) -> object:
         if ":" in node.value:
             return node.value
@@ -108,8 +111,8 @@ class _Values(yaml.SafeLoader):
 
 _Values.add_constructor(f"{_TAG}int", _Values.construct_number)
 _Values.add_constructor(f"{_TAG}float", _Values.construct_number)
-_Values.add_constructor(f"{_TAG}timestamp", _Values.construct_yaml_str)
-_Values.add_constructor(f"{_TAG}value", _Values.construct_yaml_str)
+_Values.add_constructor(f"{_TAG}timestamp", _Values.construct_text)
+_Values.add_constructor(f"{_TAG}value", _Values.construct_text)
 
 
 def _yaml_documents(text: str, source: str) -> list[PlacedDocument]:

@@ -151,7 +151,7 @@ def recreation_of(container: HostContainer, new: NewContainer, answer: Container
     spec = new.spec
     start = new.start
     recreation = start.as_recreation(container.definition, present_id=None)
-    is_on_restart = new.is_outdated or new.is_created_by_start
+    env_files = [answer.env_files[path] for path in new.definition.env_files]
     config = recreation.config
     if config is not None and (file := _on_host(spec, start.members_source)):
         config = ConfigOnDisk(config.members, file)
@@ -162,8 +162,8 @@ def recreation_of(container: HostContainer, new: NewContainer, answer: Container
         image=spec.image if new.definition.image != _id_of(answer) else _name_of_image(answer),
         running_image=_name_of_image(answer),
         is_outdated=new.is_outdated,
-        is_on_restart=is_on_restart,
-        revision=_revision(msgspec.json.encode((new.definition, spec.environment))) if is_on_restart else "",
+        is_on_restart=new.is_outdated or new.is_created_by_start,
+        revision=_revision(msgspec.json.encode((new.definition, env_files))),
         zoo_cfg=_on_host(spec, start.zoo_cfg),
         kept_folders=tuple(mount.source for mount in spec.mounts if mount.source and spec.keeps(mount.target)),
         rewrites_config=start.rewrites_config,

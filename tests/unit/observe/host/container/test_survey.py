@@ -135,6 +135,14 @@ def test_other_members_in_the_compose_file_are_those_of_a_new_container() -> Non
     assert (recreation.is_outdated, recreation.is_on_restart) == (True, True)
 
 
+def test_the_revision_changes_with_the_definition_and_not_with_the_container() -> None:
+    host = RecordedHost("compose_mounted")
+    revision = host.recreation.revision
+    host.container["present"]["Image"] = "sha256:former"
+    assert (host.recreation.is_outdated, host.recreation.revision) == (True, revision)
+    assert host.edit("server.3=", "server.7=").recreation.revision != revision
+
+
 def test_a_mounted_zoo_cfg_counts_more_than_the_variable() -> None:
     recreation = RecordedHost("compose_mounted").edit("server.3=", "server.7=").recreation
     assert recreation.config is not None

@@ -158,6 +158,8 @@ class Recreation(msgspec.Struct, frozen=True):
     """Where its host has its zoo.cfg; empty if no mount leads there."""
     kept_folders: tuple[str, ...] = ()
     """The folders of its host in which it finds what the former container wrote."""
+    has_new_config_mount: bool = False
+    """Whether a mount keeps its zoo.cfg that the present container lacks. `keeps_config` is false until that is replaced."""
     rewrites_config: bool = False
     """Whether its image writes zoo.cfg at every start, so that no mount can keep a `reconfig`."""
     to_keep_config: tuple[str, ...] = ()

@@ -44,7 +44,8 @@ def definition_digest(recreation: Recreation) -> str:
     """Changes with the definition of a container, also if only a file or a variable that it refers to changes."""
     parts = [recreation.revision, recreation.image]
     # ZooKeeper itself writes the files that a container keeps
-    if recreation.config is not None and not recreation.keeps_config:
+    is_written_by_server = recreation.keeps_config or recreation.has_new_config_mount
+    if recreation.config is not None and not is_written_by_server:
         parts += recreation.config.members.lines
         parts += [f"{key}={value}" for key, value in sorted(recreation.settings.items())]
     return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()[:DIGEST_LENGTH]

@@ -31,7 +31,7 @@ def facts_of(host: InventoryHost, reading: Reading) -> RemoteHostFacts:
         recreation = replace(recreation, keeps_data=False)
     if answer.present is not None and not (answer.is_mounted and answer.zoo_cfg == recreation.zoo_cfg):
         # the definition may have a new mount, but the present container writes a `reconfig` elsewhere
-        recreation = replace(recreation, keeps_config=False)
+        recreation = replace(recreation, keeps_config=False, has_new_config_mount=recreation.keeps_config)
     disk = replace(
         disk,
         active=active,

@@ -21,6 +21,7 @@ from zkprov.observe.host.container.definition import read_definition
 from zkprov.observe.host.container.disk import read_container_host
 from zkprov.observe.host.container.next_start import read_container_start
 from zkprov.observe.host.remote import read_remote_host
+from zkprov.operations.restart.recreation import definition_digest
 
 Document = dict[str, Any]
 VOLUMES = "/var/lib/docker/volumes"
@@ -161,6 +162,9 @@ def test_a_new_mount_keeps_no_reconfig_of_the_present_container() -> None:
     host.host = replace(host.host, config_dir="/srv/conf")
     assert host.disk.problems == ()
     assert (host.recreation.keeps_config, host.recreation.to_keep_config) == (False, ())
+    # a run that replaces the container must not take that for an edit
+    replaced = replace(host.recreation, keeps_config=True, has_new_config_mount=False)
+    assert definition_digest(host.recreation) == definition_digest(replaced)
 
 
 def test_anonymous_volumes_do_not_survive_run() -> None:

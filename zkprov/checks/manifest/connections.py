@@ -29,6 +29,7 @@ def check_connections(outlook: Outlook) -> Iterator[Finding]:
     else:
         yield from lines.check()
     yield from _changed_protocols(outlook)
+    yield from _changed_credentials(outlook)
 
 
 def _lost_names(outlook: Outlook, lines: _LineChecker) -> Iterator[Finding]:
@@ -100,7 +101,9 @@ class _LineChecker:
             return
         server = self._by_name.get(name)
         if server is None or server.pod.is_removed:
-            self._without_pod.append(f"server.{line.id} is {name}, but replicas is {self._outlook.rollout.after.replicas}")
+            self._without_pod.append(
+                f"server.{line.id} is {name}, but replicas is {self._outlook.rollout.after.replicas}"
+            )
         elif server.id not in (None, line.id):
             self._wrong.append(f"server.{line.id} has the address of {name}, whose id is {server.id}")
         elif not is_in_use and not self._resolves(host, server):
@@ -148,6 +151,31 @@ def _changed_protocols(outlook: Outlook) -> Iterator[Finding]:
         steps = f"use one manifest for each of {sasl.ENABLED}, {sasl.LEARNER} and {sasl.SERVER}; reverse to turn it off"
         evidence = "some pods would require SASL, and others would not use it"
         yield danger(Rule.SPARE_VOTER, _CANNOT_CONNECT, [evidence], manual_step(steps))
+
+
+def _changed_credentials(outlook: Outlook) -> Iterator[Finding]:
+    """zkprov cannot tell which password or certificate is the one between servers, so each change counts."""
+    evidence = []
+    for server in outlook.wanted:
+        present, following = server.pod.present, server.pod.following
+        settings = server.present.settings if server.present else {}
+        if (
+            present is None
+            or following is None
+            or not (is_true(settings, QUORUM_TLS) or is_true(settings, sasl.LEARNER))
+        ):
+            continue
+        if unread := [each for each in present.unread if each not in following.unread]:
+            evidence += [f"no permission to compare the {reference} with the present one" for reference in unread]
+        elif not present.credentials <= following.credentials:
+            evidence.append("the servers use SASL or TLS, and the manifest changes a Secret, a password or a JAAS file")
+    if evidence and len(outlook.wanted) > 1:
+        yield doubt(
+            "cannot determine whether old and new pods would accept each other",
+            evidence,
+            manual_step("keep the present credentials; a chart may generate new ones each time that it is rendered"),
+            manual_step("to change them, use a manifest of its own, with OnDelete, and let old and new ones overlap"),
+        )
 
 
 def _accepts_tls_mode(server: Mapping[str, str], client: Mapping[str, str]) -> bool:

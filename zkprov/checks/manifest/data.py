@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.manifest.availability import USE_ON_DELETE
-from zkprov.checks.manifest.finding import Finding, danger, doubt
+from zkprov.checks.manifest.finding import Finding, danger, doubt, weakness
 from zkprov.checks.manifest.rollout import PlannedPod
 from zkprov.checks.manifest.servers import Outlook
 from zkprov.checks.manifest.starts import SHOW_SERVERS
@@ -19,6 +19,9 @@ from zkprov.model.text.shell import shell_command
 
 _FOLDERS = ("dataDir", "dataLogDir")
 _EMPTY_QUORUM = "empty servers can elect a leader, and the others then drop their data"
+_REPLACE_MANUALLY = manual_step(
+    "put both folders on a claim; then delete one pod at a time, and wait until it serves before you delete the next"
+)
 
 
 def check_data(outlook: Outlook) -> Iterator[Finding]:
@@ -31,15 +34,24 @@ def check_data(outlook: Outlook) -> Iterator[Finding]:
             [*(f"{name}: {move}" for name, move in moves.items()), _EMPTY_QUORUM],
             manual_step("keep dataDir and dataLogDir at their present places on their volumes"),
         )
-    elif wiped := [pod.name for pod in pods if pod.is_rolled and pod.following and None in pod.following.storage]:
-        yield danger(
-            Rule.NEWCOMERS,
-            f"the rolling update would erase the data of {listed(wiped)}",
-            ["dataDir or dataLogDir is on no claim", _EMPTY_QUORUM],
-            USE_ON_DELETE,
-        )
     elif unknown := [pod.name for pod in pods if _has_unknown_folders(pod)]:
         yield doubt(f"cannot determine where {listed(unknown)} have their data now", (), SHOW_SERVERS)
+    else:
+        yield from _data_on_no_claim(pods)
+
+
+def _data_on_no_claim(pods: Sequence[PlannedPod]) -> Iterator[Finding]:
+    """The folders of the present pod count too: a claim that the manifest adds is empty."""
+    cause = "dataDir or dataLogDir is on no claim"
+    if wiped := [pod.name for pod in pods if pod.is_rolled and None in pod.storage]:
+        what = f"the rolling update would erase the data of {listed(wiped)}"
+        yield danger(Rule.NEWCOMERS, what, [cause, _EMPTY_QUORUM], USE_ON_DELETE, _REPLACE_MANUALLY)
+    elif waiting := [pod.name for pod in pods if pod.needs_restart and None in pod.storage]:
+        what = f"{listed(waiting)} would lose their data when they are replaced"
+        yield weakness(what, [f"{cause}, so zkprov restart refuses to replace them"], _REPLACE_MANUALLY)
+    elif on_nodes := [pod.name for pod in pods if pod.is_rolled and pod.has_data_on_node]:
+        what = f"cannot determine whether {listed(on_nodes)} would find their data again"
+        yield doubt(what, ["it is on a hostPath, and a new pod may start on another node"], USE_ON_DELETE)
 
 
 def _has_unknown_folders(pod: PlannedPod) -> bool:

@@ -59,6 +59,10 @@ def notes_on(outlook: Outlook) -> Iterator[str]:
     following = [pod.following for pod in rollout.pods if pod.following]
     if any(None in start.storage for start in following):
         yield "dataDir or dataLogDir is on no claim: a pod loses its data when it is replaced"
+    if any(pod.has_data_on_node for pod in rollout.pods):
+        yield "the data is on a hostPath: a pod that starts on another node does not find it"
+    if rollout.network_policies:
+        yield f"not checked: whether the NetworkPolicy {listed(rollout.network_policies)} lets the servers connect"
     if unread := sorted({reference for start in following for reference in start.unread}):
         yield f"not checked, for lack of permission: {listed(map(str, unread))}"
 

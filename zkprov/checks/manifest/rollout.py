@@ -9,7 +9,7 @@ from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.objects import Reference
 from zkprov.model.kubernetes.statefulset import StatefulSet
-from zkprov.model.kubernetes.volumes import Storage
+from zkprov.model.kubernetes.volumes import NODE, Storage
 from zkprov.model.release.release import Release
 
 
@@ -22,6 +22,7 @@ class PodStart(msgspec.Struct, frozen=True):
     `init_commands`: what the init containers run; they may write `myid`
     `missing`: the objects that the container cannot start without, and that do not exist or lack a key
     `unread`: the objects that zkprov may not read
+    `credentials`: the values from Secrets, the passwords in variables, and the JAAS files; never to be shown
     `has_probe`: whether a probe delays the moment at which the pod is Ready
     """
 
@@ -33,6 +34,7 @@ class PodStart(msgspec.Struct, frozen=True):
     init_commands: tuple[tuple[str, ...], ...] = ()
     missing: tuple[Reference, ...] = ()
     unread: tuple[Reference, ...] = ()
+    credentials: frozenset[str] = frozenset()
     has_probe: bool = True
     labels: dict[str, str] = {}
 
@@ -68,6 +70,15 @@ class PlannedPod(msgspec.Struct, frozen=True):
         return self.following is None
 
     @property
+    def storage(self) -> tuple[Storage | None, ...]:
+        """Where the present pod and a new one keep their data folders."""
+        return tuple(place for start in (self.present, self.following) if start for place in start.storage)
+
+    @property
+    def has_data_on_node(self) -> bool:
+        return any(place is not None and place.volume == NODE for place in self.storage)
+
+    @property
     def gets_other_objects(self) -> bool:
         """Whether the manifest changes a variable or a file that the pod has from a ConfigMap or a Secret."""
         return self.after_crash is not None and self.present is not None and self.after_crash.spec != self.present.spec
@@ -83,6 +94,7 @@ class Rollout(msgspec.Struct, frozen=True):
 
     `has_statefulset`: false if the manifest has only ConfigMaps or Secrets of the StatefulSet
     `selectors`: the name of each Service in the manifest → the labels of its pods
+    `network_policies`: the names of those in the manifest
     `old_claims`: the claims of added pods that exist already; None if zkprov may not read claims
     """
 
@@ -92,5 +104,6 @@ class Rollout(msgspec.Struct, frozen=True):
     pods: tuple[PlannedPod, ...]
     has_statefulset: bool
     selectors: dict[str, dict[str, str]]
+    network_policies: tuple[str, ...]
     cluster_domain: str
     old_claims: frozenset[str] | None

@@ -23,12 +23,23 @@ def check_starts(outlook: Outlook) -> Iterator[Finding]:
     yield from _pods_outside_their_config(outlook)
     if unseen := [server.name for server in outlook.servers if server.is_unseen]:
         yield doubt(f"cannot determine which members {listed(unseen)} run with now", (), SHOW_SERVERS)
+    else:
+        yield from _unread_files(outlook)
     if owner := outlook.rollout.before.owner:
         yield doubt(
             f"{owner.kind} {owner.name} owns the StatefulSet, and zkprov cannot predict what its operator does",
             (),
             manual_step(f"make the change in the {owner.kind}"),
         )
+
+
+def _unread_files(outlook: Outlook) -> Iterator[Finding]:
+    """Without its files, zkprov knows neither the id of a server, nor whether it is a newcomer."""
+    staying = {server.name for server in outlook.wanted if server.pod.exists and not server.is_down}
+    unread = [facts for facts in outlook.topology.survey.servers if facts.name in staying and facts.disk.value is None]
+    if unread:
+        what = f"cannot read the files of {listed(facts.name for facts in unread)}"
+        yield doubt(what, (f"{facts.name}: {facts.disk}" for facts in unread), SHOW_SERVERS)
 
 
 def _unknown_starts(outlook: Outlook) -> Iterator[Finding]:

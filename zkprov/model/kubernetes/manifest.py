@@ -40,12 +40,14 @@ class Manifest(msgspec.Struct, frozen=True):
     `source`: the name of its file
     `statefulset`: None if the manifest has no StatefulSet
     `selectors`: the name of each Service → the labels of its pods
+    `network_policies`: their names, also of those of a network plugin
     """
 
     source: str
     statefulset: Document | None
     objects: dict[Reference, Document]
     selectors: dict[str, dict[str, str]]
+    network_policies: tuple[str, ...]
 
     def __repr__(self) -> str:
         return f"Manifest(source={self.source!r})"
@@ -110,7 +112,9 @@ def manifest_of(documents: Iterable[PlacedDocument], target: StatefulSetName, so
 
     if statefulset is None and (others := [each.head.metadata for each in everything if each.head.kind == STATEFULSET]):
         raise _only_others(others, target, source)
-    return Manifest(source, statefulset, objects, selectors)
+    heads = [each.head for each in everything if each.head.metadata.namespace in ("", target.namespace)]
+    policies = tuple(head.metadata.name for head in heads if head.kind.endswith("NetworkPolicy"))
+    return Manifest(source, statefulset, objects, selectors, policies)
 
 
 def _objects_in(place: str, value: object) -> Iterator[_Object]:

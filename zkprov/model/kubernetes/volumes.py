@@ -10,6 +10,9 @@ from zkprov.model.kubernetes.environment import Environment
 from zkprov.model.kubernetes.objects import Objects, uses_by_volume, values_of
 from zkprov.model.kubernetes.pod import Container, Pod, PodSpec, Volume, VolumeMount
 
+NODE = "the node"
+"""The `volume` of a `Storage` on a `hostPath`."""
+
 
 class MountedFiles:
     """The fields `mounts`, `files` and `unknown_files` of a `ContainerSpec`."""
@@ -74,7 +77,7 @@ def storage_of(pod: Pod, container: Container, folder: str, objects: Objects) ->
     if volume.persistent_volume_claim is not None:
         return Storage(f"claim {volume.persistent_volume_claim.claim_name}", path)
     if volume.host_path is not None:
-        return Storage("the node", posixpath.normpath(f"{volume.host_path.get('path')}/{path}"))
+        return Storage(NODE, posixpath.normpath(f"{volume.host_path.get('path')}/{path}"))
     if volume.nfs is not None:
         return Storage(f"NFS server {volume.nfs.get('server')}", posixpath.normpath(f"{volume.nfs.get('path')}/{path}"))
     return None

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 import msgspec
@@ -12,12 +12,13 @@ from msgspec.structs import replace
 from zkprov.checks.manifest.rollout import PlannedPod, PodStart, Rollout
 from zkprov.model.container.new_start import NewStart, new_start
 from zkprov.model.container.spec import ContainerSpec
+from zkprov.model.disclosure import names_password
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.documents import Document
 from zkprov.model.kubernetes.kept_files import KeptFiles, files_for, start_with_kept_files
 from zkprov.model.kubernetes.manifest import Manifest
-from zkprov.model.kubernetes.objects import ObjectKind, Objects, Reference, uses_of, values_of
+from zkprov.model.kubernetes.objects import ObjectKind, Objects, Reference, Use, uses_of, values_of
 from zkprov.model.kubernetes.pod import Container, NoZooKeeperContainer, Pod, PodTemplate, zookeeper_container
 from zkprov.model.kubernetes.pod_template import pod_of, spec_in_pod
 from zkprov.model.kubernetes.same_template import has_same_template
@@ -97,6 +98,7 @@ def rollout_of(manifest: Manifest, cluster: LiveObjects) -> Rollout:
         pods=tuple(planner.plan(ordinal) for ordinal in ordinals),
         has_statefulset=manifest.statefulset is not None,
         selectors=manifest.selectors,
+        network_policies=manifest.network_policies,
         cluster_domain=cluster.cluster_domain,
         old_claims=cluster.claims,
     )
@@ -107,6 +109,17 @@ def _used_objects(cluster: LiveObjects) -> set[Reference]:
     return {
         use.reference for container in (*spec.init_containers, *spec.containers) for use in uses_of(spec, container)
     }
+
+
+def _credentials_in(spec: ContainerSpec, uses: Iterable[Use], objects: Objects) -> frozenset[str]:
+    from_secrets = [values_of(use, objects) or {} for use in uses if use.reference.kind is ObjectKind.SECRET]
+    return frozenset(
+        (
+            *(value for values in from_secrets for value in values.values()),
+            *(value for name, value in spec.environment.items() if names_password(name)),
+            *(text for path, text in spec.files.items() if "jaas" in path.lower()),
+        )
+    )
 
 
 class _PodPlanner:
@@ -185,6 +198,7 @@ class _PodPlanner:
             missing=tuple(reference for reference in unusable if reference in objects),
             unread=tuple(reference for reference in unusable if reference not in objects),
             init_commands=tuple((*init.command, *init.args) for init in pod.spec.init_containers),
+            credentials=_credentials_in(spec, uses, objects),
             has_probe=container.readiness_probe is not None or container.startup_probe is not None,
             labels=pod.metadata.labels,
         )

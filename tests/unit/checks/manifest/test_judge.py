@@ -24,7 +24,7 @@ from tests.support.statefulsets import (
     with_text,
     with_variables,
 )
-from tests.support.surveys import disk_of
+from tests.support.surveys import FakeSurvey, disk_of
 from zkprov.checks.manifest.judge import ManifestVerdict
 from zkprov.checks.overall import Condition
 from zkprov.model.errors import BadInput
@@ -321,7 +321,47 @@ def test_a_rolling_update_erases_data_that_is_on_no_claim() -> None:
 
     cluster = running(without_claim())
     expect(cluster.check(without_claim(strategy=ROLLING, max_clients=99)), UNSAFE, "would erase the data")
-    expect(cluster.check(without_claim(max_clients=99)), SAFE, "a pod loses its data when it is replaced")
+    expect(cluster.check(without_claim(max_clients=99)), DEGRADED, "zkprov restart refuses to replace them")
+    expect(cluster.check(without_claim()), SAFE, "a pod loses its data when it is replaced")
+    expect(cluster.check(Chart(strategy=ROLLING)), UNSAFE, "would erase the data")
+
+
+def test_data_on_a_host_path_may_stay_on_the_former_node() -> None:
+    def on_node(**values: Any) -> Documents:
+        documents = with_spec(Chart(**values), volumeClaimTemplates=[])
+        spec_of(documents)["template"]["spec"]["volumes"] = [{"name": "data", "hostPath": {"path": "/srv/zk"}}]
+        return documents
+
+    expect(running(on_node()).check(on_node(strategy=ROLLING, max_clients=99)), UNKNOWN, "on another node")
+    expect(running(on_node()).check(on_node(max_clients=99)), SAFE, "the data is on a hostPath")
+
+
+def test_names_the_network_policies_that_it_does_not_check() -> None:
+    policy = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "clients"}}
+    expect(running(Chart()).check([policy, *documents_of(Chart())]), SAFE, "whether the NetworkPolicy clients")
+
+
+def test_other_credentials_between_servers_are_unknown() -> None:
+    def with_password(password: str) -> Documents:
+        chart = with_variables(Chart(), ZOO_CFG_EXTRA="sslQuorum=true")
+        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "tls"}, "stringData": {"A": password}}
+        return [secret, *with_container(chart, envFrom=[{"secretRef": {"name": "tls"}, "prefix": "TLS_"}])]
+
+    def with_tls(seen: FakeSurvey) -> FakeSurvey:
+        for number in (1, 2, 3):
+            seen = seen.having(number, disk=disk_of(number, members_of(3), settings={"sslQuorum": "true"}))
+        return seen
+
+    cluster = running(with_password("one")).surveyed(with_tls)
+    doubt = "whether old and new pods would accept each other"
+    assert doubt not in str(cluster.check(with_password("one")).findings)
+    expect(cluster.check(with_password("two")), UNKNOWN, doubt, "changes a Secret")
+    expect(cluster.having(objects={}).check(with_password("one")), UNKNOWN, "no permission to compare the Secret tls")
+
+
+def test_a_pod_whose_files_cannot_be_read_is_unknown() -> None:
+    cluster = running(Chart()).surveyed(lambda seen: seen.having(2, disk=FactOutcome.DENIED))
+    expect(cluster.check(Chart(4)), UNKNOWN, "cannot read the files of zk-1")
 
 
 @pytest.mark.parametrize(

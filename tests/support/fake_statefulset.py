@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import copy
 import os
+import re
 import socket
 import subprocess
 import threading
@@ -178,8 +179,10 @@ class FakeStatefulSet:
         if container is None or channels.query["container"] != ["server"]:
             channels.fail_to_start("container not found")
             return
-        done = container.run(channels.query["command"])
-        channels.send(1, done.stdout)
+        # as if its data folder were mounted at /data
+        data = f"{container.root}/data"
+        done = container.run([re.sub("^/data", data, word) for word in channels.query["command"]])
+        channels.send(1, done.stdout.replace(data.encode(), b"/data"))
         channels.send(2, done.stderr)
         channels.exit_with(done.returncode)
 

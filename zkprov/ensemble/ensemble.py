@@ -106,6 +106,7 @@ class Ensemble:
         from zkprov.ensemble.kubernetes.pods import pods_of
 
         pods = pods_of(statefulset)
+        pods.access.api.allow_at_least(self.timeout_s)
         self.machines = machines = PodMachines(inventory, pods)
         self.tunnels = PodTunnels(pods, lambda: self.inventory)
         self.hosts = EnsembleHosts(inventory, machines, self.play_settings, read_again=machines.present_inventory)

@@ -167,6 +167,8 @@ def _note_of_container(recreation: Recreation | None) -> str:
 def _note_of_member(facts: ServerFacts, health: Health, member_id: int) -> str:
     if not facts.serving:
         return facts.srvr.detail or str(facts.srvr.outcome)
+    if facts.why_ending:
+        return facts.why_ending
     if newcomer := next((n for n in health.newcomers if n.id == member_id), None):
         return f"newcomer for another {short_duration(newcomer.left_s)}"
     master = observer_master(facts, health.topology.survey)

@@ -8,7 +8,6 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.configuration import READ_DISKS
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT
 from zkprov.checks.incidents.sides import Side
@@ -59,13 +58,12 @@ def for_statefulset(document: StatusDocument, health: Health, here: RunsHere, wo
 
 
 def _possible(lines: Sequence[str]) -> list[str]:
-    on_kubernetes = [possible_with_statefulset(line) for line in lines if line != READ_DISKS.line()]
-    return list(dict.fromkeys(on_kubernetes))
+    return list(dict.fromkeys(map(possible_with_statefulset, lines)))
 
 
 def _advice(usual: Sequence[str], health: Health, here: RunsHere, workload: Workload) -> list[str]:
     """`usual`: the advice for an ensemble with an inventory."""
-    others = [line for line in usual if not suggests_other_command(line) and line != READ_DISKS.line()]
+    others = [line for line in usual if not suggests_other_command(line)]
     sides = list({side.name: side for incident in health.incidents for side in incident.sides}.values())
     if len(sides) > 1:
         return [ADVICE_DURING_SPLIT, *suggestion_lines(_repair_of_split(sides, health, workload))]
@@ -74,10 +72,16 @@ def _advice(usual: Sequence[str], health: Health, here: RunsHere, workload: Work
     if about_unfinished_run(health, here):
         return _possible(usual)
     # what starts a server on a host cannot start one that Kubernetes fails to start
-    about_pods = (*_about_stopped_pods(workload), *_about_unread_pods(health, workload))
-    if about_pods and not health.incidents:
-        losses = [gate for gate in health.gates if gate.gate == Gate.NEW_CONTAINER and gate.verdict is Verdict.FAIL]
-        return [*(gate.remedy for gate in losses), *suggestion_lines(about_pods)]
+    about_pods = suggestion_lines(
+        (
+            *_about_stopped_pods(workload),
+            *_about_scaled_members(health, workload),
+            *_about_unread_pods(health, workload),
+        )
+    )
+    losses = [gate.remedy for gate in health.gates if gate.gate == Gate.NEW_CONTAINER and gate.verdict is Verdict.FAIL]
+    if (losses or about_pods) and not health.incidents:
+        return [*suggestion_lines(_stop_rollout(workload) if losses else ()), *losses, *about_pods]
     return [*_possible(usual), *suggestion_lines(_about_outdated_pods(health, workload))]
 
 
@@ -159,6 +163,18 @@ def _about_stopped_pods(workload: Workload) -> Iterator[Suggestion]:
         elif state.phase is PodPhase.ENDED:
             logs = shell_command("logs {} -c {}", pod, workload.container)
             yield workload.kubectl(logs, "shows why its server has ended")
+
+
+def _about_scaled_members(health: Health, workload: Workload) -> Iterator[Suggestion]:
+    """For members whose pods are scaled away, although the template still lists them."""
+    statefulset = workload.statefulset
+    scaled = [facts.name for facts in health.topology.members if facts.is_marked_absent]
+    ordinals = [statefulset.ordinal_of(name) or 0 for name in scaled]
+    if not scaled or health.topology.change is not None or min(ordinals) < statefulset.first_ordinal:
+        return
+    replicas = max(ordinals) + 1 - statefulset.first_ordinal
+    scale = shell_command("scale statefulset {} --replicas={}", workload.name.name, replicas)
+    yield workload.kubectl(scale, f"starts {', '.join(scaled)} again: the members still count on them")
 
 
 def _about_unread_pods(health: Health, workload: Workload) -> Iterator[Suggestion]:

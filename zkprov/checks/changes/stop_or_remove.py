@@ -177,6 +177,7 @@ def ok_to_stop(health: Health, names: Sequence[str]) -> Leave:
         not_serving = [facts for facts in topology.members if not facts.serving]
         if down := [facts.name for facts in not_serving if topology.member_id(facts) in live.voters - stopped]:
             notes.append(f"already down: {listed(down)}")
+        notes += [f"{facts.name}: {facts.why_ending}" for facts in topology.members if facts.why_ending]
     elif spare_after == 0 and stopped & live.voters:
         notes.append("then one more failure stops the ensemble")
 
@@ -333,8 +334,10 @@ def voters_in_sync(health: Health) -> frozenset[int]:
 
 
 def _names_behind(health: Health) -> set[str]:
+    """The servers that are not in sync, or are about to be stopped."""
     synced = health.gate(Gate.SYNCED)
-    return {evidence.server for evidence in synced.evidence} if synced.verdict is Verdict.FAIL else set()
+    behind = {evidence.server for evidence in synced.evidence} if synced.verdict is Verdict.FAIL else set()
+    return behind | {facts.name for facts in health.topology.survey.servers if facts.why_ending}
 
 
 def why_may_be_up(topology: Topology, leaver: Leaver) -> str:

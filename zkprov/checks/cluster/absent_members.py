@@ -40,6 +40,8 @@ def suggest_bringing_back(topology: Topology, excused: Set[int] = frozenset()) -
     down = {server_id: facts for server_id, facts in not_serving.items() if not (facts and facts.up)}
     live = topology.live
 
+    if expected and not not_serving:
+        return manual_step("wait until the server that is ending has been replaced, and serves again")
     if live is None or not down:
         return manual_step(_advice_for_running(topology, not_serving))
     if live.quorums.contains_quorum(live.voters - not_serving.keys()):

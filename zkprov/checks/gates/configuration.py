@@ -38,6 +38,7 @@ from zkprov.model.suggestion import NarrowSuggestion, Suggestion, Suggestions, m
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 READ_DISKS = manual_step("make configuration and data of every member readable for zkprov (ansible_become)")
+READ_PODS = manual_step("let zkprov read the files of every member: it runs sh in each container")
 DISCOVER = NarrowSuggestion("zkprov discover", "shows the variables that describe the servers and their containers")
 GIVE_CREDENTIALS = manual_step(
     "give zkprov credentials that the servers accept: zkprov_auth_file, zkprov_client_sasl or zkprov_cert_file"
@@ -225,7 +226,7 @@ def _how_to_read(members: Sequence[ServerFacts]) -> Suggestion:
     unread = [facts for facts in members if facts.disk.value is None]
     if unread and all(facts.serving and facts.disk.outcome is FactOutcome.TIMEOUT for facts in unread):
         return manual_step("if their hosts are only slow, give a longer --timeout")
-    return READ_DISKS
+    return READ_PODS if any(facts.is_recreated for facts in members) else READ_DISKS
 
 
 def reverted(disk: Disk, live: Members) -> bool:

@@ -47,6 +47,8 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
     for server, facts in members:
         if facts is None:
             objections.failed.append(not_asked(server))
+        elif facts.serving and facts.why_ending:
+            objections.failed.append(Evidence(facts.name, facts.why_ending))
         elif facts.serving:
             continue
         elif facts.name in unasked:

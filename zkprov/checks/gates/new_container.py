@@ -84,7 +84,10 @@ def losses_in_new_container(topology: Topology, server_id: int, recreation: Recr
     """What the member `server_id` would lose, the worst first."""
     source = recreation.source
     if not recreation.keeps_data:
-        yield Loss("a new container would start without its data", f"give the data folders a volume in {source}")
+        yield Loss(
+            "a new container would start without its data",
+            f"keep the data folders on a volume, and at their places, in {source}",
+        )
     if recreation.my_id not in (None, server_id):
         what = f"a new container would have id {recreation.my_id} instead of {server_id}"
         yield Loss(what, f"correct the id or the order of the servers in {source}")

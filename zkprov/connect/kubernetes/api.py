@@ -56,6 +56,10 @@ class KubernetesApi:
         self.namespace = namespace
         self._timeout_s = timeout_s
 
+    def allow_at_least(self, timeout_s: float) -> None:
+        """Raises the time limit of all requests, for an operator who has named a longer one."""
+        self._timeout_s = max(self._timeout_s, timeout_s)
+
     def get(self, resource: Resource, name: str) -> Object | None:
         """None if there is no such object."""
         answer = self._request(f"get {resource.plural}/{name}", self._path(resource, name))

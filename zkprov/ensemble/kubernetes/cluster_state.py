@@ -18,11 +18,12 @@ from zkprov.model.kubernetes.objects import ObjectKind, Objects, Reference, need
 from zkprov.model.kubernetes.pod import Container, Pod, read_pod, zookeeper_container
 from zkprov.model.kubernetes.pod_state import NO_POD, PodState, pod_state
 from zkprov.model.kubernetes.pod_template import pod_of, spec_in_pod
-from zkprov.model.kubernetes.statefulset import read_statefulset
+from zkprov.model.kubernetes.statefulset import UpdateStrategy, read_statefulset
 from zkprov.observe.host.pod import Expected, PodReading
 
 MOST_FILES = 20
 """Of a pod's ConfigMaps, and of its volumes, this many files are fetched at most."""
+INVALID_SECRET = "a value from a Secret is invalid, or zkprov does not understand it"  # noqa: S105 — a message
 _RESOURCES = {ObjectKind.CONFIG_MAP: Resource.CONFIG_MAP, ObjectKind.SECRET: Resource.SECRET}
 
 
@@ -65,16 +66,38 @@ class ClusterState:
     def state_of(self, name: str) -> PodState:
         return self.pods[name].state if name in self.pods else NO_POD
 
+    def why_ending(self, name: str) -> str:
+        """Why Kubernetes is about to stop the server of an existing pod; empty if it is not."""
+        if self.pods[name].state.is_deleted:
+            return "its pod is being deleted"
+        if name not in self.wanted:
+            return "its pod is beyond replicas, and will be deleted"
+        return "a rolling update replaces its pod next" if name in self._next_in_rolling_update() else ""
+
+    def _next_in_rolling_update(self) -> list[str]:
+        """Kubernetes replaces the outdated pods with the highest ordinals first."""
+        statefulset = self.statefulset
+        if statefulset.strategy is not UpdateStrategy.ROLLING_UPDATE:
+            return []
+        rolled = [name for name in list(self.wanted)[statefulset.partition :] if name in self.pods]
+        outdated = [name for name in rolled if self.pods[name].pod.revision != statefulset.update_revision]
+        return outdated[-statefulset.max_unavailable :]
+
     def start_in(self, pod: Pod, cluster_domain: str, last: LastReading | None) -> NewStart:
         """What ZooKeeper starts with in a new container of `pod`. Secrets are read only if it depends on them."""
         kept = files_for(pod, last.pod, last.reading.kept_files) if last else {}
         start = start_with_kept_files(_spec(pod, self._read_objects(pod, ObjectKind.CONFIG_MAP), cluster_domain), kept)
-        if start.members is None:
-            start = start_with_kept_files(_spec(pod, self._read_objects(pod, *ObjectKind), cluster_domain), kept)
         if start.members is not None:
             return start
+        public_reason = start.why_unknown
+        start = start_with_kept_files(_spec(pod, self._read_objects(pod, *ObjectKind), cluster_domain), kept)
+        if start.members is not None:
+            return start
+
+        # a reason may quote what is wrong in a file or a variable
+        reason = public_reason if start.why_unknown == public_reason else INVALID_SECRET
         denials = [self._forbidden[needed] for needed in needed_objects(pod.spec) if needed in self._forbidden]
-        return msgspec.structs.replace(start, why_unknown="; ".join((*dict.fromkeys(denials), start.why_unknown)))
+        return msgspec.structs.replace(start, why_unknown="; ".join((*dict.fromkeys(denials), reason)))
 
     def expected_in(self, name: str, cluster_domain: str, last: LastReading | None) -> Expected:
         """What to compare and to read in an existing pod. Its revision does not cover ConfigMaps and volumes."""

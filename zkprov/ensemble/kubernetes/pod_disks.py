@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import msgspec
 
 from zkprov.checks.cluster.static_lists import same_members
@@ -10,6 +12,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.container.new_start import NewStart
 from zkprov.model.host.disk_facts import Disk, ProcessFacts, Recreation
 from zkprov.model.kubernetes.pod import Pod, zookeeper_container
+from zkprov.model.kubernetes.volumes import Storage, storage_of
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.pod import PodReading
 
@@ -38,7 +41,9 @@ class PodDisk:
         recreation = self._recreation(disk.my_id, has_old_objects=reading.has_old_objects)
         if recreation and not reading.has_old_objects and (why := self._why_misread(disk)):
             recreation = msgspec.structs.replace(recreation, config=None, why_unknown=why)
-        return self._fact(msgspec.structs.replace(disk, process=self._process(), recreation=recreation))
+        why_ending = self._state.why_ending(self._name)
+        disk = msgspec.structs.replace(disk, process=self._process(), why_ending=why_ending, recreation=recreation)
+        return self._fact(disk)
 
     def while_stopped(self) -> Fact[Disk]:
         return self._without_server(self._state.state_of(self._name).why, is_active=False)
@@ -93,8 +98,11 @@ class PodDisk:
             return None
         revision = self._state.statefulset.update_revision
         has_old_template = self._existing is not None and self._existing.pod.revision != revision
+        start = self._start_in(self._wanted)
+        if self._moves_data(self._wanted, start):
+            start = msgspec.structs.replace(start, keeps_data=False)
         return msgspec.structs.replace(
-            self._start_in(self._wanted).as_recreation(self._template, present_id),
+            start.as_recreation(self._template, present_id),
             image=zookeeper_container(self._wanted.spec).image,
             running_image=self._existing.container.image if self._existing else "",
             is_outdated=has_old_template or has_old_objects,
@@ -102,8 +110,27 @@ class PodDisk:
             revision=revision,
         )
 
+    def _moves_data(self, new: Pod, start: NewStart) -> bool:
+        """Whether the pod `new` would look for its data on another volume, or in another folder of it."""
+        if start.members is None:
+            return False  # its folders are only the usual ones of its image
+        if self._last is not None:
+            present = self._last.pod
+            _, *folders = self._last.reading.folders
+        elif self._existing is not None and (own := self._start_in(self._existing.pod)).members is not None:
+            present = self._existing.pod
+            folders = [own.data_dir, own.data_log_dir]
+        else:
+            return False
+        return _storage(present, folders) != _storage(new, [start.data_dir, start.data_log_dir])
+
     def _fact(self, disk: Disk) -> Fact[Disk]:
         return Fact(f"disk@{self._name}", FactOutcome.OK, disk)
+
+
+def _storage(pod: Pod, folders: Sequence[str]) -> list[Storage | None]:
+    container = zookeeper_container(pod.spec)
+    return [storage_of(pod, container, f"{folder}/version-2", {}) for folder in folders]
 
 
 def _are_alike(one: Members, other: Members) -> bool:

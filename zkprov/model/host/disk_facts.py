@@ -239,6 +239,8 @@ class Disk(msgspec.Struct, frozen=True):
     """Set if there is no zoo.cfg, to the text in `problems` that says so."""
     is_myid_unusable: bool = False
     """Whether myid cannot be read or has no server id, which `problems` also says."""
+    why_ending: str = ""
+    """Why the running server is about to be stopped by what manages it, in words; empty if it is not."""
     recreation: Recreation | None = None
     """What the server starts with once its container is created again; None if it has no container."""
     published: dict[int, int] | None = None

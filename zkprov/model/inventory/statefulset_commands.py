@@ -22,7 +22,7 @@ COMMANDS = (
 
 _CHANGE_MANIFEST = "change the manifest by one server, and check it first: zkprov check --manifest FILE"
 _CHANGE_IMAGE = "apply a manifest with the other image and OnDelete, then: zkprov restart"
-_RENEW = "if its data is lost and the others are healthy, delete its claims and its pod"
+_RENEW = "only if a server's data is damaged and all others serve: delete its claims and its pod"
 _RESTORE = "restore the volumes from their snapshots; see Kubernetes in the manual"
 _INSTEAD = {
     "add-node": _CHANGE_MANIFEST,

@@ -30,11 +30,12 @@ class ExecObstacle(Enum):
 
 
 class PodState(msgspec.Struct, frozen=True):
-    """`why`: for a container that does not run, the reason in words."""
+    """`why`: for a container that does not run, the reason in words. `is_deleted`: whether the pod has begun to end."""
 
     phase: PodPhase
     why: str = ""
     restarts: int = 0
+    is_deleted: bool = False
 
     @property
     def is_running(self) -> bool:
@@ -101,7 +102,7 @@ def pod_state(document: Document, container: str) -> PodState:
     if status.phase in ("Failed", "Succeeded") and not pod.metadata.deletion_timestamp:
         return PodState(PodPhase.ENDED, f"the pod has ended: {status.text or status.phase}", own.restart_count)
     if own.state.running is not None:
-        return PodState(PodPhase.RUNNING, restarts=own.restart_count)
+        return PodState(PodPhase.RUNNING, restarts=own.restart_count, is_deleted=bool(pod.metadata.deletion_timestamp))
     if pod.metadata.deletion_timestamp:
         return PodState(PodPhase.ENDED, "the pod is being deleted", own.restart_count)
     if own.last_end is not None:

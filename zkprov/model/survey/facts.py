@@ -288,6 +288,11 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     is_recreated: bool = False
 
     @property
+    def why_ending(self) -> str:
+        """See `Disk`. No quorum may count on such a server."""
+        return self.disk.value.why_ending if self.disk.value else ""
+
+    @property
     def is_keeper(self) -> bool:
         """Whether ClickHouse Keeper has answered."""
         return self.srvr.outcome is FactOutcome.JUNK and self.srvr.detail == KEEPER

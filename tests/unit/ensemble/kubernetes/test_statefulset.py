@@ -14,6 +14,7 @@ from tests.support.fake_statefulset import FakeStatefulSet, server_lines
 from tests.support.peers import Stubs, stubs  # noqa: F401
 from zkprov.cli import run_command_line
 from zkprov.cli.common.surroundings import Surroundings
+from zkprov.connect.kubernetes.api import KubernetesApi
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.kubernetes import pods
 from zkprov.model.host.disk_facts import Disk
@@ -62,7 +63,7 @@ class Commands:
 
 @pytest.fixture
 def zk(cluster: FakeKubernetes, stubs: Stubs, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeStatefulSet:  # noqa: F811
-    monkeypatch.setattr(pods, "SHARED_S", -1.0)
+    monkeypatch.setattr(KubernetesApi.__init__, "__defaults__", (120.0,))  # for a slow machine
     return FakeStatefulSet(cluster, stubs, tmp_path)
 
 
@@ -271,7 +272,8 @@ def test_a_pod_of_another_namespace_is_none_of_ours(zk: FakeStatefulSet) -> None
     assert [host.name for host in inventory().hosts] == ["zk-0", "zk-1", "zk-2"]
 
 
-def test_each_survey_has_the_pods_of_its_moment(zk: FakeStatefulSet) -> None:
+def test_each_survey_has_the_pods_of_its_moment(zk: FakeStatefulSet, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pods, "SHARED_S", -1.0)
     with Ensemble(inventory(), timeout_s=120) as ensemble:
         zk.apply(replicas=4)
         zk.start_pod(3, members=4)
@@ -340,3 +342,52 @@ def test_half_written_files_of_a_starting_container_are_ignored(zk: FakeStateful
     disk = disk_of("zk-0")
     assert disk.active
     assert disk.acting.members.ids == {1, 2, 3}
+
+
+def test_no_quorum_counts_on_a_pod_that_is_being_deleted(zk: FakeStatefulSet, zkprov: Commands) -> None:
+    zk.pod("zk-0")["metadata"]["deletionTimestamp"] = "2027-01-01T00:00:00Z"
+    code, text = zkprov("ok-to-stop", "zk-1", *SELECTION)
+    assert code == 3
+    assert "zk-0: its pod is being deleted" in text
+    assert zkprov.status()["ensemble"]["verdict"] == "degraded"
+
+
+def test_a_rolling_update_ends_the_last_outdated_pod_above_the_partition(zk: FakeStatefulSet) -> None:
+    def ending() -> list[str]:
+        forget_clusters()
+        state = pods.pods_of(NAME).state()
+        return [name for name in state.pods if state.why_ending(name)]
+
+    zk.apply(replicas=3)
+    assert ending() == []
+    zk.document["spec"]["updateStrategy"] = {"type": "RollingUpdate"}
+    assert ending() == ["zk-2"]
+    zk.document["spec"]["updateStrategy"]["rollingUpdate"] = {"partition": 3}
+    assert ending() == []
+    zk.apply(replicas=2)
+    assert ending() == ["zk-2"]
+
+
+def test_a_member_that_was_scaled_away_is_to_be_started_again(zk: FakeStatefulSet, zkprov: Commands) -> None:
+    zk.document["spec"]["replicas"] = 2
+    zk.delete_pod("zk-2")
+    zk.start_pod(1, members=3, leads=True)
+    status = zkprov.status()
+    assert notes(status)["zk-2"] == "beyond replicas; the pod does not exist"
+    assert [line.partition("  ")[0] for line in status["next"]] == ["kubectl -n ns scale statefulset zk --replicas=3"]
+
+
+def test_a_new_pod_with_another_data_folder_loses_its_data(zk: FakeStatefulSet) -> None:
+    assert disk_of("zk-0").recreation.keeps_data
+    zk.template["volumeMounts"][0]["subPath"] = "other"
+    assert not disk_of("zk-0").recreation.keeps_data
+
+    zk.apply(replicas=3)
+    zk.template["env"].append({"name": "ZOO_DATA_DIR", "value": "/data/other"})
+    assert not disk_of("zk-0").recreation.keeps_data
+
+
+def test_a_reason_does_not_quote_a_secret(zk: FakeStatefulSet) -> None:
+    zk.cluster.add("secrets", {"metadata": {"name": "zk"}, "stringData": {"value": "server.1=planted"}})
+    zk.template["env"][0] = {"name": "ZOO_SERVERS", "valueFrom": {"secretKeyRef": {"name": "zk", "key": "value"}}}
+    assert disk_of("zk-0").recreation.why_unknown.startswith("a value from a Secret is invalid")

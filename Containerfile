@@ -8,7 +8,7 @@ COPY . .
 RUN uv build --wheel --build-constraints requirements.lock --require-hashes --out-dir /dist \
     && uv venv /opt/zkprov \
     && uv pip install --python /opt/zkprov/bin/python --constraints requirements.lock --compile-bytecode \
-        "$(echo /dist/*.whl)[notify]"
+        "$(echo /dist/*.whl)[notify,kubernetes]"
 
 FROM docker.io/library/python:3.14.8-slim-trixie
 # The newest patched ssh is wanted, not a pinned one.

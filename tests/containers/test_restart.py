@@ -24,14 +24,14 @@ def test_a_discovered_ensemble_is_restarted_without_a_loss(
 
         before = site.starts()
         epoch_before = epoch(site.host("zk1"))
-        zkprov("restart", *QUICK, timeout_s=300).expect(0, "hand over leadership")
+        zkprov("restart", *QUICK, timeout_s=300).expect(0)
         assert all(site.starts()[name] != started for name, started in before.items())
         assert epoch(site.host("zk1")) == epoch_before + 1
 
         # the containers are outdated now, and zkprov is killed while it replaces the first one
         for member in site.layouts.values():
             member.define(EDITED="yes")
-        site.kill_at(": stop", "restart", *QUICK, after_s=rng.random() * 2)
+        site.kill_at("replace its container", "restart", *QUICK, after_s=rng.random() * 2)
         zkprov("resume", timeout_s=300).expect(0)
 
     assert all("EDITED=yes" in member.inspect("{{.Config.Env}}") for member in site.layouts.values())

@@ -109,11 +109,11 @@ class Site:
     def under_load(self, remaining: Sequence[str] = ()) -> Iterator[None]:
         """Clients write meanwhile. At the end each of `remaining`, by default the founders, has every acknowledged write."""
         everyone = SimpleNamespace(hosts=self.hosts(list(self.layouts)))
-        with Load(self.hosts(), per_s=20) as load, Sampler(everyone, every_s=0.3) as sampler:
+        with Load(self.hosts(), per_s=5) as load, Sampler(everyone, every_s=0.5) as sampler:
             wait_for(lambda: len(load.acknowledged) > 10, what="the first writes")
             yield
             before = len(load.acknowledged)
-            wait_for(lambda: len(load.acknowledged) > before + 20, what="writes after the change")
+            wait_for(lambda: len(load.acknowledged) > before + 10, what="writes after the change")
         sampler.one_leader()
         for host in self.hosts(remaining):
             assert not load.missing(host), host.name

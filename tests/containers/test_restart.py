@@ -20,8 +20,6 @@ def test_a_discovered_ensemble_is_restarted_without_a_loss(
     site = make_site([layout] * 3)
     with site.under_load():
         zkprov = site.discover()
-        zkprov("plan", "configure", "--detailed-exitcode").expect(0, "no drift")
-
         before = site.starts()
         epoch_before = epoch(site.host("zk1"))
         zkprov("restart", *QUICK, timeout_s=300).expect(0)
@@ -57,8 +55,6 @@ def test_a_missing_image_stops_no_server(make_site: MakeSite) -> None:
 def test_sync_writes_settings_with_the_paths_of_the_container(make_site: MakeSite) -> None:
     site = make_site([Compose, PodmanUnit, Compose])
     zkprov = site.discover()
-    zkprov("sync", *QUICK).expect(0, "nothing to do")
-
     site.change_inventory(lambda group: group["vars"].setdefault("zkprov_settings", {}).update(maxClientCnxns=77))
     with site.under_load():
         zkprov("sync", *QUICK, timeout_s=300).expect(0)

@@ -74,6 +74,8 @@ class ContainerTransport(SshTransport):
             arguments["files"] = self.for_container(arguments["files"])
         elif act in ("exists", "set_aside"):
             arguments["folders"] = self._used_by_server(arguments["folders"])
+        if act == "set_aside" and self.host.config_dir in arguments["folders"]:
+            self.on_container("note_move", label=arguments["label"])
         return super().act(act, holder, **arguments)
 
     def for_container(self, files: dict[str, str]) -> dict[str, str]:

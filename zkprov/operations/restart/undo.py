@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from typing import NamedTuple
 
 from zkprov.checks.changes.stop_or_remove import ok_to_stop
@@ -151,8 +152,9 @@ def _undo_changes(
     if not runs or not serves_in_time(run, host, step.host):
         return None
     done = f"{step.host} " + " and ".join([*restored, "serves again"])
-    if changes.switched and (defined := host.releases.defined()):
-        done += f"; {defined.source} still names {defined.image}, which a new container would get"
+    with contextlib.suppress(ZkprovError):
+        if changes.switched and (defined := host.releases.defined()):
+            done += f"; {defined.source} still names {defined.image}, which a new container would get"
     return _with_its_vote(run, step, done)
 
 

@@ -22,6 +22,7 @@ from .by_unit import ByUnit
 from .image_choice import ImageChoice
 from .images import pull_if_missing
 from .new_files import write_new_files
+from .own_files import note_move
 from .paths import mounts_of, path_on_host
 from .runtime import inspect_container, is_running
 
@@ -39,9 +40,10 @@ class ContainerActs(object):
         self._starter = starter_of(self._control, self._container)
 
     def run(self, act: str) -> "Any":
-        questions: "Dict[str, Callable[[], Any]]" = {
+        unfenced: "Dict[str, Callable[[], Any]]" = {
             "is_active": self._starter.is_active,
             "at_rest": self._starter.is_at_rest,
+            "note_move": lambda: note_move(self._control, self._arguments["config_dir"], self._arguments["label"]),
             "mounts": lambda: mounts_of(inspect_container(self._container) or {}),
             "release": lambda: self._images().release_in(self._image),
             "releases": lambda: self._images().available(self._image),
@@ -58,8 +60,8 @@ class ContainerActs(object):
             "stop_observer": self._stop_observer,
             "disable": self._disable,
         }
-        if act in questions:
-            return questions[act]()
+        if act in unfenced:
+            return unfenced[act]()
         if act not in changes:
             raise Problem("unhealthy", f"unknown action {act!r}")
         with alone(self._control):

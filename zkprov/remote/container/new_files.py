@@ -9,6 +9,7 @@ from ..process.fence import check_fence, control_locked
 from ..server.new_server import NewFiles, check_no_data, written_checksums
 from ..server.server_files import mark_disk
 from .images import server_owner
+from .own_files import restore_own_files
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -25,8 +26,10 @@ def write_new_files(arguments: "Dict[str, Any]") -> None:
 
     with control_locked(control):
         check_fence(control, arguments["run"], arguments["attempt"])
-        for folder in (os.path.dirname(arguments["zoo_cfg"]), *data_folders):
+        config_folder = os.path.dirname(arguments["zoo_cfg"])
+        for folder in (config_folder, *data_folders):
             give_folder(folder, owner)
+        restore_own_files(control, config_folder, data_folders, owner)
         files = NewFiles(arguments, arguments["zoo_cfg"], wanted)
         checksums = written_checksums(control)
         files.keep_originals(checksums)

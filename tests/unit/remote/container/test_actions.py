@@ -149,3 +149,17 @@ def test_files_of_a_new_server_need_a_stopped_container_and_no_data(host: Host) 
     (host.folder / "data/version-2").mkdir()
     (host.folder / "data/version-2/snapshot.0").touch()
     assert "(R5)" in host.configure()["text"]
+
+
+def test_a_new_server_gets_the_operators_files_back(host: Host) -> None:
+    conf = host.folder / "conf"
+    (conf / "tls").mkdir(parents=True)
+    for name in ("zoo.cfg", "zoo.cfg.dynamic.1", "java.env", "tls/key.pem"):
+        (conf / name).write_text("former")
+    host.do("stop")
+    host.do("note_move", config_dir=str(conf), label="retired")
+    conf.rename(host.folder / "conf.retired")
+
+    assert host.configure() == {"ok": None}
+    assert {path.name for path in conf.rglob("*")} == {"zoo.cfg", "java.env", "tls", "key.pem", "logback.xml"}
+    assert (conf / "tls/key.pem").read_text() == "former"

@@ -23,7 +23,8 @@
         zoo_cfg: "{{ zkprov_config_file }}"
         data_dir: "{{ zkprov_data_dir }}"
         data_log_dir: "{{ zkprov_data_log_dir }}"
-        container: "{{ zkprov_container }}"
+        has_config: "{{ zkprov_backup_config }}"
+        mounted_folders: "{{ zkprov_mounted_folders }}"
         about:
           host: "{{ inventory_hostname }}"
           by: ansible-playbook

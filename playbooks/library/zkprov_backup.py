@@ -18,7 +18,8 @@ def main() -> None:
         argument_spec={
             **{name: {"type": "str", "required": True} for name in required},
             "zoo_cfg": {"type": "str", "default": ""},
-            "container": {"type": "str", "default": ""},
+            "has_config": {"type": "bool", "default": True},
+            "mounted_folders": {"type": "list", "elements": "str", "default": []},
             "data": {"type": "bool", "default": True},
             "seal": {"type": "bool", "default": True},
             "keep": {"type": "int", "default": 5},
@@ -27,8 +28,7 @@ def main() -> None:
         supports_check_mode=True,
     )
     params: dict[str, Any] = {**module.params, "host": str(module.params["about"].get("host", ""))}
-    if params["container"]:
-        follow_no_links_in([params["config_dir"], params["data_dir"], params["data_log_dir"]])
+    follow_no_links_in(params["mounted_folders"])
     with failing_on_problem(module, lambda error: backup_problem(error, params)):
         saved = copy(params, module.check_mode)
         if params["seal"] and not module.check_mode:

@@ -49,7 +49,7 @@ class FakeDocker:
             case ["image", "inspect", "--", name]:
                 is_there = name in self.images or name in self.images.values()
                 return json.dumps([{"Id": self.images.get(name, name)}]) if is_there else None
-            case ["ps" | "images", *_] | ["compose", "version"]:
+            case ["ps" | "images", *_] | ["compose", "up", "--help"]:
                 return ""
         self.changes.append(" ".join(words))
         return self._change(words)
@@ -62,6 +62,10 @@ class FakeDocker:
                 self.container["State"]["Running"] = False
             case ["update", option, _] if self.container:
                 self.container["HostConfig"]["RestartPolicy"]["Name"] = option.removeprefix("--restart=")
+            case ["compose", *options, "up", "-d", "--no-deps", "--no-build", "--no-recreate", "zookeeper"] if (
+                self.container
+            ):
+                self.container["State"]["Running"] = True
             case ["compose", *options, "up", "-d", "--no-deps", "--no-build", "zookeeper"]:
                 self._up([Path(option) for option in options if option.endswith(".json")])
             case _:

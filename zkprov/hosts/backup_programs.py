@@ -10,7 +10,6 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from zkprov.debug_log import Exchange
-from zkprov.hosts.paths import mounted_folders
 from zkprov.hosts.transport import result_or_raise
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
@@ -43,7 +42,7 @@ def backup_program(host: InventoryHost, act: str, arguments: Mapping[str, Any]) 
     )
 
 
-def backup_variables(host: InventoryHost, arguments: Mapping[str, Any]) -> dict[str, str | float | bool]:
+def backup_variables(host: InventoryHost, arguments: Mapping[str, Any]) -> dict[str, object]:
     """Variables for the playbook that copies data."""
     return {
         "zkprov_backup_dir": host.backups,
@@ -51,6 +50,8 @@ def backup_variables(host: InventoryHost, arguments: Mapping[str, Any]) -> dict[
         "zkprov_backup_name": arguments["name"],
         "zkprov_backup_data": True,
         "zkprov_backup_seal": False,
+        "zkprov_backup_config": arguments.get("has_config", True),
+        "zkprov_mounted_folders": arguments.get("mounted_folders", []),
     }
 
 
@@ -102,7 +103,6 @@ def _all_arguments(host: InventoryHost, act: str, of_act: Mapping[str, Any]) -> 
         "config_dir": host.config_dir,
         "data_dir": host.data_dir,
         "data_log_dir": host.data_log_dir,
-        "mounted_folders": mounted_folders(host),
         **of_act,
     }
     if act == "load":

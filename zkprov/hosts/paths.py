@@ -55,11 +55,6 @@ def folders_of(host: InventoryHost) -> tuple[str, ...]:
     return tuple(str(path) for path in paths if not any(other in path.parents for other in paths))
 
 
-def mounted_folders(host: InventoryHost) -> list[str]:
-    """The folders in which root of a container can make links. Root of the host must not follow those."""
-    return list(folders_of(host)) if host.has_image else []
-
-
 def paths_to_move_aside(host: InventoryHost) -> tuple[str, ...]:
     """The server's folders, and its files in a folder that other programs may use. zoo.cfg comes first, so that no server can start."""
     folders = folders_of(host)

@@ -58,7 +58,9 @@ class Privacy:
 
     def _data_folders(self, settings: Mapping[str, str]) -> list[str]:
         folders = []
-        for data_dir in (settings.get("dataDir", ""), self._host.data_dir):
+        # the zoo.cfg of a container names a folder in that container
+        named = "" if self._host.has_image else settings.get("dataDir", "")
+        for data_dir in (named, self._host.data_dir):
             if data_dir:
                 folders += [f"{data_dir}/version-2", data_dir]
         return folders

@@ -61,7 +61,7 @@ def check_plan(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
 def _check_kept_config(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     """The planners refuse most such plans earlier, before they advise anything else."""
     changes_members = any(step.kind in RECONFIGURING for step in plan.steps)
-    if not changes_members and plan.kind not in (PlanKind.ADOPT, PlanKind.CONVERT):
+    if not changes_members and plan.kind not in (PlanKind.ADOPT, PlanKind.CONVERT, PlanKind.REPAIR):
         return plan
     topology = topology_of(ensemble.surveys.last or ensemble.survey())
     leavers = [step.host for step in plan.steps if step.kind is StepKind.REMOVE]

@@ -86,7 +86,9 @@ def _changes_by_own_step(host: InventoryHost, step: Step, *, without_unit: bool)
     elif step.kind in RETIRING:
         yield _starter(host), "is stopped and disabled"
         yield from _moved_aside(host)
-        if not host.compose_files:
+        if host.compose_files:
+            yield host.compose_files[0], "stays as it is: if the server does not come back, delete its service there"
+        else:
             yield f"{UNITS}/{host.unit}.service.d/zkprov-retired.conf", "keeps your own unit from starting"
 
 

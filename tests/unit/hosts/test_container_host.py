@@ -10,6 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from zkprov.hosts.container.host import ContainerHost
+from zkprov.hosts.container.transport import ContainerTransport
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.container.spec import ContainerSpec, Mount
 from zkprov.model.errors import NotHealthyError
@@ -31,7 +32,7 @@ class Programs:
 
     def run(self, host: InventoryHost, program: str, arguments: Mapping[str, Any], **_: Any) -> Any:
         self.acts[arguments["act"]] = arguments
-        answers = {"at_rest": True, "mounts": [["/conf", "/srv/conf"]]}
+        answers = {"at_rest": True, "read_zoo_cfg": "dataDir=/data\n", "mounts": [["/conf", "/srv/conf"]]}
         return {"ok": answers.get(arguments["act"])}
 
 
@@ -81,3 +82,23 @@ def test_only_the_folders_of_the_server_are_moved_aside(mounts: tuple[Mount, ...
     host, programs = host_with(mounts)
     host.data.set_aside("retired")
     assert programs.acts["set_aside"]["folders"] == moved
+
+
+def test_an_edit_translates_only_the_new_lines() -> None:
+    host, programs = host_with(ALL)
+    host.files.edit_zoo_cfg({"dynamicConfigFile": "/srv/conf/zoo.cfg.dynamic.1"}, HOLDER)
+    assert programs.acts["edit_zoo_cfg"]["text"] == "dataDir=/data\ndynamicConfigFile=/conf/zoo.cfg.dynamic.1\n"
+
+
+@pytest.mark.parametrize(("mounts", "has_config"), [(ALL, True), (DATA, False)])
+def test_a_backup_has_only_a_mounted_configuration(mounts: tuple[Mount, ...], has_config: bool) -> None:
+    host, programs = host_with(mounts)
+    host.backup("copy", name="first", run="run", data=False)
+    assert programs.acts["copy"]["has_config"] is has_config
+
+
+def test_the_compose_file_is_not_moved_aside() -> None:
+    host, _ = host_with(ALL)
+    assert isinstance(host.transport, ContainerTransport)
+    with pytest.raises(NotHealthyError, match=r"contains /srv/compose\.yml"):
+        host.transport.check_movable(["/srv"])

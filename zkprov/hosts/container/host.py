@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from zkprov.hosts.ansible.host import RemoteMachine, SshHost
@@ -15,6 +15,8 @@ from zkprov.hosts.container.releases import ImageReleases
 from zkprov.hosts.container.service import ContainerService
 from zkprov.hosts.container.transport import ContainerTransport
 from zkprov.hosts.parts.fence import HostFence
+from zkprov.hosts.parts.files import MemberFiles
+from zkprov.hosts.transport import FenceHolder
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.inventory.hosts import InventoryHost
 
@@ -45,10 +47,23 @@ class ContainerHost(SshHost):
         self._connections = connections
         self._host_plays = host_plays
         self._container_transport = transport
+        self.files = MountedFiles(transport, service)
 
     def backup(self, act: str, **arguments: Any) -> Any:
+        transport = self._container_transport
+        arguments["has_config"] = bool(transport.used_by_server([self.host.zoo_cfg]))
+        arguments["mounted_folders"] = transport.mounted_folders()
         if act == "load":
             # the host may have no Java, so a temporary container loads the backup
-            transport = self._container_transport
             arguments |= {"container": transport.container.arguments, "image": transport.definition().image}
         return super().backup(act, **arguments)
+
+
+class MountedFiles(MemberFiles):
+    def __init__(self, transport: ContainerTransport, service: ContainerService) -> None:
+        super().__init__(transport, service)
+        self._for_container = transport.setting_for_container
+
+    def edit_zoo_cfg(self, settings: Mapping[str, str], holder: FenceHolder) -> bool:
+        """The other lines have the container's paths already."""
+        return super().edit_zoo_cfg({key: self._for_container(key, value) for key, value in settings.items()}, holder)

@@ -11,7 +11,7 @@ from zkprov.hosts.container.service import ContainerService
 from zkprov.hosts.container.transport import IMAGE_S, ContainerTransport
 from zkprov.hosts.parts.fence import HostFence
 from zkprov.hosts.parts.new_server import NewServer
-from zkprov.hosts.paths import place_of
+from zkprov.hosts.paths import folders_of, place_of
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.container.config_mount import how_to_keep_config
 from zkprov.model.container.new_start import new_start
@@ -45,6 +45,7 @@ class ContainerNewServer(NewServer):
             remedy = f"add this to {container.definition}, and set zkprov_config_dir to that folder: {needed}"
             raise NotHealthyError(problem, place=self._host.name, remedy=remedy)
         self._transport.check_mounted([self._host.zoo_cfg, self._host.data_dir, self._host.data_log_dir])
+        self._transport.check_movable(folders_of(self._host))
 
     def install(self) -> None:
         """Pulls the image if it is missing."""

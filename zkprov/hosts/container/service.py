@@ -36,17 +36,20 @@ class ContainerService(Service):
         self._change("disable", STOP_MORE_S, for_repair=for_repair)
 
     def enable(self) -> None:
-        self._transport.act("enable")
+        self._transport.on_container("enable")
 
     def enable_after_repair(self) -> None:
-        self._transport.act("enable_after_repair", self._fence.holder)
+        self._change("enable_after_repair", STOP_MORE_S)
 
     def prepare_start(self, release: str) -> None:
         self._change("prepare", IMAGE_S, image=self._transport.definition(fresh=True).image, release=release)
 
     def start(self) -> None:
+        self._start(recreates=False)
+
+    def _start(self, *, recreates: bool) -> None:
         self._plays.run_hooks("before", "start")
-        self._change("start", START_S, image=self._transport.definition().image)
+        self._change("start", START_S, image=self._transport.definition().image, recreates=recreates)
         self._plays.run_hooks("after", "start")
 
     def run_hook_before_stop(self) -> bool:
@@ -73,12 +76,19 @@ class ContainerService(Service):
         return bool(self._change("stop_observer", limit_s, ready=ready, patience=timeout_s, observer=watch._asdict()))
 
     def restart(self, timeout_s: float) -> None:
+        self._restart(timeout_s, recreates=False)
+
+    def recreate(self, instance: str, timeout_s: float) -> None:
+        self._restart(timeout_s, recreates=True)
+
+    def _restart(self, timeout_s: float, *, recreates: bool) -> None:
         if self._has_hook("stop") or self._has_hook("start"):
             self.stop(timeout_s)
-            self.start()
+            self._start(recreates=recreates)
             return
         limit_s = timeout_s + STOP_MORE_S + START_S
-        self._change("restart", limit_s, patience=timeout_s, image=self._transport.definition().image)
+        image = self._transport.definition().image
+        self._change("restart", limit_s, patience=timeout_s, image=image, recreates=recreates)
 
     def _is_at_rest(self) -> bool:
         return bool(self._transport.on_container("at_rest"))

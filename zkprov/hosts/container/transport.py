@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+import itertools
+from collections.abc import Callable, Iterable, Mapping
 from threading import Event
 from typing import Any
 
 from zkprov.hosts.ansible.transport import ProgramRunner, SshTransport
-from zkprov.hosts.paths import mounted_folders
+from zkprov.hosts.paths import folders_of
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.host.disk_facts import CONTROL
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.container.paths import path_in_container, path_on_host, with_container_paths
+from zkprov.remote.container.paths import PATH_KEY, is_within, path_in_container, path_on_host, with_container_paths
 from zkprov.remote.files.zoo_cfg import properties
 
 QUICK_S = 90.0
@@ -48,8 +49,30 @@ class ContainerTransport(SshTransport):
 
     def arguments(self, act: str, holder: FenceHolder | None = None, **more: Any) -> dict[str, Any]:
         # the defaults of the inventory name a unit and a user that this host need not have
-        own = {"unit": self.container.unit, "user": "", "mounted_folders": mounted_folders(self.host)}
+        own = {"unit": self.container.unit, "user": "", "container": self.container.arguments}
         return super().arguments(act, holder, **more) | own
+
+    def run(
+        self, program: str, arguments: Mapping[str, Any], *, timeout_s: float | None = None, ready: Event | None = None
+    ) -> Any:
+        with_mounts = {**arguments, "mounted_folders": self.mounted_folders()}
+        if program == "boot" and arguments["act"] == "boot":
+            with_mounts["own_pids"] = self._server_pids()
+        return super().run(program, with_mounts, timeout_s=timeout_s, ready=ready)
+
+    def _server_pids(self) -> list[int]:
+        """Empty while the runtime does not answer, as during a boot."""
+        try:
+            return list(self.on_container("server_pids"))
+        except UnreachableError:
+            raise
+        except NotHealthyError:
+            return []
+
+    def mounted_folders(self) -> list[str]:
+        """The folders in which root of the container can make links. Root of the host must not follow those."""
+        mounts = self._definition.mounts if self._definition else ()
+        return [*folders_of(self.host), *(mount.source for mount in mounts if mount.source)]
 
     def on_container(
         self,
@@ -61,8 +84,7 @@ class ContainerTransport(SshTransport):
         **more: Any,
     ) -> Any:
         """The result of one of the acts in `remote/container/actions.py`."""
-        about = {"container": self.container.arguments, "source": self.container.definition}
-        arguments = self.arguments(act, holder, **about, **more)
+        arguments = self.arguments(act, holder, source=self.container.definition, **more)
         return self.run("container_actions", arguments, timeout_s=timeout_s, ready=ready)
 
     def act(self, act: str, holder: FenceHolder | None = None, **arguments: Any) -> Any:
@@ -73,9 +95,11 @@ class ContainerTransport(SshTransport):
         elif act == "lay_files":
             arguments["files"] = self.for_container(arguments["files"])
         elif act in ("exists", "set_aside"):
-            arguments["folders"] = self._used_by_server(arguments["folders"])
-        if act == "set_aside" and self.host.config_dir in arguments["folders"]:
-            self.on_container("note_move", label=arguments["label"])
+            arguments["folders"] = self.used_by_server(arguments["folders"])
+        if act == "set_aside":
+            self.check_movable(arguments["folders"])
+            if self.host.config_dir in arguments["folders"]:
+                self.on_container("note_move", label=arguments["label"])
         return super().act(act, holder, **arguments)
 
     def for_container(self, files: dict[str, str]) -> dict[str, str]:
@@ -102,10 +126,23 @@ class ContainerTransport(SshTransport):
                     remedy="mount its folder there, or correct zkprov_config_dir, zkprov_data_dir and zkprov_data_log_dir",
                 )
 
+    def check_movable(self, folders: Iterable[str]) -> None:
+        """Raises `NotHealthyError` if one of the folders has a Compose file, which must stay in its place."""
+        for folder, compose_file in itertools.product(folders, self.container.compose_files):
+            if is_within(compose_file, folder):
+                problem = f"zkprov cannot move {folder} aside, because it contains {compose_file}"
+                raise NotHealthyError(problem, place=self.host.name, remedy="mount a folder that only the server uses")
+
+    def setting_for_container(self, key: str, value: str) -> str:
+        """The value of a setting, with the container's path if it names a file in a mount."""
+        if not PATH_KEY.fullmatch(key):
+            return value
+        return path_in_container(value, self._defined_mounts()) or value
+
     def _defined_mounts(self) -> Mounts:
         return [[mount.target, mount.source] for mount in self.definition().mounts]
 
-    def _used_by_server(self, paths: Iterable[str]) -> list[str]:
+    def used_by_server(self, paths: Iterable[str]) -> list[str]:
         """The data folders, and those of the other paths that are mounted. Without a mount, config_dir belongs to something else."""
         try:
             mounts = self._defined_mounts()

@@ -55,18 +55,8 @@ def opened(path: str) -> BinaryIO:
 
 def config_files(request: Dict[str, Any]) -> List[Tuple[str, str]]:
     """(source, path in the backup). zoo.cfg comes before the dynamic files, because those that it names stay while others change."""
-    zoo_cfg = zoo_cfg_in_use(request)
-    saved = {}  # type: Dict[str, str]
-    # the files that the server reads come first, so that they keep their names
-    for source in files_in_use(zoo_cfg):
-        name = "zoo.cfg" if source == zoo_cfg else os.path.basename(source)
-        saved[free_name(name, saved)] = source
-    for source in other_config_files(request["config_dir"], zoo_cfg):
-        name = os.path.basename(source)
-        is_saved = is_same_place(source, saved.get(portable_name(name), ""))
-        if not is_saved and is_small_file(source):
-            saved[free_name(name, saved)] = source
-
+    # if a container's zoo.cfg is not mounted, config_dir belongs to something else
+    saved = files_by_name(request) if request.get("has_config", True) else {}
     files = [(source, "config/" + name) for name, source in saved.items()]
     myid = os.path.join(request["data_dir"], "myid")
     if is_there(myid):
@@ -74,10 +64,26 @@ def config_files(request: Dict[str, Any]) -> List[Tuple[str, str]]:
     return files
 
 
-def files_in_use(zoo_cfg: str) -> List[str]:
+def files_by_name(request: Dict[str, Any]) -> Dict[str, str]:
+    """Name in the backup → source, for the files of the configuration."""
+    zoo_cfg = zoo_cfg_in_use(request)
+    saved = {}  # type: Dict[str, str]
+    # the files that the server reads come first, so that they keep their names
+    for source in files_in_use(zoo_cfg, in_container=bool(request.get("mounted_folders"))):
+        name = "zoo.cfg" if source == zoo_cfg else os.path.basename(source)
+        saved[free_name(name, saved)] = source
+    for source in other_config_files(request["config_dir"], zoo_cfg):
+        name = os.path.basename(source)
+        is_saved = is_same_place(source, saved.get(portable_name(name), ""))
+        if not is_saved and is_small_file(source):
+            saved[free_name(name, saved)] = source
+    return saved
+
+
+def files_in_use(zoo_cfg: str, in_container: bool) -> List[str]:
     """zoo.cfg and the dynamic file that it names, if they exist. Raises `Problem` if one of them cannot be saved."""
     paths = [zoo_cfg] if is_plain_file(zoo_cfg) else []
-    dynamic = dynamic_file(zoo_cfg) if paths else ""
+    dynamic = dynamic_file(zoo_cfg, in_container) if paths else ""
     if dynamic and is_there(dynamic):
         if not may_read(dynamic, status_of(zoo_cfg)):
             text = f"{zoo_cfg} names {dynamic}, which the owner of zoo.cfg cannot read"
@@ -135,15 +141,14 @@ def is_small_file(path: str) -> bool:
         return False
 
 
-def dynamic_file(zoo_cfg: str) -> str:
+def dynamic_file(zoo_cfg: str, in_container: bool) -> str:
     """The dynamic file that zoo.cfg names; empty if there is none."""
     with opened(zoo_cfg) as file:
         path = properties(file.read(MOST_CONFIG).decode("latin-1")).get("dynamicConfigFile", "")
     if not path or "\0" in path:
         return ""
-    named = os.path.join(os.path.dirname(zoo_cfg), path)
     # a server in a container names it by the container's path, and ZooKeeper writes it next to zoo.cfg
-    return named if is_there(named) else os.path.join(os.path.dirname(zoo_cfg), os.path.basename(path))
+    return os.path.join(os.path.dirname(zoo_cfg), os.path.basename(path) if in_container else path)
 
 
 def epoch_files(request: Dict[str, Any]) -> List[Tuple[str, str]]:

@@ -7,13 +7,15 @@ import contextlib
 import json
 import os
 
+from ..files.file_changes import remove_file
 from ..files.locks import lock
+from ..files.records import text_in, write
 from ..files.safe_files import follow_no_links_in
 from ..problem import Problem
 from ..process.fence import check_fence
 from ..process.programs import answer_of
 from ..process.server_processes import process_state
-from ..server.disabled_marker import check_enabled, enable_after_repair
+from ..server.disabled_marker import check_enabled, enable, is_disabled_by_repair
 from ..server.host_actions import disable
 from ..server.stop_server import await_observer_in, dynamic_file
 from ..server.unit_start import check_ports_free
@@ -25,10 +27,11 @@ from .new_files import write_new_files
 from .own_files import note_move
 from .paths import mounts_of, path_on_host
 from .runtime import inspect_container, is_running
+from .server import server_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Callable, Dict, Iterator, Union
+    from typing import Any, Callable, Dict, Iterator, List, Union
 
 
 class ContainerActs(object):
@@ -38,12 +41,15 @@ class ContainerActs(object):
         self._container = arguments["container"]
         self._image = arguments.get("image", "")
         self._starter = starter_of(self._control, self._container)
+        self._recreation_record = os.path.join(self._control, "recreate")
 
     def run(self, act: str) -> "Any":
         unfenced: "Dict[str, Callable[[], Any]]" = {
             "is_active": self._starter.is_active,
+            "enable": self._enable,
             "at_rest": self._starter.is_at_rest,
             "note_move": lambda: note_move(self._control, self._arguments["config_dir"], self._arguments["label"]),
+            "server_pids": self._server_pids,
             "mounts": lambda: mounts_of(inspect_container(self._container) or {}),
             "release": lambda: self._images().release_in(self._image),
             "releases": lambda: self._images().available(self._image),
@@ -59,6 +65,7 @@ class ContainerActs(object):
             "restart": self._restart,
             "stop_observer": self._stop_observer,
             "disable": self._disable,
+            "enable_after_repair": self._enable_after_repair,
         }
         if act in unfenced:
             return unfenced[act]()
@@ -71,6 +78,10 @@ class ContainerActs(object):
     def _images(self) -> ImageChoice:
         return ImageChoice(self._control, self._container, self._arguments["source"])
 
+    def _server_pids(self) -> "List[int]":
+        server = server_in(inspect_container(self._container))
+        return [server.pid] if server else []
+
     def _check_fence(self) -> None:
         check_fence(self._control, self._arguments["run"], self._arguments["attempt"])
 
@@ -80,11 +91,24 @@ class ContainerActs(object):
 
     def _check_enabled(self) -> None:
         if self._arguments["run"]:
-            enable_after_repair(self._control, self._container["unit"])
+            self._enable_after_repair()
         check_enabled(self._control)
+
+    def _enable(self) -> None:
+        self._starter.enable()
+        enable(self._control, self._container["unit"])
+
+    def _enable_after_repair(self) -> None:
+        if is_disabled_by_repair(self._control):
+            self._enable()
+
+    def _allow_recreation(self) -> None:
+        """Lets the next start of this run replace an outdated container."""
+        write(self._recreation_record, self._arguments["run"].encode())
 
     def _switch(self) -> None:
         self._check_stopped()
+        self._allow_recreation()
         images = self._images()
         if images.switch(self._image, self._arguments["release"]):
             self._starter.check_rollback(self._image, images.rollback_image())
@@ -93,10 +117,15 @@ class ContainerActs(object):
         self._check_stopped()
         check_ports_free(self._arguments)
         write_new_files(self._arguments)
+        self._allow_recreation()
 
     def _start(self) -> None:
         self._check_enabled()
-        self._starter.start(self._image, self._images().rollback_image())
+        run = self._arguments["run"]
+        recreates = self._arguments["recreates"] or (bool(run) and text_in(self._recreation_record) == run)
+        self._starter.start(self._image, self._images().rollback_image(), recreates)
+        with contextlib.suppress(FileNotFoundError):
+            remove_file(self._recreation_record)
 
     def _stop(self) -> None:
         self._starter.prepare_stop()

@@ -56,19 +56,31 @@ class ByCompose(object):
     def check_rollback(self, image: str, former: str) -> None:
         """Compose can always start another image."""
 
-    def start(self, image: str, former: str) -> None:
-        """Creates the container if it is missing or outdated. `former`: an image to use in place of `image`, if any."""
+    def enable(self) -> None:
+        own_policies = record_in(self._policy_record)
+        for container_id, policy in own_policies.items():
+            if inspect(self._runtime, "container", container_id):
+                self._update_policy(container_id, policy)
+        with contextlib.suppress(FileNotFoundError):
+            remove_file(self._policy_record)
+
+    def start(self, image: str, former: str, recreates: bool) -> None:
+        """Creates the container if it is missing. `former`: an image to use in place of `image`, if any.
+
+        `recreates`: whether Compose may replace an outdated container. It may see a difference that the gates have not seen.
+        """
         present = inspect_container(self._container)
-        self._restore_policy()
-        if self.is_active():
-            self._check_name()
-            return
-        words = compose_command(self._container, present)
-        if former:
-            override: "Dict[str, Any]" = {"services": {self._container["service"]: {"image": former}}}
-            write(self._override, json.dumps(override).encode())
-            words += ["-f", self._override]
-        output_of([*words, "up", "-d", "--no-deps", "--no-build", self._container["service"]], UP_S)
+        self.enable()
+        if not self.is_active():
+            words = compose_command(self._container, present)
+            options = ["-d", "--no-deps", "--no-build", *without_pull(words)]
+            if not recreates:
+                options.append("--no-recreate")
+            if former:
+                override = {"services": {self._container["service"]: {"image": former}}}
+                write(self._override, json.dumps(override).encode())
+                words += ["-f", self._override]
+            output_of([*words, "up", *options, self._container["service"]], UP_S)
         self._check_name()
 
     def _check_name(self) -> None:
@@ -98,21 +110,23 @@ class ByCompose(object):
         write(self._policy_record, json.dumps(own_policies).encode())
         self._update_policy(inspected["Id"], policy)
 
-    def _restore_policy(self) -> None:
-        own_policies = record_in(self._policy_record)
-        for container_id, policy in own_policies.items():
-            if inspect(self._runtime, "container", container_id):
-                self._update_policy(container_id, policy)
-        with contextlib.suppress(FileNotFoundError):
-            remove_file(self._policy_record)
-
     def _update_policy(self, container_id: str, policy: str) -> None:
-        try:
+        # podman has this option only since 5.1, and this command since 4.3
+        if self._runtime == "docker" or has_option([self._runtime, "update"], "--restart"):
             output_of([self._runtime, "update", "--restart=" + policy, container_id])
-        except Problem:
-            # podman has this option only since 5.1, and it has no daemon that starts containers
-            if self._runtime != "podman":
-                raise
+
+
+def has_option(command: "List[str]", option: str) -> bool:
+    try:
+        return option in output_of([*command, "--help"]).split()
+    except Problem:
+        return False
+
+
+def without_pull(compose: "List[str]") -> "List[str]":
+    """The options of `up` against `pull_policy: always`, by which Compose 2 would start an image that zkprov has not checked."""
+    is_plugin = compose[:2] == ["docker", "compose"]
+    return ["--pull=never"] if is_plugin and has_option(["docker", "compose", "up"], "--pull") else []
 
 
 def policy_of(inspected: "Optional[Dict[str, Any]]") -> str:

@@ -70,8 +70,14 @@ class ByUnit(object):
         self._remove_drop_in()
         self._command_with(image, former)
 
-    def start(self, image: str, former: str) -> None:
-        """Enables and starts the unit. `former`: an image to use in place of `image` for this start, if any."""
+    def enable(self) -> None:
+        """Without the marker, the unit's condition holds again."""
+
+    def start(self, image: str, former: str, recreates: bool) -> None:
+        """Enables and starts the unit, which itself decides whether it creates a container.
+
+        `former`: an image to use in place of `image` for this start, if any.
+        """
         self._remove_drop_in()
         state = unit_state(self._unit)
         if state.get("LoadState") != "loaded":

@@ -4,9 +4,9 @@ import contextlib
 import os
 
 from ..problem import Problem
-from ..process.server_processes import list_server_commands
 from .images import content_of, pull_if_missing
-from .runtime import inspect_container, is_running, output_of
+from .runtime import inspect_container, output_of
+from .server import server_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,14 +33,8 @@ class TemporaryContainer(object):
 
     def flags_of_server(self) -> "List[str]":
         """The JVM flags of the host's own server; none if it does not run."""
-        if self._present is None or not is_running(self._present):
-            return []
-        for server in list_server_commands():
-            # it may have ended
-            with contextlib.suppress(OSError):
-                if os.path.samefile("/proc/%d/ns/mnt" % server.pid, "/proc/%d/ns/mnt" % self._present["State"]["Pid"]):
-                    return [os.fsdecode(word) for word in server.words[1:]]
-        return []
+        server = server_in(self._present)
+        return [os.fsdecode(word) for word in server.words[1:]] if server else []
 
     def remove(self) -> None:
         with contextlib.suppress(Problem):

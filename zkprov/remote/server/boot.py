@@ -7,7 +7,7 @@ import contextlib
 import json
 import os
 import subprocess
-from typing import Any, Dict, List, Optional, Tuple
+from typing import Any, Dict, List, Optional, Sequence, Tuple
 
 from ..files.records import text_in, write
 from ..files.zoo_cfg import zoo_cfg_in_use
@@ -41,9 +41,13 @@ def system_state() -> str:
     return ""
 
 
-def other_servers(zoo_cfg: str) -> List[str]:
-    """zoo.cfg of each other server on this host. Those of all users count, because a reboot ends them too."""
-    paths = {server.argument for server in list_server_commands() if not server.runs_on(zoo_cfg)}
+def other_servers(zoo_cfg: str, own_pids: Sequence[int] = ()) -> List[str]:
+    """zoo.cfg of each other server on this host. Those of all users count, because a reboot ends them too.
+
+    `own_pids`: the servers in the container of this host's server, where zoo.cfg has another path
+    """
+    others = [server for server in list_server_commands() if server.pid not in own_pids]
+    paths = {server.argument for server in others if not server.runs_on(zoo_cfg)}
     return sorted(map(os.fsdecode, paths))
 
 
@@ -117,7 +121,7 @@ def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
         return {
             "boot": boot(),
             "state": system_state(),
-            "others": other_servers(zoo_cfg_in_use(arguments)),
+            "others": other_servers(zoo_cfg_in_use(arguments), arguments.get("own_pids", ())),
             "ordered": last_order(control),
         }
 

@@ -16,7 +16,7 @@ from typing import Any, Dict, List, Optional, Tuple
 
 from ..files.file_changes import make_folders
 from ..files.records import record_in, write
-from ..files.safe_files import OPEN_FILE, Place, read_whole, status_of
+from ..files.safe_files import OPEN_FILE, Place, follow_no_links_in, read_whole, status_of
 from ..problem import Problem, disk_problem, result_of
 from ..process.fence import check_fence
 
@@ -178,6 +178,7 @@ def answer(arguments: Dict[str, Any]) -> Dict[str, Any]:
             return True
         return close(kept, arguments["places"], arguments["keys"], arguments["data"], arguments["user"])
 
+    follow_no_links_in(arguments.get("mounted_folders", []))
     return result_of(act, disk_problem)
 
 

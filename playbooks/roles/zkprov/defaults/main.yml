@@ -71,3 +71,6 @@ zkprov_boot: ""
 zkprov_backup_name: "{{ now(utc=true, fmt='%Y%m%dT%H%M%SZ') }}-by-hand-{{ '%06x' | format(16777215 | random) }}"
 zkprov_backup_data: true
 zkprov_backup_seal: true
+# backup of a container: whether its zoo.cfg is mounted from the host, and the folders in which no link is followed.
+zkprov_backup_config: true
+zkprov_mounted_folders: "{{ [zkprov_config_dir, zkprov_data_dir, zkprov_data_log_dir] if zkprov_container else [] }}"

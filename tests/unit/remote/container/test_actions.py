@@ -31,7 +31,7 @@ class Host:
         container = HostContainer(NAME, compose_files=(str(self.folder / "compose.yml"),), service="zookeeper")
         shared = {"control": self.control, "container": container.arguments, "source": "compose.yml", "unit": ""}
         of_act = {"run": self.run, "attempt": 1, "image": self.docker.defined, "patience": 0.02, "for_repair": False}
-        return actions.answer({"act": act, "mounted_folders": [], **shared, **of_act, **more})
+        return actions.answer({"act": act, "mounted_folders": [], "recreates": False, **shared, **of_act, **more})
 
     def do(self, act: str, **more: Any) -> Any:
         answer = self.answer(act, **more)
@@ -133,7 +133,7 @@ def test_a_rollback_holds_only_during_its_run(host: Host) -> None:
 def test_a_rollback_finds_the_former_image_after_its_tag_has_moved(host: Host) -> None:
     host.docker.images |= {"zk:old": NEW, "untagged": OLD}
     host.do("prepare", release="3.9.5")
-    host.do("restart")
+    host.do("restart", recreates=True)
     assert host.docker.state == (NEW, True, "always")
     host.roll_back()
     assert host.docker.state == (OLD, True, "always")
@@ -163,3 +163,15 @@ def test_a_new_server_gets_the_operators_files_back(host: Host) -> None:
     assert host.configure() == {"ok": None}
     assert {path.name for path in conf.rglob("*")} == {"zoo.cfg", "java.env", "tls", "key.pem", "logback.xml"}
     assert (conf / "tls/key.pem").read_text() == "former"
+
+
+def test_a_plain_restart_keeps_an_outdated_container(host: Host) -> None:
+    host.docker.images["zk:old"] = NEW
+    host.do("restart")
+    assert host.docker.state == (OLD, True, "always")
+
+
+def test_a_running_server_gets_its_restart_policy_back_after_a_repair(host: Host) -> None:
+    host.do("disable", for_repair=True)
+    host.do("enable_after_repair")
+    assert host.docker.state == (OLD, True, "always")

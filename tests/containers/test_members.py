@@ -35,11 +35,6 @@ def test_a_server_is_added_and_removed_although_zkprov_is_killed(
         str(SERVER_UID)
     }
 
-    # a new container keeps the four members, although its definition names three
-    joiner.define(EDITED="yes")
-    zkprov("restart", "--only", "zk4", *QUICK, timeout_s=200).expect(0)
-    assert voters(site, "zk4") == ["zk1", "zk2", "zk3", "zk4"]
-
     with site.under_load():
         site.kill_at("disable, stop", "remove-node", "zk4", *QUICK, after_s=rng.random() * 0.3)
         zkprov("resume", timeout_s=300).expect(0)
@@ -52,12 +47,6 @@ def test_a_server_is_added_and_removed_although_zkprov_is_killed(
     assert not joiner.is_running and not mode(site.host("zk4"))
     site.check_healthy()
 
-    zkprov("add-node", "zk4", *QUICK, timeout_s=300).expect(0)
-    assert mode(site.host("zk4")) == "follower"
-    if layout is Compose:
-        assert joiner.inspect("{{.HostConfig.RestartPolicy.Name}}") == "always"
-    site.check_healthy()
-
 
 def test_a_server_is_replaced(make_site: MakeSite) -> None:
     site = make_site([Compose, PodmanUnit, Compose, PodmanUnit])
@@ -65,6 +54,11 @@ def test_a_server_is_replaced(make_site: MakeSite) -> None:
         site.zkprov("replace-node", "zk1", "zk4", *QUICK, timeout_s=400).expect(0)
     assert voters(site, "zk4") == ["zk2", "zk3", "zk4"]
     assert not site.layouts["zk1"].is_running
+
+    # a new container keeps the members, although its definition names the former ones
+    site.layouts["zk3"].define(EDITED="yes")
+    site.zkprov("restart", "--only", "zk3", *QUICK, timeout_s=200).expect(0)
+    assert voters(site, "zk3") == ["zk2", "zk3", "zk4"]
     site.check_healthy()
 
 

@@ -40,7 +40,9 @@ class FakeDocker:
 
     def run(self, words: list[str], _timeout_s: float) -> subprocess.CompletedProcess[bytes]:
         output = self._answer(words[1:])
-        return subprocess.CompletedProcess(words, int(output is None), (output or "").encode(), b"not found")
+        if output is None:
+            return subprocess.CompletedProcess(words, 1, b"", b"not found")
+        return subprocess.CompletedProcess(words, 0, output.encode(), b"")
 
     def _answer(self, words: list[str]) -> str | None:
         match words:
@@ -49,6 +51,8 @@ class FakeDocker:
             case ["image", "inspect", "--", name]:
                 is_there = name in self.images or name in self.images.values()
                 return json.dumps([{"Id": self.images.get(name, name)}]) if is_there else None
+            case ["logs", *_]:
+                return "its last words"
             case ["ps" | "images", *_] | ["compose", "up", "--help"]:
                 return ""
         self.changes.append(" ".join(words))

@@ -11,6 +11,7 @@ from zkprov.hosts.parts.releases import HostReleases
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.release.defined_release import DefinedRelease
 from zkprov.model.release.release import Release
+from zkprov.remote.container.by_compose import FAILED_LOG
 
 
 class ImageReleases(HostReleases):
@@ -23,7 +24,9 @@ class ImageReleases(HostReleases):
 
     def defined(self) -> DefinedRelease:
         image = self._transport.definition(fresh=True).image
-        return DefinedRelease(self._transport.container.definition, image, release=str(self._act("release")))
+        container = self._transport.container
+        failed_log = "" if container.unit else f"{self._transport.control}/{FAILED_LOG}"
+        return DefinedRelease(container.definition, image, release=str(self._act("release")), failed_log=failed_log)
 
     def installed(self) -> tuple[str, ...]:
         return tuple(str(release) for release in sorted(map(Release.parse, self._act("releases"))))

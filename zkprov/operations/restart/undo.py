@@ -155,6 +155,8 @@ def _undo_changes(
     with contextlib.suppress(ZkprovError):
         if changes.switched and (defined := host.releases.defined()):
             done += f"; {defined.source} still names {defined.image}, which a new container would get"
+            if defined.failed_log:
+                done += f"; the log of the failed container is in {defined.failed_log}"
     return _with_its_vote(run, step, done)
 
 

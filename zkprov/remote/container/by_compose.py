@@ -3,10 +3,12 @@
 import contextlib
 import json
 import os
+import subprocess
 
 from ..files.file_changes import remove_file
 from ..files.records import record_in, write
 from ..problem import Problem
+from ..process.programs import run_program
 from .compose import FOLDER, PROJECT, SERVICE, compose_command, project_folder
 from .runtime import inspect, inspect_container, is_running, labels_of, name_of, output_of
 from .stopping import stop_container
@@ -16,6 +18,8 @@ if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional
 
 UP_S = 180.0
+LOG_S = 5.0
+FAILED_LOG = "failed-container.log"
 ONE_OFF = "com.docker.compose.oneoff"
 
 
@@ -29,6 +33,7 @@ class ByCompose(object):
         self._container = container
         self._runtime = container["runtime"]
         self._policy_record = os.path.join(control, "restart-policy")
+        self._failed_log = os.path.join(control, FAILED_LOG)
         self._override = os.path.join(control, "former-image.json")
 
     def is_active(self) -> bool:
@@ -77,11 +82,21 @@ class ByCompose(object):
             if not recreates:
                 options.append("--no-recreate")
             if former:
+                self._keep_log(present)
                 override = {"services": {self._container["service"]: {"image": former}}}
                 write(self._override, json.dumps(override).encode())
                 words += ["-f", self._override]
             output_of([*words, "up", *options, self._container["service"]], UP_S)
         self._check_name()
+
+    def _keep_log(self, failed: "Optional[Dict[str, Any]]") -> None:
+        """The rollback removes the failed container, and its log with it."""
+        if failed is None:
+            return
+        # the server must start even if this fails
+        with contextlib.suppress(OSError, subprocess.TimeoutExpired):
+            done = run_program([self._runtime, "logs", "--tail=1000", failed["Id"]], LOG_S)
+            write(self._failed_log, done.stdout + done.stderr)
 
     def _check_name(self) -> None:
         names = [name_of(found) for found in self._containers()]

@@ -11,7 +11,7 @@ import pytest
 
 from tests.support.fake_docker import NAME, FakeDocker, id_of
 from zkprov.model.inventory.container import HostContainer
-from zkprov.remote.container import actions, compose, image_choice, new_files, runtime
+from zkprov.remote.container import actions, by_compose, compose, image_choice, new_files, runtime
 from zkprov.remote.process.fence import fence, unfence
 
 OLD = id_of("3.8.6")
@@ -62,6 +62,7 @@ def host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Host:
     docker = FakeDocker()
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(runtime, "run_program", docker.run)
+    monkeypatch.setattr(by_compose, "run_program", docker.run)
     monkeypatch.setattr(compose, "compose_program", lambda *_: ["docker", "compose"])
     monkeypatch.setattr(image_choice, "content_of", docker.content_of)
     monkeypatch.setattr(new_files, "server_owner", lambda *_: (os.getuid(), os.getgid()))
@@ -126,6 +127,7 @@ def test_a_rollback_holds_only_during_its_run(host: Host) -> None:
     host.roll_back()
     assert host.docker.state == (OLD, True, "always")
     assert host.do("current") == "3.8.6"
+    assert Path(host.control, by_compose.FAILED_LOG).read_text() == "its last words"
     unfence(host.control, host.run, 1)
     assert host.do("current") == "3.9.5"
 

@@ -19,7 +19,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import NO_INSTANCE
 from zkprov.model.errors import StaleError, UnreachableError
 from zkprov.model.release.release import Release
-from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.images import may_run_together
 from zkprov.operations.restart.recreation import definition_digest, is_outdated
@@ -134,7 +134,7 @@ def with_rollback(error: GateFailed, step: Step, before: Survey | None) -> GateF
     recreation = disk.recreation
     made_from = Evidence(step.host, f"was created from {recreation.source}, with the image {recreation.image}")
     gate = msgspec.structs.replace(error.gate, evidence=(*error.gate.evidence, made_from))
-    suggestions = (*gate.next, *_rollback(recreation.source, step, is_other_release=gate.gate == Gate.RELEASE))
+    suggestions = (*gate.next, RESUME, *_rollback(recreation.source, step, is_other_release=gate.gate == Gate.RELEASE))
     return GateFailed(gate.with_next(suggestions), error.limit, more_time_helps=error.more_time_helps)
 
 

@@ -167,6 +167,9 @@ def newcomers_in(topology: Topology, season_s: float | None = None, now_ms: int 
     ages_s = _ages_of_unrecorded(topology, ledger)
     period_s = SEASON_S if season_s is None else season_s
     found = [Newcomer(voter, age_s, period_s - age_s) for voter, age_s in ages_s.items() if age_s < period_s]
+    if len(found) == len(topology.live.voters):
+        # they cannot all have joined lately, so autopurge has deleted older files
+        found = [newcomer for newcomer in found if _has_first_snapshot(topology.member(newcomer.id))]
 
     if ledger is not None:
         ledger = msgspec.structs.replace(ledger, now_ms=now_ms or ledger.now_ms)
@@ -196,6 +199,12 @@ def _ages_of_unrecorded(topology: Topology, ledger: LedgerEntries | None) -> dic
         if is_unrecorded:
             ages_s[voter] = max(0.0, topology.survey.began - disk.history.oldest_s)
     return ages_s
+
+
+def _has_first_snapshot(facts: ServerFacts | None) -> bool:
+    """Whether the server still has the empty snapshot of its first start, which a purge deletes first."""
+    disk = facts.disk.value if facts else None
+    return disk is not None and 0 in disk.history.snapshots
 
 
 def _began_after_data(facts: ServerFacts, began_s: float) -> bool:

@@ -63,7 +63,9 @@ def new_container(topology: Topology, purpose: Purpose, excused: Set[int] = froz
         passed="a restart keeps the containers" if warnings else "new containers would keep their ids and their data",
         sources=tuple(dict.fromkeys(sources)),
         if_failed=tuple(map(manual_step, list(dict.fromkeys(remedies))[:1])),
-        if_unknown=manual_step("let zkprov read the definition of each container, with its variables and files"),
+        if_unknown=manual_step(
+            "write the members into a variable of the image, or into a mounted zoo.cfg; let zkprov read them"
+        ),
     )
     return result.with_warnings(_merged(warnings))
 

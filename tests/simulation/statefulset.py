@@ -156,7 +156,7 @@ class _Access:
         self._process = process
         self.api = self
 
-    def read(self) -> Object:
+    def definition(self) -> Object:
         return self._statefulset.document()
 
     def pods(self, _: Object) -> dict[str, Object | None]:

@@ -200,7 +200,10 @@ def test_only_a_closed_port_counts_as_refused(
     assert (raised.value.outcome, raised.value.detail) == (outcome, detail)
 
 
-def test_the_log_has_no_content(api: KubernetesApi, fake: FakeKubernetes, capfd: pytest.CaptureFixture[str]) -> None:
+def test_the_log_has_no_content(
+    api: KubernetesApi, fake: FakeKubernetes, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("zkprov.log_writer.BEFORE_EXIT_S", 10 * AMPLE_S)
     fake.add("secrets", {"metadata": {"name": "users"}, "data": {"password": "planted-value"}})
     debug_log.turn_on(2)
     try:

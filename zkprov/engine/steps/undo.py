@@ -18,6 +18,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import StaleError
 from zkprov.model.suggestion import ABORT, Suggestion
+from zkprov.model.survey.own_line import means_itself
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 
@@ -95,6 +96,9 @@ def planned_server_in_config(plan: Plan, live: Members, server_id: int) -> Serve
     """
     present = live.get(server_id)
     planned = plan.server(server_id)
+    if present is not None and not live.version and means_itself(present, live):
+        # the server that was asked has a static configuration, with 0.0.0.0 for itself
+        return planned
     if present is not None and not present.same_place(planned):
         raise StaleError(
             f"the configuration has {present.line}, the plan has {planned.line}: another server uses this id",

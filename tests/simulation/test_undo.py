@@ -70,6 +70,12 @@ def test_the_joiners_line_is_recognized_in_another_spelling():
     assert planned_server_in_config(plan, plan.base, 4) is None
 
 
+def test_a_static_line_with_all_addresses_is_not_another_server():
+    plan = Scene("healthy 3", "spare zk4", "zkprov plan add zk4").last.plan
+    own = replace(plan.server(4), addresses=(replace(plan.server(4).address, host="0.0.0.0"),))
+    assert planned_server_in_config(plan, plan.base.with_server(own).at_version(0), 4) == plan.server(4)
+
+
 def test_abort_names_what_remains_on_a_host_that_does_not_answer():
     result = Scene(*ADDING, "before step 2: interrupt", "cut off zk4", "abort").last.result
     assert result.undone == "zk4 could not be reached: its server may still run, without a vote"

@@ -70,6 +70,7 @@ class _Service(msgspec.Struct):
     configs: list[str | _Config] = []
     ports: list[str | int | _Port] = []
     network_mode: str = ""
+    pull_policy: str = ""
 
 
 class _Source(msgspec.Struct):
@@ -129,6 +130,7 @@ def _definition(service: _Service, document: _Document, project: Project) -> Def
         volumes=tuple(volumes),
         published=None if service.network_mode == "host" else published_ports(map(_port_text, service.ports)),
         keeps_anonymous=not project.by_podman,
+        always_pulls=service.pull_policy not in ("", "missing", "if_not_present", "never", "build"),
     )
 
 

@@ -44,6 +44,7 @@ class Definition(msgspec.Struct, frozen=True):
     `environment`: it overrides the variables in `env_files`. A value may have `UNKNOWN`
     `published`: port in the container → port on the host; None if the container uses the host's network
     `keeps_anonymous`: whether a new container gets the anonymous volumes of the former one
+    `always_pulls`: whether a start pulls the image, although the host has one of that name
     """
 
     image: str
@@ -58,6 +59,7 @@ class Definition(msgspec.Struct, frozen=True):
     volumes: tuple[Volume, ...] = ()
     published: dict[int, int] | None = None
     keeps_anonymous: bool = False
+    always_pulls: bool = False
 
     def __repr__(self) -> str:
         return f"Definition(image={self.image!r})"

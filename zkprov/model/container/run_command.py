@@ -65,6 +65,7 @@ def run_definition(words: Sequence[str], variables: Mapping[str, str], folder: s
         user=_known(_last(options, "user")),
         volumes=tuple(volumes),
         published=None if "host" in options["network"] else published_ports(options["publish"]),
+        always_pulls=_last(options, "pull") in ("always", "newer"),
     )
 
 

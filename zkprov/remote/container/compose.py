@@ -88,8 +88,3 @@ def labelled_files(labels: "Dict[str, str]") -> "List[str]":
 def labelled_paths(labels: "Dict[str, str]", label: str) -> "List[str]":
     folder = labels.get(FOLDER, "")
     return [os.path.normpath(os.path.join(folder, path)) for path in labels.get(label, "").split(",") if path]
-
-
-def resolved_files(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> str:
-    """The Compose files as one YAML text, with their variables filled in. It may have secrets. Raises `Problem`."""
-    return output_of([*compose_command(container, inspected), "config"], RESOLVE_S)

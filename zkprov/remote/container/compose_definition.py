@@ -4,9 +4,12 @@ import calendar
 import hashlib
 import os
 import re
+import shlex
 import time
 
 from ..problem import Problem
+from ..process.server_processes import list_pids, unit_of
+from ..process.shared_unit import GENERAL_UNITS
 from .compose import (
     PROJECT,
     RESOLVE_S,
@@ -27,6 +30,8 @@ DEFAULT_NAME = re.compile(r"((?:docker-)?compose)\.ya?ml")
 PATH_WORD = re.compile(r"[\w./@+~-]+")
 COMPUTED_PATH = re.compile(r"(?m)^[ \t-]*(?:env_file|file|path|include):(?:.*|\s*(?:-.*\s*)*?-.*)\$")
 """A variable in the name of a file that Compose reads."""
+DEFINITION_ENDINGS = (".yml", ".yaml", ".env")
+DETACHED = {"-d", "--detach", "--wait", "--no-start"}
 MOST_FILES = 200
 MOST_BYTES = 1000000
 HASH = "com.docker.compose.config-hash"
@@ -38,26 +43,69 @@ def compose_definition(
     """`stamp`: changes with the files. Unless it is `known_stamp`, also what Compose makes of them. Raises `Problem`.
 
     `text`: the resolved files. `is_edited`: whether Compose would create the present container again, because of an edit
+    `attached_unit`: see `unit_attached_to`
     """
     check_files(container, inspected)
     folder = project_folder(container, inspected)
     project = container["project"] or labels_of(inspected).get(PROJECT, "")
     sources = [*container["compose_files"], *(env_files(container, inspected) or [folder + "/.env"])]
     states = [(path, state_of(path)) for path in files_named_by(sources, folder)]
-    may_be_edited = inspected is not None and any(written_at(path) > created_at(inspected) for path in sources)
+    definitions = [path for path, _ in states if path in sources or path.endswith(DEFINITION_ENDINGS)]
+    may_be_edited = inspected is not None and any(written_at(path) > created_at(inspected) for path in definitions)
+    attached_unit = unit_attached_to(container, folder)
 
     stamp = hashlib.sha256(ascii((states, folder, project, may_be_edited)).encode()).hexdigest()
     if stamp == known_stamp:
-        return {"stamp": stamp}
+        return {"stamp": stamp, "attached_unit": attached_unit}
     command = compose_command(container, inspected)
     return {
         "stamp": stamp,
-        "text": output_of([*command, "config"], RESOLVE_S),
+        "attached_unit": attached_unit,
+        "text": resolved_text(command, container),
         "folder": folder,
         "project": project,
         "by_podman": command[0] == "podman-compose",
         "is_edited": may_be_edited and has_other_hash(command, container, labels_of(inspected)),
     }
+
+
+def resolved_text(command: "List[str]", container: "Dict[str, Any]") -> str:
+    """The Compose files as one YAML text. Raises `Problem` without Compose's own words, which may quote a secret."""
+    words = [*command, "config"]
+    is_compose_2 = command[1] == "compose"
+    if is_compose_2 and any("profiles" in text_of(path) for path in container["compose_files"]):
+        # Compose 2 leaves out a service with a profile, unless it is named
+        words.append(container["service"])
+    try:
+        return output_of(words, RESOLVE_S)
+    except Problem:
+        remedy = "to see why, run there: " + " ".join(map(shlex.quote, words))
+        raise Problem("unhealthy", "Compose cannot resolve " + container["compose_files"][0], remedy) from None
+
+
+def unit_attached_to(container: "Dict[str, Any]", folder: str) -> str:
+    """The service that runs `up` for this project in the foreground; empty if there is none.
+
+    That program ends with the container, and systemd may then start both again.
+    """
+    for pid in list_pids():
+        try:
+            with open("/proc/%d/cmdline" % pid, "rb") as file:
+                words = os.fsdecode(file.read(MOST_BYTES)).split("\0")
+            if not is_foreground_up(words):
+                continue
+            is_ours = os.readlink("/proc/%d/cwd" % pid) == folder or container["compose_files"][0] in words
+        except OSError:
+            continue
+        unit = unit_of(pid) if is_ours else ""
+        if unit and unit[: -len(".service")].partition("@")[0] not in GENERAL_UNITS:
+            return unit
+    return ""
+
+
+def is_foreground_up(words: "List[str]") -> bool:
+    is_compose = any(os.path.basename(word).endswith("compose") for word in words[:3])
+    return is_compose and "up" in words and DETACHED.isdisjoint(words)
 
 
 def check_files(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> None:
@@ -82,7 +130,7 @@ def files_named_by(sources: "List[str]", folder: str) -> "List[str]":
     """These files, and all that they may include. It is enough that a word in them is the path of a file."""
     found = list(sources)
     for path in found:
-        if not path.endswith((".yml", ".yaml", ".env")) and path not in sources:
+        if not path.endswith(DEFINITION_ENDINGS) and path not in sources:
             continue
         text = text_of(path)
         words = set(PATH_WORD.findall(text))

@@ -1,5 +1,6 @@
 """Finds the container of a running server: its mounts, its ports, its image, and what starts it."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -10,7 +11,7 @@ from ..process.server_processes import ServerCommand
 from .compose import ENV_FILE, PROJECT, SERVICE, labelled_files, labelled_paths
 from .compose_definition import OWN_FILES
 from .paths import mounts_of, path_on_host, with_host_paths
-from .runtime import labels_of, name_of, output_of
+from .runtime import labels_of, name_of, output_of, with_lasting_sources
 from .server import is_in, zoo_cfg_of
 from .unit import unit_that_starts
 from .view import ContainerView
@@ -44,6 +45,9 @@ def describe_contained(
     if not found:
         return None
     runtime, inspected = found[0]
+    # a survey reports a volume that zkprov cannot use
+    with contextlib.suppress(Problem):
+        with_lasting_sources(runtime, inspected)
     view = ContainerView(mounts_of(inspected), command.pid)
 
     def on_host(path: str) -> str:

@@ -25,7 +25,7 @@ from ..read.host_commands import read_unit, start_unit_query
 from ..read.host_facts import MOST_FENCE_BYTES, FileSurvey, record
 from ..start.ports import listeners_beside, open_by
 from .paths import is_within, path_in_container, path_on_host, with_host_paths
-from .runtime import inspect, inspect_container, is_running
+from .runtime import folder_of_volume, inspect, inspect_container, is_running
 from .server import has_data_in, is_in, view_of, zoo_cfg_of
 from .view import ContainerView, Entry
 
@@ -189,7 +189,7 @@ def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
         "is_running": is_running(inspected),
         "definition": definition,
         "images": {name: image and {"Id": image["Id"], "Config": image["Config"]} for name, image in images.items()},
-        "volumes": {name: folder_of_volume(runtime, name, inspected) for name in asked["volumes"]},
+        "volumes": {name: source_of_volume(runtime, name, inspected) for name in asked["volumes"]},
         "env_files": {path: variables_text(path) for path in asked["env_files"]},
         "mounts": new_mounts,
         "texts": mounted.texts,
@@ -229,12 +229,12 @@ def variables_text(path: str) -> "Optional[str]":
         return None
 
 
-def folder_of_volume(runtime: str, name: str, inspected: "Optional[Dict[str, Any]]") -> str:
-    """Where the host has a named volume; empty if there is none yet."""
+def source_of_volume(runtime: str, name: str, inspected: "Optional[Dict[str, Any]]") -> str:
+    """As `folder_of_volume`, without a question if the present container has the volume."""
     for mount in (inspected or {}).get("Mounts") or ():
         if mount.get("Name") == name:
             return str(mount["Source"])
-    return str((inspect(runtime, "volume", name) or {}).get("Mountpoint", ""))
+    return folder_of_volume(runtime, name)
 
 
 def read_server(

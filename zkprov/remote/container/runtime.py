@@ -1,6 +1,8 @@
 """Asks Docker or podman about containers, images and volumes. Their answers have the environment, with its secrets."""
 
 import json
+import os
+import re
 import subprocess
 
 from ..problem import BECOME_ROOT, Problem
@@ -11,6 +13,7 @@ if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional
 
 QUERY_S = 20.0
+ANONYMOUS = re.compile(r"[0-9a-f]{64}")
 LISTINGS = {
     "container": ["ps", "--all", "--format", "{{.Names}}"],
     "image": ["images", "--quiet"],
@@ -65,7 +68,34 @@ def inspect(runtime: str, kind: str, name: str) -> "Optional[Dict[str, Any]]":
 
 def inspect_container(container: "Dict[str, Any]") -> "Optional[Dict[str, Any]]":
     """The present container of a server, whether it runs or not; None if there is none. Raises `Problem`."""
-    return inspect(container["runtime"], "container", container["name"])
+    inspected = inspect(container["runtime"], "container", container["name"])
+    return inspected and with_lasting_sources(container["runtime"], inspected)
+
+
+def with_lasting_sources(runtime: str, inspected: "Dict[str, Any]") -> "Dict[str, Any]":
+    """The container, with the `folder_of_volume` as the source of each named volume. Raises `Problem`."""
+    mounts = inspected.get("Mounts") or ()
+    named = [mount for mount in mounts if mount.get("Name") and not ANONYMOUS.fullmatch(mount["Name"])]
+    for mount in named:
+        mount["Source"] = folder_of_volume(runtime, mount["Name"])
+    return inspected
+
+
+def folder_of_volume(runtime: str, name: str) -> str:
+    """Where the host has a volume, also while no container uses it; empty if there is none of this name. Raises `Problem`."""
+    volume = inspect(runtime, "volume", name)
+    if volume is None:
+        return ""
+    options = volume.get("Options") or {}
+    device = str(options.get("device", ""))
+    is_local = volume.get("Driver", "local") == "local"
+    if is_local and not device:
+        return str(volume["Mountpoint"])
+    if is_local and device.startswith("/") and {"bind", "rbind"} & set(options.get("o", "").split(",")):
+        return os.path.normpath(device)
+    # its folder would be empty after a stop, and the server would look wiped
+    text = f"the volume {name} is mounted only while a container uses it"
+    raise Problem("unhealthy", text, "mount it on the host, and give the container that folder")
 
 
 def name_of(inspected: "Dict[str, Any]") -> str:

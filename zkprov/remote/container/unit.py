@@ -20,7 +20,8 @@ VERBS = ("run", "create", "start")
 def unit_definition(container: "Dict[str, Any]") -> "Dict[str, Any]":
     """`words`: the arguments of `run` or `create`; None if the unit only starts an existing container.
 
-    `variables`: those of the unit, which `-e NAME` passes on. `folder`: its working folder. Raises `Problem`.
+    `variables`: those of the unit, which `-e NAME` passes on. `folder`: its working folder.
+    `pulls`: whether it pulls an image before each start. Raises `Problem`.
     """
     unit = container["unit"]
     name = service_name(unit)
@@ -42,7 +43,12 @@ def unit_definition(container: "Dict[str, Any]") -> "Dict[str, Any]":
     # ExecStartPre may run other containers, for example to prepare a folder
     own = [call for call in calls if names_container(call[1], container["name"])] or calls[-1:]
     creating = [words for verb, words in own if verb != "start"]
-    return {"words": creating[-1] if creating else None, "variables": variables, "folder": variables["PWD"]}
+    return {
+        "words": creating[-1] if creating else None,
+        "variables": variables,
+        "folder": variables["PWD"],
+        "pulls": any("pull" in line.split() for line in settings.get("ExecStartPre", [])),
+    }
 
 
 def runtime_calls(unit: str, settings: "Dict[str, List[str]]", runtime: str) -> "Iterator[Tuple[str, List[str]]]":

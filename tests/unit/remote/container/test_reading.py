@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from zkprov.remote.container import compose_definition
+from zkprov.remote.container import compose_definition, runtime
 from zkprov.remote.container.paths import path_in_container, with_container_paths, with_host_paths
 from zkprov.remote.container.unit import names_container, runtime_calls
 from zkprov.remote.container.view import ContainerView
@@ -93,7 +93,7 @@ class Project:
         (folder / "compose.yml").write_text("services:\n  zoo:\n    env_file: [conf/zoo.env]\n")
         (folder / "conf").mkdir()
         (folder / "conf/zoo.env").write_text("A=1\n")
-        monkeypatch.setattr(compose_definition, "compose_command", lambda *_: ["docker-compose"])
+        monkeypatch.setattr(compose_definition, "compose_command", lambda *_: ["docker-compose", "-f", "compose.yml"])
         monkeypatch.setattr(compose_definition, "output_of", self._resolve)
 
     def _resolve(self, *_: object) -> str:
@@ -135,3 +135,45 @@ def test_an_override_file_counts_unless_the_container_was_made_without_it(
 
 def test_the_time_of_creation_has_the_offset_of_the_host() -> None:
     assert compose_definition.created_at({"Created": "1970-01-01T02:00:10.25+02:00"}) == 10.25
+
+
+def test_an_error_of_compose_is_not_quoted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_: object) -> str:
+        raise Problem("unhealthy", "invalid interpolation in Xk9${pq7Zr")
+
+    project = Project(tmp_path, monkeypatch)
+    monkeypatch.setattr(compose_definition, "output_of", fail)
+    with pytest.raises(Problem, match="Compose cannot resolve") as raised:
+        project.read()
+    assert "Xk9" not in raised.value.text
+    assert raised.value.remedy.endswith("docker-compose -f compose.yml config")
+
+
+@pytest.mark.parametrize(
+    ("command", "is_attached"),
+    [("python3 /usr/bin/docker-compose up", True), ("docker compose up -d zk", False), ("ip link set eth0 up", False)],
+)
+def test_compose_in_the_foreground_is_recognised(command: str, is_attached: bool) -> None:
+    assert compose_definition.is_foreground_up(command.split()) is is_attached
+
+
+@pytest.mark.parametrize(
+    ("volume", "folder"),
+    [
+        ({"Options": None}, "/volumes/data/_data"),
+        ({"Options": {"type": "none", "o": "bind", "device": "/srv/data/"}}, "/srv/data"),
+        ({"Options": {"type": "nfs", "o": "addr=10.0.0.9", "device": ":/data"}}, None),
+        ({"Driver": "cloud"}, None),
+    ],
+)
+def test_a_volume_has_the_folder_that_outlasts_a_stop(
+    monkeypatch: pytest.MonkeyPatch, volume: dict[str, Any], folder: str | None
+) -> None:
+    monkeypatch.setattr(
+        runtime, "inspect", lambda *_: {"Driver": "local", "Mountpoint": "/volumes/data/_data"} | volume
+    )
+    if folder is None:
+        with pytest.raises(Problem, match="only while a container uses it"):
+            runtime.folder_of_volume("docker", "data")
+    else:
+        assert runtime.folder_of_volume("docker", "data") == folder

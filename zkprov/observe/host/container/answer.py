@@ -40,6 +40,8 @@ class Written(msgspec.Struct, frozen=True):
     is_edited: bool = False
     words: tuple[str, ...] | None = None
     variables: dict[str, str] = {}
+    pulls: bool = False
+    attached_unit: str = ""
 
     def __repr__(self) -> str:
         return f"Written(stamp={self.stamp!r})"

@@ -7,6 +7,7 @@ from zkprov.model.errors import UnreachableError
 from zkprov.model.host.start_facts import Obstacle, StartFacts, StartPart
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.observe.host.container.answer import Written
 from zkprov.observe.host.container.disk import recreation_in
 from zkprov.observe.host.container.reader import Reading, recent_reading
 from zkprov.observe.host.next_start import SOURCE
@@ -22,11 +23,19 @@ def read_container_start(connections: Connections, host: InventoryHost) -> Fact[
 
 def start_facts_of(reading: Reading) -> StartFacts:
     recreation = recreation_in(reading)
-    obstacles = () if reading.new else (Obstacle(StartPart.DEFINITION, recreation.why_unknown),)
+    written = reading.answer.definition.ok or Written()
+    obstacles = [] if reading.new else [Obstacle(StartPart.DEFINITION, recreation.why_unknown)]
+    if written.attached_unit:
+        text = f"{written.attached_unit} runs Compose in the foreground, and may start a stopped server; let it run `up -d`"
+        obstacles.append(Obstacle(StartPart.DEFINITION, text))
+
+    pulls = written.pulls or (reading.new is not None and reading.new.definition.always_pulls)
+    may_get_other_image = pulls and "@sha256:" not in recreation.image
     present = reading.answer.present
     has_own_network = present is not None and present.published is not None
     return StartFacts(
-        obstacles=obstacles,
+        obstacles=tuple(obstacles),
+        unknown=("each start pulls the image, which may then be another one",) if may_get_other_image else (),
         listeners=reading.answer.listeners,
         has_own_network=has_own_network,
         recreation=recreation,

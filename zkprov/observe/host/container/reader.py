@@ -57,7 +57,9 @@ def read_container(connections: Connections, host: InventoryHost, more: dict[str
         raise ValueError(f"{host.name} has no container")
     of_hosts = _known.setdefault(connections, {})
     key = (host.name, container)
-    questions, written, *_ = of_hosts.get(key, _Known())
+    known = of_hosts.get(key, _Known())
+    questions = known.questions
+    written = known.written
 
     for _ in range(ROUNDS):
         arguments = arguments_of(host, more) | {

@@ -215,6 +215,22 @@ def test_an_unknown_definition_stops_a_restart() -> None:
         read_definition(host.connections, host.host)
 
 
+def test_compose_in_the_foreground_of_a_unit_stops_a_restart() -> None:
+    host = RecordedHost("compose_mounted")
+    host.container["definition"]["ok"]["attached_unit"] = "zk.service"
+    start = read_container_start(host.connections, host.host).value
+    assert start is not None
+    assert "zk.service runs Compose in the foreground" in start.obstacles[0].text
+
+
+def test_a_start_that_pulls_may_get_another_image() -> None:
+    host = RecordedHost("podman_run")
+    host.container["definition"]["ok"]["words"].insert(0, "--pull=newer")
+    start = read_container_start(host.connections, host.host).value
+    assert start is not None
+    assert start.unknown == ("each start pulls the image, which may then be another one",)
+
+
 def test_an_empty_host_has_no_disk_but_a_next_container() -> None:
     host = RecordedHost("compose_empty")
     assert read_remote_host(host.connections, host.host, read_container_host).disk.outcome is FactOutcome.ABSENT

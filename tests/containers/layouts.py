@@ -10,6 +10,7 @@ from typing import ClassVar
 
 import yaml
 
+from tests.hosts.archive import LOGBACK
 from tests.hosts.machine import Machine
 from tests.hosts.operator import BRIEF, DIGEST
 from tests.images.layer import Image
@@ -77,6 +78,9 @@ class Layout(ABC):
         self.load(image)
         for folder in self.folders:
             self.machine.shell(f"install -d -o {SERVER_UID} -g {SERVER_UID} {HOME}/{folder}")
+        if "conf" in self.folders:
+            # the mount hides the image's file, and without one the server logs at DEBUG
+            (self.machine.root / f"{HOME[1:]}/conf/logback.xml").write_text(LOGBACK)
         self.define(image.name)
 
     def define(self, image: str = "", **environment: str) -> None:

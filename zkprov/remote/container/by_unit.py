@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import shlex
 
 from ..files.file_changes import remove_file
 from ..files.records import write
@@ -58,7 +59,8 @@ class ByUnit(object):
             stop_container(self._container["runtime"], present, timeout_s)
         state = unit_state(self._unit)
         if is_started(state):
-            raise Problem("unhealthy", f"{self._service} does not stop", "see: systemctl status " + self._service)
+            remedy = "see: systemctl status " + shlex.quote(self._service)
+            raise Problem("unhealthy", f"{self._service} does not stop", remedy)
         if state.get("ActiveState") == "failed":
             systemctl("reset-failed", self._service)
 
@@ -103,7 +105,8 @@ class ByUnit(object):
         command = with_image(systemctl("cat", self._service), image, former)
         if not command:
             text = f"zkprov cannot start {former}, because ExecStart of {self._service} does not name {image} itself"
-            remedy = f"name {former} there again, and run on that host: systemctl daemon-reload && systemctl start {self._service}"
+            start = "systemctl daemon-reload && systemctl start " + shlex.quote(self._service)
+            remedy = f"name {former} there again, and run on that host: {start}"
             raise Problem("unhealthy", text, remedy)
         return command
 

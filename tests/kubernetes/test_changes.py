@@ -14,7 +14,7 @@ from tests.kubernetes.user import QUICK, User, documented_role
 from tests.kubernetes.writes import no_write_is_lost
 
 pytestmark = pytest.mark.timeout(600)
-SHORT_NEWCOMER_PERIOD = ("--season", "20s", "--reason", "a test cannot wait for 15 minutes")
+SHORT_NEWCOMER_PERIOD = ("--season", "40s", "--reason", "a test cannot wait for 15 minutes")
 
 
 @pytest.fixture

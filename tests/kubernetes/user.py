@@ -29,7 +29,11 @@ class User:
         folder.mkdir(parents=True, exist_ok=True)
 
     def __call__(self, *arguments: str, text: str = "", timeout_s: float = 120) -> Done:
-        return self.start(*arguments, text=text).wait(timeout_s)
+        running = self.start(*arguments, text=text)
+        try:
+            return running.wait(timeout_s)
+        finally:
+            running.process.kill()  # if the test is interrupted
 
     def start(self, *arguments: str, text: str = "") -> Running:
         """`text`: the command's input."""

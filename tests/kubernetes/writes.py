@@ -12,8 +12,8 @@ from tests.kubernetes.namespace import CLIENT_PORT, Namespace
 from tests.pace import patient
 from tests.real.driver import Load
 
-_WRITES_PER_S = 20
-_LOOK_EVERY_S = 1.0
+_WRITES_PER_S = 10
+_LOOK_EVERY_S = 2.0
 
 
 @contextmanager

@@ -35,6 +35,7 @@ nav:
       - Rehearse in a lab: rehearsing.md
       - Hosts and inventory: hosts.md
       - Servers in containers: containers.md
+      - Kubernetes: kubernetes.md
       - Adopt an existing ensemble: adopting.md
       - Make the ensemble match the inventory: sync.md
       - Add, remove and replace servers: members.md

@@ -6,10 +6,9 @@ Source: the scripts of the official image, of Bitnami's and of Confluent's, and 
 from __future__ import annotations
 
 import posixpath
-import re
 from collections.abc import Mapping
 
-from zkprov.model.container.images import BITNAMI, CONFLUENT, OFFICIAL, Family, repository_of
+from zkprov.model.container.images import BITNAMI, CONFLUENT, OFFICIAL, Family, has_official_name
 from zkprov.model.container.script.files import MY_ID
 from zkprov.model.container.script.shell import Shell
 from zkprov.model.container.script.unknown import NotUnderstood, is_unknown, known, unknown
@@ -132,6 +131,13 @@ def _is_missing(shell: Shell, path: str) -> bool:
     return not shell.attempt.decide(shell.files.exists(path))
 
 
+def _require_unchanged(shell: Shell, folder: str) -> None:
+    """Raises `NotUnderstood` if a mount or the start script replaces one of the image's scripts or templates."""
+    paths = {*shell.files.written, *(mount.target for mount in shell.attempt.spec.mounts)}
+    if any(path.startswith(f"{folder}/") for path in paths):
+        raise NotUnderstood(f"it replaces files of the image in {folder}")
+
+
 def _prepare_official(shell: Shell) -> None:
     """It writes zoo.cfg and myid only if they are missing."""
     zoo_cfg = known(shell.path(f"{shell.value('ZOO_CONF_DIR')}/zoo.cfg"))
@@ -154,14 +160,14 @@ def _official_servers(shell: Shell) -> list[str]:
 
     # Other images are named zookeeper too, and get their members in other ways.
     spec = shell.attempt.spec
-    is_official_name = re.fullmatch(r"(docker\.io/)?(library/)?zookeeper", repository_of(spec.image))
-    if not is_official_name and not {"ZOO_CONF_DIR", "ZOO_SERVERS", "ZOO_MY_ID"} & spec.environment.keys():
+    if not has_official_name(spec) and not {"ZOO_CONF_DIR", "ZOO_SERVERS", "ZOO_MY_ID"} & spec.environment.keys():
         raise NotUnderstood("it has neither ZOO_SERVERS nor a mounted zoo.cfg")
     return ["server.1=localhost:2888:3888;2181"]
 
 
 def _prepare_bitnami(shell: Shell) -> None:
     """It writes zoo.cfg only if it is missing, and myid only into an empty folder."""
+    _require_unchanged(shell, "/opt/bitnami/scripts")
     if _is_missing(shell, BITNAMI.zoo_cfg):
         settings = {"dataDir": BITNAMI.data_dir} | _BITNAMI_DEFAULTS | _settings(shell, _BITNAMI_SETTINGS)
         settings |= _bitnami_servers(shell, settings["clientPort"])
@@ -197,6 +203,7 @@ def _bitnami_servers(shell: Shell, client_port: str) -> dict[str, str]:
 
 def _prepare_confluent(shell: Shell) -> None:
     """It writes its configuration and myid at every start. Ids are by position."""
+    _require_unchanged(shell, "/etc/confluent/docker")
     settings = {"dataDir": CONFLUENT.data_dir, "dataLogDir": CONFLUENT.data_log_dir}
     if shell.value("ZOOKEEPER_SERVERS"):
         settings |= {"initLimit": "10", "syncLimit": "5"}

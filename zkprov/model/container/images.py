@@ -67,6 +67,13 @@ CONFLUENT = Family(
     data_log_dir="/var/lib/zookeeper/log",
 )
 
+FAMILIES = (OFFICIAL, BITNAMI, CONFLUENT)
+
+_OTHER_MAKERS = re.compile(
+    r"(^|/)(wurstmeister|debezium|pravega|strimzi|ubuntu|confluent|jplock|mesoscloud)/zookeeper\Z"
+)
+"""Their images ignore the variables of the known families, which users often set all the same."""
+
 
 def repository_of(image: str) -> str:
     """The name of an image without its tag and its digest."""
@@ -77,13 +84,33 @@ def family_of(spec: ContainerSpec) -> Family | None:
     """By the name of the image or, for a copy under another name, by its variables. None if it is of no known family."""
     repository = repository_of(spec.image)
     names = {*spec.environment, *spec.unknown_variables}
-    if "bitnami" in repository or names & {"BITNAMI_APP_NAME", "BITNAMI_DEBUG", "ALLOW_ANONYMOUS_LOGIN"}:
-        return BITNAMI
-    if repository.endswith("cp-zookeeper") or names & {"ZOOKEEPER_SERVERS", "ZOOKEEPER_SERVER_ID"}:
-        return CONFLUENT
-    if repository.rpartition("/")[2] == "zookeeper" or names & {"ZOO_SERVERS", "ZOO_MY_ID", "ZOO_CONF_DIR"}:
+    # The name comes first, because definitions often have the variables of other images too.
+    if _OTHER_MAKERS.search(repository):
+        return None
+    if has_official_name(spec):
         return OFFICIAL
-    return None
+    if repository.endswith("cp-zookeeper"):
+        return CONFLUENT
+    if "bitnami" in repository or names & {"BITNAMI_APP_NAME", "BITNAMI_DEBUG"}:
+        return BITNAMI
+    return _family_by_variables(repository, names)
+
+
+def _family_by_variables(repository: str, names: set[str]) -> Family | None:
+    """None also if the variables are those of several families."""
+    signs = (
+        (BITNAMI, {"ALLOW_ANONYMOUS_LOGIN"}),
+        (CONFLUENT, {"ZOOKEEPER_SERVERS", "ZOOKEEPER_SERVER_ID"}),
+        (OFFICIAL, {"ZOO_MY_ID", "ZOO_CONF_DIR"}),
+    )
+    families = [family for family, variables in signs if names & variables]
+    if families:
+        return families[0] if len(families) == 1 else None
+    return OFFICIAL if repository.rpartition("/")[2] == "zookeeper" or "ZOO_SERVERS" in names else None
+
+
+def has_official_name(spec: ContainerSpec) -> bool:
+    return re.fullmatch(r"(docker\.io/)?(library/)?zookeeper", repository_of(spec.image)) is not None
 
 
 def is_keeper(spec: ContainerSpec) -> bool:

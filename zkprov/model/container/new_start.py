@@ -14,6 +14,7 @@ from zkprov.model.config.java_properties import scan
 from zkprov.model.config.zoo_cfg import POINTER, ZooCfg, parse_zoo_cfg
 from zkprov.model.container.images import Family, family_of, is_keeper
 from zkprov.model.container.script.files import MY_ID
+from zkprov.model.container.script.shown import shown_path
 from zkprov.model.container.script.unknown import NotUnderstood, is_unknown, known
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.container.start_paths import StartPath, start_paths
@@ -83,7 +84,9 @@ def new_start(spec: ContainerSpec) -> NewStart:
         start = _unknown_start(spec, family, str(problem))
     except BadInput as problem:
         # the text of the problem quotes the file, which may have secrets
-        start = _unknown_start(spec, family, f"ZooKeeper does not start with its configuration: see {problem.place}")
+        file, line = re.findall(r"(?s)(.*?)(:\d+)?\Z", str(problem.place))[0]
+        place = shown_path(spec, file) + line
+        start = _unknown_start(spec, family, f"ZooKeeper does not start with its configuration: see {place}")
     return msgspec.structs.replace(start, unread_files=tuple(sorted(unread)))
 
 
@@ -104,9 +107,13 @@ def _with_restart(spec: ContainerSpec, family: Family | None, unread: set[str]) 
     """The first start, and what a second one writes again although it finds the files of the first."""
     first, path = _agreed_start(spec, family, unread)
     my_id_file = f"{first.data_dir}/{MY_ID}"
-    left_behind = {first.zoo_cfg: path.files.read(first.zoo_cfg) or ""}
+    left_behind = {first.zoo_cfg: _without_unknown_settings(path.files.read(first.zoo_cfg) or "")}
     if first.my_id is not None:
         left_behind[my_id_file] = f"{first.my_id}\n"
+        with_id = msgspec.structs.replace(spec, files={my_id_file: left_behind[my_id_file]} | spec.files)
+        again, _ = _agreed_start(with_id, family, unread)
+        if (_essence(again), again.my_id) != (_essence(first), first.my_id):
+            raise NotUnderstood("its configuration depends on whether its data folder is empty")
 
     _, restart = _agreed_start(msgspec.structs.replace(spec, files=left_behind | spec.files), family, set())
     rewrites_config = first.zoo_cfg in restart.files.written
@@ -150,12 +157,12 @@ def _essence(start: NewStart) -> tuple[object, ...]:
 def _start_of(spec: ContainerSpec, family: Family | None, path: StartPath) -> NewStart:
     text = path.files.read(path.zoo_cfg)
     if text is None:
-        raise NotUnderstood(f"nothing that zkprov knows writes {path.zoo_cfg}")
+        raise NotUnderstood(f"nothing that zkprov knows writes {shown_path(spec, path.zoo_cfg)}")
     cfg = parse_zoo_cfg(_without_unknown_settings(text), path.zoo_cfg)
     data_dir = cfg.settings.get("dataDir", "").rstrip("/")
     data_log_dir = cfg.settings.get("dataLogDir", "").rstrip("/") or data_dir
     if not data_dir.startswith("/"):
-        raise NotUnderstood(f"{path.zoo_cfg} has no full path as dataDir")
+        raise NotUnderstood(f"{shown_path(spec, path.zoo_cfg)} has no full path as dataDir")
 
     my_id_text = path.files.read(f"{data_dir}/{MY_ID}") or ""
     my_id = None if is_unknown(my_id_text) else id_in(my_id_text.partition("\n")[0])

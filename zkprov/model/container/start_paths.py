@@ -10,9 +10,9 @@ from typing import NamedTuple
 from zkprov.model.container.entry_points import Started, run_image_program
 from zkprov.model.container.images import Family
 from zkprov.model.container.script.files import ContainerFiles
-from zkprov.model.container.script.interpreter import Exit, Interpreter
+from zkprov.model.container.script.interpreter import Exit, Interpreter, Repeats
 from zkprov.model.container.script.shell import Attempt, Shell
-from zkprov.model.container.script.unknown import NotUnderstood, unknown
+from zkprov.model.container.script.unknown import NotUnderstood, is_unknown, unknown
 from zkprov.model.container.spec import ContainerSpec
 
 MOST_PATHS = 64
@@ -28,11 +28,14 @@ class StartPath(NamedTuple):
 def start_paths(spec: ContainerSpec, family: Family | None, unread: set[str]) -> Iterator[StartPath]:
     """The ways that end in a start. Adds the mounted files that the spec lacks to `unread`. Raises `NotUnderstood`."""
     command = _command(spec, family)
+    if is_unknown(*command):
+        raise NotUnderstood("its command has a NUL character")
     choices: list[bool] = []
+    steps = 0
     for _ in range(MOST_PATHS):
-        attempt = Attempt(spec, choices)
+        attempt = Attempt(spec, choices, steps)
         try:
-            with contextlib.suppress(Exit):
+            with contextlib.suppress(Exit, Repeats):
                 Interpreter(_first_shell(attempt, family), partial(run_image_program, family)).start(command)
         except Started as start:
             yield StartPath(start.zoo_cfg, attempt.files)
@@ -41,6 +44,7 @@ def start_paths(spec: ContainerSpec, family: Family | None, unread: set[str]) ->
         finally:
             unread |= attempt.files.unread
 
+        steps = attempt.steps
         choices = attempt.choices
         while choices and choices[-1]:
             choices.pop()
@@ -63,5 +67,6 @@ def _first_shell(attempt: Attempt, family: Family | None) -> Shell:
     variables = {"HOSTNAME": spec.hostname or unknown("its host name")}
     variables |= family.environment if family else {}
     variables |= spec.environment
-    variables |= {name: unknown(f"the variable {name}") for name in spec.unknown_variables}
+    with_nul = {name for name, value in spec.environment.items() if is_unknown(value)}
+    variables |= {name: unknown(f"the variable {name}") for name in spec.unknown_variables | with_nul}
     return Shell(attempt, variables, set(variables))

@@ -142,7 +142,7 @@ def test_unknown_password_does_not_hide_the_members() -> None:
         (official("exit 1"), "ends before it starts ZooKeeper"),
         (official(environment={"ZOO_SERVERS": "a:2888:3888,b:2888:3888"}), "does not have the form"),
         (official(environment={"ZOO_SERVERS": "server.1=a"}), "does not start with its configuration"),
-        (new_start(ContainerSpec("pravega/zookeeper:0.2.15")), "neither ZOO_SERVERS nor"),
+        (new_start(ContainerSpec("own/zookeeper:0.2.15")), "neither ZOO_SERVERS nor"),
         (new_start(ContainerSpec("own/zk:1")), "how the image own/zk:1 writes"),
         (new_start(ContainerSpec("clickhouse/clickhouse-keeper:24")), "ClickHouse Keeper"),
     ],
@@ -157,3 +157,69 @@ def test_says_why_the_members_are_unknown(start, why) -> None:
 def test_does_not_quote_an_invalid_line(line) -> None:
     start = official(mounts=(CONF,), files={"/conf/zoo.cfg": f"dataDir=/data\n{line}\n"})
     assert start.why_unknown.endswith("see /conf/zoo.cfg:2")
+
+
+@pytest.mark.parametrize(
+    "wait",
+    [
+        "while true; do nslookup zk && break; echo waiting; sleep 1; done",
+        "n=0; until nslookup zk; do n=$((n + 1)); [ $n -gt 30 ] && exit 1; done",
+        "set -e; rm -rf /data/lost+found; exec 2>&1",
+    ],
+)
+def test_usual_preparations_do_not_hide_the_members(wait) -> None:
+    assert len(hosts(official(f"{wait}; {START}"))) == 3
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "n=0; until nc -z zk 2181; do n=$((n + 1)); [ $n = 3 ] && ZOO_SERVERS=server.1=a:1:2; done",
+        "[ -f /data/myid ] && ZOO_SERVERS=server.1=a:1:2",
+    ],
+)
+def test_members_that_change_later_are_unknown(script) -> None:
+    assert official(f"{script}; {START}").members is None
+
+
+@pytest.mark.parametrize("script", ["$KEY", ". /keys/env", "echo >/keys/$KEY", ". /opt/$KEY", "$BINARY", ". /keys/raw"])
+def test_reason_has_no_secret(script) -> None:
+    start = official(
+        script,
+        {"KEY": "s3cret", "BINARY": "\0s3cret"},
+        mounts=(Mount("/keys", is_read_only=True),),
+        files={"/keys/env": "PASSWORD=my s3cret", "/keys/raw": "\0s3cret"},
+    )
+    assert start.why_unknown
+    assert "s3cret" not in start.why_unknown
+
+
+def test_name_of_the_image_wins_over_variables_of_other_images() -> None:
+    foreign = {"ALLOW_ANONYMOUS_LOGIN": "yes", "ZOOKEEPER_SERVER_ID": "3"}
+    assert official(environment=foreign).zoo_cfg == "/conf/zoo.cfg"
+    assert new_start(ContainerSpec("confluentinc/cp-zookeeper", environment=foreign)).my_id == 3
+    assert new_start(ContainerSpec("mirror.example/zk", environment=foreign)).members is None
+    assert new_start(ContainerSpec("wurstmeister/zookeeper", environment={"ZOO_SERVERS": THREE})).members is None
+
+
+def test_replaced_template_of_the_image_is_not_ignored() -> None:
+    mounts = (Mount("/etc/confluent/docker/zookeeper.properties.template"),)
+    assert "replaces files" in new_start(ContainerSpec("confluentinc/cp-zookeeper", mounts=mounts)).why_unknown
+
+
+@pytest.mark.parametrize(
+    "script",
+    [
+        "echo ${" + "9" * 5000 + "}",
+        "echo $((" + "999999999*" * 600 + "1))",
+        "echo " + "$(" * 2000 + ")" * 2000,
+        "echo " + "{," * 20_000,
+        "export ZOO_MY_ID=" + "9" * 5000,
+        "export ZOO_SERVERS=server.1=\udc80:1:2 ZOO_CFG_EXTRA=a=\udc80",
+        "export ZOO_SERVERS=server." + "9" * 5000 + "=a:1:2",
+    ],
+    ids=lambda script: ascii(script[:24]),
+)
+def test_extreme_script_gives_a_result(script) -> None:
+    start = official(f"{script}; {START}")
+    assert start.members is not None or start.why_unknown

@@ -5,9 +5,13 @@ from __future__ import annotations
 import operator
 import re
 from collections.abc import Callable
+from fractions import Fraction
 
 from zkprov.model.container.script.shell import Shell
-from zkprov.model.container.script.unknown import first_unknown, is_unknown, unknown
+from zkprov.model.container.script.unknown import NotUnderstood, first_unknown, is_unknown, unknown
+
+_LONGEST_EXPRESSION = 1000
+_LARGEST_NUMBER = 2**63 - 1
 
 _NAME = r"[A-Za-z_]\w*"
 _STEP = re.compile(rf"(?P<before>\+\+|--)?(?P<name>{_NAME})(?P<after>\+\+|--)?")
@@ -20,7 +24,7 @@ _LEVELS: tuple[dict[str, Callable[[int, int], int]], ...] = (
     {"==": operator.eq, "!=": operator.ne},
     {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge},
     {"+": operator.add, "-": operator.sub},
-    {"*": operator.mul, "/": lambda a, b: int(a / b), "%": lambda a, b: a - b * int(a / b)},
+    {"*": operator.mul, "/": lambda a, b: int(Fraction(a, b)), "%": lambda a, b: a - b * int(Fraction(a, b))},
 )
 """The operators, those that bind least first. A shell rounds a quotient towards zero."""
 
@@ -32,6 +36,9 @@ class _NoNumber(Exception):
 def calculate(shell: Shell, expanded: str) -> str:
     """The value of an expression whose `$…` are expanded already. It may be unknown, and may set a variable."""
     text = expanded.strip()
+    if len(text) > _LONGEST_EXPRESSION:
+        raise NotUnderstood("its start script has a calculation that is too long to follow")
+    shell.attempt.count_steps(len(text) // 10)
     step = _STEP.fullmatch(text)
     if step and (sign := step["before"] or step["after"]):
         former = _value_of(shell, step["name"])
@@ -70,6 +77,8 @@ def _level(shell: Shell, tokens: list[str], level: int) -> int:
     while tokens and tokens[-1] in _LEVELS[level]:
         apply = _LEVELS[level][tokens.pop()]
         value = apply(value, _level(shell, tokens, level + 1))
+        if abs(value) > _LARGEST_NUMBER:
+            raise OverflowError
     return value
 
 

@@ -7,6 +7,7 @@ import re
 from collections.abc import Sequence
 
 from zkprov.model.container.script import patterns
+from zkprov.model.container.script.arithmetic import calculate
 from zkprov.model.container.script.shell import Shell, Status
 from zkprov.model.container.script.unknown import is_unknown
 from zkprov.model.container.script.words import Words
@@ -32,6 +33,8 @@ def of_test(shell: Shell, arguments: Sequence[str]) -> Status:
     if is_unknown(*arguments) or len(arguments) > 3:
         return None
     if len(arguments) == 3:
+        if arguments[1] == "==":
+            shell.require_bash("==")
         return _compared(*arguments)
     if len(arguments) == 2:
         return _of_operand(shell, *arguments)
@@ -52,18 +55,27 @@ def of_condition(shell: Shell, expand: Words, words: Sequence[str]) -> Status:
             return of_condition(shell, expand, words[at + 1 :])
     if len(words) > 1 and words[0] == "!":
         return negated(of_condition(shell, expand, words[1:]))
+    return _of_simple_condition(shell, expand, words)
+
+
+def _of_simple_condition(shell: Shell, expand: Words, words: Sequence[str]) -> Status:
+    if len(words) == 3 and words[1] in _NUMBER_TESTS:
+        # here a leading zero means octal
+        left, right = (calculate(shell, expand.text(word)) for word in (words[0], words[2]))
+        return _compared(left, words[1], right)
     if len(words) == 3 and words[1] in ("=", "==", "!=", "=~"):
-        return _matches(shell, expand.text(words[0]), words[1], expand.pattern(words[2]))
+        return matches(shell, expand.text(words[0]), words[1], expand.pattern(words[2]))
     return of_test(shell, [expand.text(word) for word in words])
 
 
-def _matches(shell: Shell, text: str, test: str, pattern: str) -> Status:
+def matches(shell: Shell, text: str, test: str, pattern: str) -> Status:
     if is_unknown(text, pattern):
         return None
+    regex = patterns.of_regex(pattern, is_extended=True) if test == "=~" else patterns.of_glob(pattern)
+    patterns.subject(shell.attempt, regex, text)
     if test != "=~":
-        is_match = patterns.of_glob(pattern).fullmatch(patterns.subject(text)) is not None
-        return is_match != (test == "!=")
-    match = patterns.of_regex(pattern, is_extended=True).search(patterns.subject(text))
+        return (regex.fullmatch(text) is not None) != (test == "!=")
+    match = regex.search(text)
     shell.arrays["BASH_REMATCH"] = [match[0], *match.groups("")] if match else []
     return match is not None
 
@@ -80,10 +92,17 @@ def _compared(left: str, test: str, right: str) -> Status:
 def _of_operand(shell: Shell, test: str, operand: str) -> Status:
     if test in ("-z", "-n"):
         return bool(operand) == (test == "-n")
-    path = shell.path(operand)
-    if test not in ("-e", "-f", "-r", "-s", "-d") or is_unknown(path):
+    if test == "-v" and shell.is_bash and operand.isidentifier():
+        value = shell.value(operand)
+        return None if is_unknown(value or "") else value is not None
+    if test not in ("-e", "-f", "-r", "-s", "-d"):
         return None
+    return _of_file(shell, test, shell.path(operand)) if operand else False
 
+
+def _of_file(shell: Shell, test: str, path: str) -> Status:
+    if is_unknown(path):
+        return None
     exists = shell.files.exists(path)
     if not exists or test in ("-e", "-r"):
         return exists

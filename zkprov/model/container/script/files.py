@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import posixpath
 
-from zkprov.model.container.script.unknown import NotUnderstood, known, unknown
+from zkprov.model.container.script.shown import shown_path
+from zkprov.model.container.script.unknown import NotUnderstood, is_unknown, known, unknown
 from zkprov.model.container.spec import ContainerSpec, Mount
 
 MY_ID = "myid"
+_MOST_WRITTEN = 100
 _NEVER_IN_IMAGES = ("zoo.cfg", MY_ID)
 """The images that zkprov knows have no such file, and the spec has those of its mounts."""
 
@@ -17,7 +19,9 @@ class ContainerFiles:
 
     def __init__(self, spec: ContainerSpec) -> None:
         self._spec = spec
-        self._texts: dict[str, str | None] = dict(spec.files)
+        self._texts: dict[str, str | None] = {"/dev/null": ""}
+        for path, text in spec.files.items():
+            self._texts[path] = self._unknown_text(path) if is_unknown(text) else text
         self.written: set[str] = set()
         self.unread: set[str] = set()
 
@@ -48,7 +52,21 @@ class ContainerFiles:
         """The text of a file, which may be unknown; None if there is no such file."""
         if path in self._texts:
             return self._texts[path]
-        return None if self.exists(path) is False else unknown(f"the file {path}")
+        return None if self.exists(path) is False else self._unknown_text(path)
+
+    def _unknown_text(self, path: str) -> str:
+        return unknown(f"the file {shown_path(self._spec, path)}")
+
+    def snapshot(self) -> dict[str, str | None]:
+        """Path → text, for the files that the script has changed."""
+        return {path: self._texts[path] for path in self.written}
+
+    def forget_changes(self, snapshot: dict[str, str | None], what: str) -> bool:
+        """Makes the files unknown that differ from `snapshot`. Returns whether one of them was known then."""
+        changed = {path for path, _ in self.snapshot().items() - snapshot.items()}
+        for path in changed:
+            self.write(path, unknown(what))
+        return any(not is_unknown(snapshot.get(path) or "") for path in changed)
 
     def write(self, path: str, text: str | None) -> None:
         """Replaces a file, or with None removes it. Raises `NotUnderstood` for a read-only one."""
@@ -56,9 +74,11 @@ class ContainerFiles:
             return
         mount = self._spec.mount_of(path)
         if mount is not None and mount.is_read_only:
-            raise NotUnderstood(f"it must write {path}, which is mounted read-only")
+            raise NotUnderstood(f"it must write {shown_path(self._spec, path)}, which is mounted read-only")
         self._texts[path] = text
         self.written.add(path)
+        if len(self.written) > _MOST_WRITTEN:
+            raise NotUnderstood("its start script writes too many files to follow")
 
     def append(self, path: str, text: str) -> None:
         self.write(path, (self.read(path) or "") + text)

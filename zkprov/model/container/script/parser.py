@@ -97,7 +97,7 @@ class _Parser:
         self._skip("\n", ";")
         while self._peek() not in syntax.ENDS_OF_LIST:
             part = self._chain()
-            parts.append(tree.Block((part,), is_subshell=True) if self._accept("&") else part)
+            parts.append(tree.Background(part) if self._accept("&") else part)
             self._skip("\n", ";")
         if closer:
             self.expect(closer)
@@ -132,8 +132,12 @@ class _Parser:
                 break
             elif self._peek() == "(" and len(words) == 1:
                 return self._function(words[0])
+            elif syntax.OPERATOR.fullmatch(self._peek()):
+                raise _invalid()
             else:
                 words.append(self._take())
+        if node is None and not words and not redirects:
+            raise _invalid()
         if node is None:
             node = tree.Command(tuple(words))
         return tree.Redirected(node, tuple(redirects)) if redirects else node
@@ -206,7 +210,8 @@ class _Parser:
             raise _invalid()
         first, test, after_each = map(tree.Arithmetic, header.split(";"))
         self.expect("do")
-        return tree.Block((first, tree.While(test, self.block("done"), after_each)))
+        # with `Not`, as with `!`, the status of the first part does not end a script
+        return tree.Block((tree.Not(first), tree.While(test, self.block("done"), after_each)))
 
     def _case(self) -> Node:
         word = self._take()
@@ -217,6 +222,8 @@ class _Parser:
             self._accept("(")
             patterns = tuple(pattern for pattern in self._words_until(")") if pattern != "|")
             branches.append((patterns, self.block()))
+            if self._peek() not in (";;", "esac"):
+                raise _invalid()
             self._skip(";;", "\n")
         return tree.Case(word, tuple(branches))
 

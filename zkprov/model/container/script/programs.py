@@ -5,14 +5,16 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Callable
+from itertools import compress
 
 from zkprov.model.container.script.shell import Shell, Status, limited
+from zkprov.model.container.script.shown import shown_program
 from zkprov.model.container.script.text_programs import FILTERS, READ_NO_INPUT, substituted
 from zkprov.model.container.script.unknown import NotUnderstood, first_unknown, is_unknown, known, unknown
 
 # fmt: off
 _HARMLESS = frozenset({
-    "basename", "chgrp", "chmod", "chown", "date", "df", "dig", "getent", "grep", "head", "host", "id", "ls", "mkdir",
+    "basename", "chgrp", "chmod", "chown", "date", "df", "dig", "getent", "head", "host", "id", "ls", "mkdir",
     "nc", "nslookup", "ping", "printenv", "pwd", "sleep", "tail", "ulimit", "umask", "uname", "wc", "which", "whoami",
 })
 """They change the text of no file. Their output and their success are unknown."""
@@ -26,18 +28,23 @@ def run_program(shell: Shell, name: str, arguments: list[str]) -> Status:
     if name in _HARMLESS:
         return _print(shell, name, None)
     if name not in FILTERS and name not in READ_NO_INPUT:
-        raise NotUnderstood(f"it runs {name[:60]}, whose effect zkprov does not know")
+        raise NotUnderstood(f"it runs {shown_program(shell.attempt.spec, name)}, whose effect zkprov does not know")
+    if name == "awk" and re.search(">|system|inplace", " ".join(arguments)):
+        raise NotUnderstood("its start script may change files with awk")
 
     needed = [*arguments, shell.input] if name in FILTERS else arguments
     if is_unknown(*needed):
         return _print(shell, name, first_unknown(*needed))
-    return _print(shell, name, (FILTERS | READ_NO_INPUT)[name](shell, arguments))
+    text = (FILTERS | READ_NO_INPUT)[name](shell, arguments)
+    status = _print(shell, name, text)
+    return False if (name, text) in (("grep", ""), ("expr", "0\n")) else status
 
 
 def _print(shell: Shell, program: str, text: str | None) -> Status:
     """`text`: None if unknown."""
     if text is None:
         text = unknown(f"the output of {program}")
+    shell.attempt.count_steps(len(text) // 200)
     shell.output.append(limited(text))
     return None if is_unknown(text) else True
 
@@ -61,11 +68,13 @@ def _unescaped(text: str) -> str:
 
 def _echo(shell: Shell, arguments: list[str]) -> Status:
     letters = ""
-    while arguments and re.fullmatch(r"-[ne]+", arguments[0]):
+    while arguments and re.fullmatch(r"-[neE]+", arguments[0]):
         letters += arguments[0]
         arguments = arguments[1:]
     text = " ".join(arguments)
-    if "e" in letters:
+    if letters not in ("", "-n") and (not shell.is_bash or "E" in letters):
+        text = unknown("the output of echo with options")  # dash prints them
+    elif "e" in letters:
         text = _unescaped(text)
     elif "\\" in text:
         text = unknown("a text with a backslash")  # sh and bash differ
@@ -79,6 +88,9 @@ def _printf(shell: Shell, arguments: list[str]) -> Status:
     first, *after_values = re.split("%[sd]", _unescaped(arguments[0]))
     values = arguments[1:]
     if "%" in first + "".join(after_values) or len(values) != len(after_values):
+        return _print(shell, "printf", None)
+    is_number = [kind == "%d" for kind in re.findall("%[sd]", arguments[0])]
+    if not all(re.fullmatch("0|-?[1-9][0-9]{0,17}", value) for value in compress(values, is_number)):
         return _print(shell, "printf", None)
     filled = [value + after for value, after in zip(values, after_values, strict=True)]
     return _print(shell, "printf", first + "".join(filled))
@@ -97,6 +109,8 @@ def _cat(shell: Shell, arguments: list[str]) -> Status:
 
 def _tee(shell: Shell, arguments: list[str]) -> Status:
     options, names = _split_options(arguments)
+    if options not in ([], ["-a"], ["--append"]):
+        raise NotUnderstood("its start script uses tee in a way that zkprov does not know")
     write = shell.files.append if options else shell.files.write
     for name in names:
         write(_path(shell, name), shell.input)
@@ -108,24 +122,34 @@ def _copy(shell: Shell, arguments: list[str], *, moves: bool = False) -> Status:
     if len(names) != 2 or not all(re.fullmatch("-[fpvLn]+", option) for option in options):
         raise NotUnderstood("its start script copies files in a way that zkprov does not know")
     source, target = (_path(shell, name) for name in names)
-    is_named_like_file = "." in posixpath.basename(target) or posixpath.basename(target) == "myid"
-    if names[1].endswith("/") or shell.files.is_folder(target) or not is_named_like_file:
+    if shell.files.is_folder(source):
+        raise NotUnderstood("its start script copies a folder")
+    if names[1].endswith(("/", "/.")) or _is_taken_for_folder(shell, target):
         target = posixpath.join(target, posixpath.basename(source))
 
     text = shell.files.read(source)
     if text is None:
         return False
     keeps_existing = "n" in "".join(options)
-    if not (keeps_existing and shell.attempt.decide(shell.files.exists(target))):
-        shell.files.write(target, text)
+    if source == target or (keeps_existing and shell.attempt.decide(shell.files.exists(target))):
+        return None
+    shell.files.write(target, text)
     if moves:
         shell.files.write(source, None)
-    return True
+    return None if is_unknown(text) else True
+
+
+def _is_taken_for_folder(shell: Shell, path: str) -> bool:
+    """Where the spec does not tell, the name decides."""
+    if shell.files.exists(path):
+        return shell.files.is_folder(path)
+    return not re.search(r"(/myid|\.[A-Za-z]{2,})\Z", path)
 
 
 def _remove(shell: Shell, arguments: list[str]) -> Status:
     options, names = _split_options(arguments)
-    if set(options) - {"-f"}:
+    names = [name for name in names if not name.endswith("/lost+found")]
+    if names and set(options) - {"-f"}:
         raise NotUnderstood("its start script removes folders")
     for name in names:
         shell.files.write(_path(shell, name), None)
@@ -134,7 +158,8 @@ def _remove(shell: Shell, arguments: list[str]) -> Status:
 
 def _touch(shell: Shell, arguments: list[str]) -> Status:
     for name in arguments:
-        shell.files.append(_path(shell, name), "")
+        if not shell.files.exists(path := _path(shell, name)):
+            shell.files.append(path, "")
     return True
 
 
@@ -149,7 +174,7 @@ def _sed(shell: Shell, arguments: list[str]) -> Status:
         for script in operands[:script_count]:
             if is_unknown(script, text):
                 return first_unknown(script, text)
-            edited = substituted(script, text, is_extended="-E" in options or "-r" in options)
+            edited = substituted(shell, script, text, is_extended="-E" in options or "-r" in options)
             text = unknown("the output of sed") if edited is None else edited
         return text
 

@@ -3,16 +3,22 @@
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from zkprov.model.container.script.files import ContainerFiles
 from zkprov.model.container.script.tree import Node
-from zkprov.model.container.script.unknown import NotUnderstood, is_unknown, unknown
+from zkprov.model.container.script.unknown import NotUnderstood, first_unknown, is_unknown, unknown
 from zkprov.model.container.spec import ContainerSpec
 
 LONGEST_VALUE = 200_000
-MOST_STEPS = 20_000
+MOST_STEPS = 30_000
+"""For all ways through a script together. Long texts and costly patterns count as several steps."""
+
+_SET_BY_SHELL_OR_IMAGE = re.compile(
+    r"[?$!_-]|S?RANDOM|(OLD)?PWD|PATH|HOME|E?UID|PPID|SECONDS|LINENO|IFS|OSTYPE|BASH\w*"
+)
 
 Status = bool | None
 """Whether a command succeeds; None if unknown."""
@@ -21,30 +27,35 @@ Status = bool | None
 class Attempt:
     """One way through a script. Where a condition is unknown, it takes `choices` in order, and after them False."""
 
-    def __init__(self, spec: ContainerSpec, choices: Sequence[bool]) -> None:
+    def __init__(self, spec: ContainerSpec, choices: Sequence[bool], steps: int = 0) -> None:
         self.spec = spec
         self.files = ContainerFiles(spec)
         self.choices = list(choices)
-        self._made = 0
-        self._steps = 0
+        self.choices_made = 0
+        self.steps = steps
 
     def decide(self, status: Status) -> bool:
         if status is not None:
             return status
-        if self._made == len(self.choices):
+        if self.choices_made == len(self.choices):
             self.choices.append(False)
-        self._made += 1
-        return self.choices[self._made - 1]
+        self.choices_made += 1
+        return self.choices[self.choices_made - 1]
 
-    def count_step(self) -> None:
-        self._steps += 1
-        if self._steps > MOST_STEPS:
+    def count_steps(self, count: int = 1) -> None:
+        self.steps += count
+        if self.steps > MOST_STEPS:
             raise NotUnderstood("its start script is too long to follow")
 
 
 @dataclass
 class Shell:
-    """`arguments` begins with `$0`. `output` collects what commands print; `input` is what they read."""
+    """`arguments` begins with `$0`. `output` collects what commands print; `input` is what they read.
+
+    `is_bash`: False for `sh`, which is dash in most images
+    `ends_on_error`: whether `set -e` applies
+    `is_in_condition`: whether a condition tests the present command, so that `set -e` ignores its failure
+    """
 
     attempt: Attempt
     variables: dict[str, str]
@@ -54,6 +65,9 @@ class Shell:
     arrays: dict[str, list[str]] = field(default_factory=dict)
     output: list[str] = field(default_factory=list)
     input: str = ""
+    is_bash: bool = True
+    ends_on_error: bool = False
+    is_in_condition: bool = False
 
     @property
     def files(self) -> ContainerFiles:
@@ -77,16 +91,27 @@ class Shell:
     def value(self, name: str) -> str | None:
         """The value of a variable or parameter; None if it is not set."""
         if name.isdecimal():
-            return self.arguments[int(name)] if int(name) < len(self.arguments) else None
+            return self._argument(int(name)) if len(name) < 9 else None
         if name in ("@", "*"):
             return " ".join(self.arguments[1:])
         if name == "#":
-            return str(len(self.arguments) - 1)
+            return first_unknown(*self.arguments) or str(len(self.arguments) - 1)
         if name in self.variables:
             return self.variables[name]
-        if name in ("?", "$", "!", "-", "RANDOM", "PWD"):
+        if _SET_BY_SHELL_OR_IMAGE.fullmatch(name):
             return unknown(f"the variable {name}")
         return unknown("variables from a source that was not read") if self.attempt.spec.has_unknown_names else None
+
+    def _argument(self, position: int) -> str | None:
+        # an unknown text may be any number of words, which moves the arguments after it
+        if earlier := first_unknown(*self.arguments[1:position]):
+            return earlier
+        return self.arguments[position] if position < len(self.arguments) else None
+
+    def require_bash(self, feature: str) -> None:
+        """Raises `NotUnderstood` in `sh`, where `feature` may fail or mean something else."""
+        if not self.is_bash:
+            raise NotUnderstood(f"its start script uses {feature}, but bash does not run it")
 
     def assign(self, name: str, value: str) -> None:
         if name == "IFS":

@@ -12,8 +12,14 @@ from collections.abc import Callable
 from zkprov.model.container.script import patterns
 from zkprov.model.container.script.arithmetic import calculate
 from zkprov.model.container.script.shell import Shell, limited
+from zkprov.model.container.script.unknown import NotUnderstood
 
 _LONGEST_SEQUENCE = 1000
+
+
+def _lines(text: str) -> list[str]:
+    """Unlike `splitlines`, these programs end a line only at a line feed."""
+    return text.removesuffix("\n").split("\n") if text else []
 
 
 def _hostname(shell: Shell, arguments: list[str]) -> str | None:
@@ -44,7 +50,7 @@ def _cut(shell: Shell, arguments: list[str]) -> str | None:
     separator = options[1] or options[4]
     number = int(options[2] or options[3])
     printed = ""
-    for line in shell.input.splitlines():
+    for line in _lines(shell.input):
         chosen = line.split(separator)[number - 1 : number] if separator in line else [line]
         printed += "".join(chosen) + "\n"
     return printed
@@ -57,7 +63,7 @@ def _awk(shell: Shell, arguments: list[str]) -> str | None:
         return None
     separator, which, added = use.groups()
     printed = ""
-    for line in shell.input.splitlines():
+    for line in _lines(shell.input):
         fields = line.split(separator)
         chosen = fields[-1] if which == "NF" else "".join(fields[int(which) - 1 : int(which)])
         if added and not re.fullmatch(r"[0-9]{1,9}", chosen):
@@ -66,8 +72,21 @@ def _awk(shell: Shell, arguments: list[str]) -> str | None:
     return printed
 
 
+def _grep(shell: Shell, arguments: list[str]) -> str | None:
+    """Only `grep -o PATTERN`, also with `-E`."""
+    options = "".join(arguments[:-1])
+    if options not in ("-o", "-oE", "-Eo", "-o-E", "-E-o") or arguments[-1].startswith("-"):
+        return None
+    try:
+        regex = patterns.of_regex(arguments[-1], is_extended="E" in options)
+    except NotUnderstood:
+        return None
+    lines = [patterns.subject(shell.attempt, regex, line) for line in _lines(shell.input)]
+    return "".join(f"{match[0]}\n" for line in lines for match in regex.finditer(line) if match[0])
+
+
 def _rev(shell: Shell, arguments: list[str]) -> str | None:
-    return None if arguments else "".join(f"{line[::-1]}\n" for line in shell.input.splitlines())
+    return None if arguments else "".join(f"{line[::-1]}\n" for line in _lines(shell.input))
 
 
 def _tr(shell: Shell, arguments: list[str]) -> str | None:
@@ -82,10 +101,12 @@ def _tr(shell: Shell, arguments: list[str]) -> str | None:
 
 
 def _dirname(_shell: Shell, arguments: list[str]) -> str | None:
-    return (posixpath.dirname(arguments[0].rstrip("/")) or ".") + "\n" if len(arguments) == 1 else None
+    if len(arguments) != 1 or not arguments[0].strip("/"):
+        return None
+    return (posixpath.dirname(arguments[0].rstrip("/")) or ".") + "\n"
 
 
-def substituted(script: str, text: str, *, is_extended: bool) -> str | None:
+def substituted(shell: Shell, script: str, text: str, *, is_extended: bool) -> str | None:
     """What `sed` makes of `text`, if `script` is one substitution. Otherwise None."""
     command = re.fullmatch(r"s([/|#@,])((?:\\.|(?!\1)[^\\])+)\1((?:\\.|(?!\1)[^\\])*)\1(g?)", script)
     if not command:
@@ -108,8 +129,11 @@ def substituted(script: str, text: str, *, is_extended: bool) -> str | None:
                 replaced += "\n" if part == "\\n" else part[-1]
         return limited(replaced)
 
-    lines = [regex.sub(replace, patterns.subject(line), count=0 if everywhere else 1) for line in text.splitlines()]
-    return limited("".join(f"{line}\n" for line in lines))
+    edited = ""
+    for line in _lines(text):
+        patterns.subject(shell.attempt, regex, line)
+        edited = limited(edited + patterns.replaced(regex, line, replace, everywhere=bool(everywhere)) + "\n")
+    return edited if text.endswith("\n") else edited.removesuffix("\n")
 
 
 READ_NO_INPUT: dict[str, Callable[[Shell, list[str]], str | None]] = {
@@ -118,4 +142,10 @@ READ_NO_INPUT: dict[str, Callable[[Shell, list[str]], str | None]] = {
     "expr": _expr,
     "dirname": _dirname,
 }
-FILTERS: dict[str, Callable[[Shell, list[str]], str | None]] = {"cut": _cut, "awk": _awk, "rev": _rev, "tr": _tr}
+FILTERS: dict[str, Callable[[Shell, list[str]], str | None]] = {
+    "cut": _cut,
+    "awk": _awk,
+    "grep": _grep,
+    "rev": _rev,
+    "tr": _tr,
+}

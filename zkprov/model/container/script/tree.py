@@ -27,6 +27,10 @@ class Block(NamedTuple):
     is_subshell: bool = False
 
 
+class Background(NamedTuple):
+    body: Node
+
+
 class Pipeline(NamedTuple):
     parts: tuple[Node, ...]
 
@@ -77,4 +81,18 @@ class Arithmetic(NamedTuple):
     text: str
 
 
-Node = Command | Redirected | Block | Pipeline | If | Not | While | For | Case | Function | Condition | Arithmetic
+Node = (
+    Command
+    | Redirected
+    | Block
+    | Background
+    | Pipeline
+    | If
+    | Not
+    | While
+    | For
+    | Case
+    | Function
+    | Condition
+    | Arithmetic
+)

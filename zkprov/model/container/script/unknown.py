@@ -15,7 +15,7 @@ class NotUnderstood(Exception):
 
 def unknown(what: str) -> str:
     """Stands for the text of `what`, such as "the variable ZOO_SERVERS". It stays one word."""
-    return _MARK + re.sub(r"[^\w./-]", _BLANK, what) + _MARK
+    return _MARK + re.sub(r"[^\w./…-]", _BLANK, what) + _MARK
 
 
 def is_unknown(*texts: str) -> bool:

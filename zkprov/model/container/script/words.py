@@ -15,9 +15,8 @@ from zkprov.model.container.script.unknown import NotUnderstood, first_unknown, 
 _VARIABLE = re.compile(r"\$([A-Za-z_]\w*|[0-9@*#?$!-])")
 _LITERAL = re.compile(r"""[^'"`$\\]+|.""", re.DOTALL)
 _OPENER = re.compile(r"""\$\(|\$\{|["'`]""")
-_BRACED = re.compile(r"([A-Za-z_]\w*|\d+|[@*#])(?:\[(\d+)\])?(:?[-=+?]|##?|%%?|//?|:|)(.*)", re.DOTALL)
+_BRACED = re.compile(r"([A-Za-z_]\w*|\d+|[@*#])(?:\[(\d{1,6})\])?(:?[-=+?]|##?|%%?|//?|:|)(.*)", re.DOTALL)
 _RANGE = re.compile(r"\{(\d{1,3})\.\.(\d{1,3})\}")
-_BRACES = re.compile(r"\{.*(,|\.\.).*\}")
 _ALL_ARGUMENTS = ('"$@"', '"${@}"')
 
 
@@ -50,7 +49,7 @@ class Words:
 
     def pattern(self, word: str) -> str:
         """A word as a pattern, in which the quoted characters have a backslash."""
-        pieces = list(self._pieces(word))
+        pieces = self._pieces(word)
         if is_unknown(*(piece.text for piece in pieces)):
             return first_unknown(*(piece.text for piece in pieces))
         return "".join(re.escape(piece.text) if piece.is_quoted else piece.text for piece in pieces)
@@ -60,20 +59,33 @@ class Words:
             return self._shell.arguments[1:]
         if numbers := _RANGE.fullmatch(word):
             first, last = map(int, numbers.groups())
-            if first <= last:
+            self._shell.require_bash("{1..9}")
+            if first <= last and numbers.groups() == (str(first), str(last)):
                 return [str(number) for number in range(first, last + 1)]
 
+        pieces = self._pieces(word)
+        if _has_list_in_braces(pieces):
+            return [unknown("a list in braces")]
         arguments: list[str | None] = [None]
-        for piece in self._pieces(word):
-            if not piece.is_quoted and not piece.splits and _BRACES.search(piece.text):
-                return [unknown("a list in braces")]
+        for piece in pieces:
             first_part, *further = re.split(r"[ \t\n]+", piece.text) if piece.splits else [piece.text]
             if first_part or piece.is_quoted:
                 arguments[-1] = limited((arguments[-1] or "") + first_part)
             arguments += [part or None for part in further]
+        self._shell.attempt.count_steps(len(arguments) // 10)
         return [argument for argument in arguments if argument is not None]
 
-    def _pieces(self, word: str, *, is_quoted: bool = False, is_document: bool = False) -> Iterator[_Piece]:
+    def _pieces(self, word: str, *, is_quoted: bool = False, is_document: bool = False) -> list[_Piece]:
+        pieces = []
+        for piece in self._scan(word, is_quoted=is_quoted, is_document=is_document):
+            pieces.append(piece)
+            self._shell.attempt.count_steps(len(piece.text) // 200)
+        self._shell.attempt.count_steps(len(pieces) // 10)
+        return pieces
+
+    def _scan(self, word: str, *, is_quoted: bool, is_document: bool) -> Iterator[_Piece]:
+        if word.startswith("~") and not is_quoted:
+            yield _Piece(unknown("its home folder"))
         at = 0
         while at < len(word):
             opener = _OPENER.match(word, at)
@@ -147,6 +159,8 @@ class Words:
     def _edited(self, value: str, operator: str, word: str) -> str:
         if not operator:
             return value
+        if operator in (":", "/", "//"):
+            self._shell.require_bash("${NAME:…} or ${NAME/…}")
         if operator == ":":
             return _substring(value, self.text(word))
 
@@ -155,12 +169,19 @@ class Words:
         replacement = self.text(replacement_word)
         if is_unknown(pattern):
             return pattern
+        glob = patterns.of_glob(pattern)
+        patterns.subject(self._shell.attempt, glob, value)
         if "/" not in operator:
-            return _without_affix(value, operator, pattern)
+            return _without_affix(value, operator, glob)
         if not pattern or pattern[0] in "#%" or pattern_word.endswith("\\") or "&" in replacement:
             return unknown("a replacement in a variable")
-        count = 1 if operator == "/" else 0
-        return patterns.of_glob(pattern).sub(lambda _: replacement, patterns.subject(value), count=count)
+        return patterns.replaced(glob, value, lambda _: replacement, everywhere=operator == "//")
+
+
+def _has_list_in_braces(pieces: list[_Piece]) -> bool:
+    bare = "".join(piece.text for piece in pieces if not piece.is_quoted and not piece.splits)
+    inner = bare.partition("{")[2].rpartition("}")[0]
+    return "," in inner or ".." in inner
 
 
 def _escaped(character: str, *, is_quoted: bool, is_document: bool) -> str:
@@ -173,17 +194,18 @@ def _escaped(character: str, *, is_quoted: bool, is_document: bool) -> str:
 
 def _substring(value: str, bounds: str) -> str:
     """The value of `${name:offset}` or `${name:offset:length}`."""
-    match = re.fullmatch(r"\s*(-?\d{1,6})(?::(\d{1,6}))?", bounds)
-    if not match or -int(match[1]) > len(value):
+    match = re.fullmatch(r"\s*(0|-?[1-9][0-9]{0,5}|(?=:))(?::(0|-?[1-9][0-9]{0,5}))?", bounds)
+    if not match:
         return unknown("a part of a variable")
-    rest = value[int(match[1]) :]
-    return rest[: int(match[2])] if match[2] else rest
+    offset = int(match[1] or 0)
+    rest = value[offset:]
+    length = int(match[2] or len(rest))
+    return unknown("a part of a variable") if -offset > len(value) or -length > len(rest) else rest[:length]
 
 
-def _without_affix(value: str, operator: str, pattern: str) -> str:
+def _without_affix(value: str, operator: str, glob: re.Pattern[str]) -> str:
     """The value of `${name#pattern}`, and of the same with `##`, `%` and `%%`."""
-    glob = patterns.of_glob(pattern)
-    lengths = range(len(patterns.subject(value)) + 1)
+    lengths = range(len(value) + 1)
     takes_longest = len(operator) == 2
     for length in reversed(lengths) if takes_longest else lengths:
         if operator.startswith("#") and glob.fullmatch(value, 0, length):

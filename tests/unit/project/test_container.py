@@ -28,14 +28,9 @@ def test_stages_are_pinned_by_version() -> None:
     assert re.fullmatch(r"docker\.io/library/python:3\.\d+\.\d+-slim-\w+", bases.pop())
 
 
-<<<<<<< HEAD
 def test_the_image_has_the_extras_for_notifications_and_kubernetes() -> None:
     assert '.whl)[notify,kubernetes]"' in TEXT
     assert {"apprise", "kubernetes"} <= set(locked_packages("requirements.lock"))
-=======
-def test_the_image_has_the_extra_for_notifications() -> None:
-    assert '.whl)[notify,kubernetes]"' in TEXT and "apprise" in locked_packages("requirements.lock")
->>>>>>> a89677ed (Add the extra kubernetes to the container image)
 
 
 def test_copied_files_exist() -> None:

@@ -1,4 +1,4 @@
-"""What zkprov asks `remote/container/facts.py`, and what that answers about the container."""
+"""What zkprov asks `remote/read/container_facts.py`, and what that answers about the container."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """Prints the facts that a survey needs about a server in a container. It changes nothing.
 
-The answer is that of `read/host_facts.py`, with the paths of the host wherever a mount leads there, and with `container`.
+The answer is that of `host_facts.py`, with the paths of the host wherever a mount leads there, and with `container`.
 `zkprov.observe.host.container.reader` has the arguments, and interprets the answer.
 """
 
@@ -11,6 +11,10 @@ import os
 import threading
 import time
 
+from ..container.paths import is_within, path_in_container, path_on_host, with_host_paths
+from ..container.runtime import folder_of_volume, inspect, inspect_container, is_running
+from ..container.server import has_data_in, is_in, view_of, zoo_cfg_of
+from ..container.view import ContainerView, Entry
 from ..files.disk_space import disk_space_at, last_failed_write
 from ..files.history import history_at
 from ..files.safe_files import follow_no_links_in
@@ -20,20 +24,16 @@ from ..process.java import memory_kb
 from ..process.programs import answer_of
 from ..process.server_processes import ServerCommand, bytes_read, flags, list_server_commands
 from ..process.tcp_peers import connected, established
-from ..read.answer_budget import AnswerBudget
-from ..read.host_commands import read_unit, start_unit_query
-from ..read.host_facts import MOST_FENCE_BYTES, FileSurvey, record
 from ..start.ports import listeners_beside, open_by
-from .paths import is_within, path_in_container, path_on_host, with_host_paths
-from .runtime import folder_of_volume, inspect, inspect_container, is_running
-from .server import has_data_in, is_in, view_of, zoo_cfg_of
-from .view import ContainerView, Entry
+from .answer_budget import AnswerBudget
+from .host_commands import read_unit, start_unit_query
+from .host_facts import MOST_FENCE_BYTES, FileSurvey, record
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional
 
-    from .paths import Mounts
+    from ..container.paths import Mounts
 
 MOUNTED_BYTES = 400000
 CONTAINER_FIELDS = ("Id", "Image", "Config", "Mounts", "HostConfig")
@@ -208,10 +208,10 @@ def read_definition(
     # Each survey compiles what it imports, and a host needs only one of these.
     try:
         if container["unit"]:
-            from .unit import unit_definition
+            from ..container.unit import unit_definition
 
             return unit_definition(container)
-        from .compose_definition import compose_definition
+        from ..container.compose_definition import compose_definition
 
         return compose_definition(container, inspected, known_stamp)
     except OSError as error:

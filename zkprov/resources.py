@@ -14,7 +14,7 @@ PROGRAMS = {
     "backup_load": "backup.load",
     "boot": "server.boot",
     "capacity": "read.capacity",
-    "read.container_facts": "container.facts",
+    "container_facts": "read.container_facts",
     "container_actions": "container.actions",
     "disk_files": "backup.disk_files",
     "host_actions": "server.host_actions",

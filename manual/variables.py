@@ -291,8 +291,8 @@ SECTIONS = (
     Section(
         "Describe servers in containers",
         (
-            "[`zkprov discover`](containers.md#write-the-inventory) finds these values. The folder variables name the paths on the host to which the "
-            "container's mounts lead, and the port variables name the ports that it publishes."
+            "[`zkprov discover`](containers.md#write-the-inventory) finds these values. The folder variables name the paths "
+            "on the host to which the container's mounts lead, and the port variables name the ports that it publishes."
         ),
         {
             "zkprov_container": (

@@ -22,7 +22,7 @@ from zkprov.ensemble.kubernetes.pods import pods_of
 
 Document = dict[str, Any]
 NAMESPACE = "ns"
-TOKEN = "planted-token-4711"  # noqa: S105
+TOKEN = "planted-token-4711"
 _WEBSOCKET_GUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 _BINARY = 0x82
 _CLOSE = 0x88
@@ -200,7 +200,7 @@ class _Request(BaseHTTPRequestHandler):
         self.wfile.write(content)
 
     def _open(self, channels: Channels, subresource: str) -> None:
-        digest = hashlib.sha1((self.headers["Sec-WebSocket-Key"] + _WEBSOCKET_GUID).encode()).digest()  # noqa: S324
+        digest = hashlib.sha1((self.headers["Sec-WebSocket-Key"] + _WEBSOCKET_GUID).encode()).digest()
         self.send_response(101)
         self.send_header("Upgrade", "websocket")
         self.send_header("Connection", "Upgrade")

@@ -37,7 +37,7 @@ def server_lines(size: int, own_id: int = 0, domain: str = "cluster.local") -> l
     """`own_id`: the server whose line has 0.0.0.0."""
     hosts = {number: f"zk-{number - 1}.zk.{NAMESPACE}.svc.{domain}" for number in range(1, size + 1)}
     if own_id:
-        hosts[own_id] = "0.0.0.0"  # noqa: S104
+        hosts[own_id] = "0.0.0.0"
     return [f"server.{number}={host}:2888:3888;2181" for number, host in hosts.items()]
 
 

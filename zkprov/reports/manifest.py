@@ -68,7 +68,8 @@ def manifest_lines(document: ManifestDocument) -> Iterator[str]:
     yield from wrapped(f"{document.statefulset}: {document.headline}", WIDTH, _label(document.verdict.upper()))
     for number, finding in enumerate(document.findings):
         if number:
-            yield from wrapped(f"{finding.what} ({finding.rule})" if finding.rule else finding.what, WIDTH, _label("and"))
+            headline = f"{finding.what} ({finding.rule})" if finding.rule else finding.what
+            yield from wrapped(headline, WIDTH, _label("and"))
         for line in finding.evidence:
             yield from wrapped(line, WIDTH, _label("") + "  ", _label("") + "    ")
 

@@ -66,7 +66,7 @@ def test_a_missing_permission_names_verb_and_resource(api: KubernetesApi, fake: 
 
 
 def test_expired_credentials(api: KubernetesApi, fake: FakeKubernetes) -> None:
-    fake.token = "newer"  # noqa: S105
+    fake.token = "newer"
     with pytest.raises(ApiError, match="they may have expired") as raised:
         api.get(Resource.POD, "zk-0")
     assert raised.value.kind is Failure.UNAUTHORIZED

@@ -18,7 +18,6 @@ from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.ensemble.write.reconfig import Reconfigurer, Rejection, find_acl_blocker
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.errors import ZkprovError
-from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.operations.configure.differences import differences_in
@@ -104,7 +103,6 @@ def _refuse_other_manager(ensemble: Ensemble, name: str, command: str) -> Refusa
         "another program replaces these servers.",
         evidence=(manager.what,),
         next=(*manager.next, *again),
-        exit_code=ExitCode.NOT_HEALTHY,
     )
 
 

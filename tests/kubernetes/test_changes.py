@@ -116,12 +116,11 @@ def test_a_disruption_budget_is_respected(namespace: Namespace, operator: User) 
     check_and_apply(operator, Chart(max_clients=100))
     before = namespace.uids()
 
-    blocked = operator.restart("--step-timeout", "10")
-    assert blocked.code != 0 and "disruption budget" in blocked.said, blocked
+    operator.restart("--step-timeout", "30").expect(4, "disruption budget zk")
     assert namespace.uids() == before
 
     namespace.apply(disruption_budget(max_unavailable=1))
-    operator.resume().expect(0)
+    operator.restart().expect(0)
     assert len(replaced_since(namespace, before)) == 3
 
 
@@ -140,6 +139,11 @@ def test_a_statefulset_that_an_operator_owns_is_not_changed(namespace: Namespace
 
 def test_a_rolling_update_is_left_to_kubernetes(namespace: Namespace, operator: User) -> None:
     namespace.install(Chart(strategy="RollingUpdate"))
+    # The partition holds the update back, so it is still unfinished when zkprov looks.
+    namespace.kubectl(
+        "patch", "statefulset", "zk", "--patch", "spec: {updateStrategy: {rollingUpdate: {partition: 3}}}"
+    )
+    namespace.apply_chart(Chart(strategy="RollingUpdate", max_clients=100))
     before = namespace.uids()
     operator.restart().expect(3, "OnDelete")
     assert namespace.uids() == before

@@ -51,12 +51,12 @@ _CORES = os.cpu_count() or 1
 # Tests of one file share servers, so a file stays on one worker (xdist 3.8 does not see its own groups with pytest 9.2).
 _BY_FILE = ("loadscope", "--no-loadscope-reorder")
 SUITES = (
-    Suite("unit", 7, 20, min(_CORES, 4)),
+    Suite("unit", 6.5, 20, min(_CORES, 4)),
     Suite("cases", 0.25, 10, min(_CORES, 4)),
     Suite("simulation", 3, 30, min(_CORES, 4)),
     Suite("real", 10.5, 120, min(_CORES, 4), _BY_FILE),
     Suite("faults", 0.75, 90, min(_CORES, 4)),
-    Suite("hosts", 20, 240, min(_CORES, 4)),
+    Suite("hosts", 17, 240, min(_CORES, 4)),
     Suite("incidents", 1.0, 30, min(_CORES, 4)),
     Suite("dependents", 0, 15, 1),
     Suite("containers", 0, 45, 1),

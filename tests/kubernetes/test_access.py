@@ -88,7 +88,7 @@ def test_a_pending_pod(namespace: Namespace, admin: User) -> None:
 def test_a_broken_port_forward(namespace: Namespace, admin: User) -> None:
     namespace.install(Chart())
     with namespace.cluster.kubelet_cut_off():
-        assert_not_healthy(admin("check"), "port-forward")
+        assert_not_healthy(admin("check"), "pods/portforward failed", "connection refused")
         assert_not_healthy(admin("ok-to-stop", "zk-0"))
         assert_not_healthy(admin.check(Chart(4)))
     admin("check").expect(0)

@@ -22,6 +22,9 @@ READ_ONLY_VERBS = {
 }
 """Verb → the path of its command. These verbs do not change the ensemble."""
 
+_NOT_FOR_STEPS = frozenset({"alert-rules", "verbose", "statefulset", "context", "manifest"})
+"""Further options that a step does not have. All steps act on the ensemble of the runbook's inventory."""
+
 
 @click.command()
 @target_options(connect=True)
@@ -63,7 +66,7 @@ def _find_command(command_path: Sequence[str]) -> click.Command:
 
 
 def _verb(name: str, kind: VerbKind, command_path: tuple[str, ...], command: click.Command) -> Verb:
-    left_out = {option.name for option in _options(_runbook_wide_options)} | {"alert-rules", "verbose"}
+    left_out = {option.name for option in _options(_runbook_wide_options)} | _NOT_FOR_STEPS
     options = tuple(option for option in _options(command) if option.name not in left_out)
     return Verb(name, kind, command.get_short_help_str(200), options, command_path, _parser(command))
 

@@ -249,6 +249,7 @@ def test_the_planner_gets_the_releases_of_each_host(
         def host(name: str) -> AnsibleHost:
             return hosts[name]
 
-    laid, fixed = installed_releases(World(), ["zk1", "zk2", "zk3", "zk4"])  # type: ignore[arg-type]
+    laid, fixed, of_images = installed_releases(World(), ["zk1", "zk2", "zk3", "zk4"])  # type: ignore[arg-type]
+    assert not of_images
     assert laid == {"zk1": ("3.8.6",)} and list(fixed) == ["zk2"]
     assert "does not start the release in /opt/other/current" in fixed["zk2"] and "zkprov_install_dir" in fixed["zk2"]

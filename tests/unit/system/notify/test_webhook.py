@@ -227,7 +227,7 @@ def test_no_other_module_contacts_a_receiver():
     """New code must use `Sender`, so that it has its retries and its care for secrets."""
     allowed = {
         "requests": ("system/notify/", "lab/"),
-        "urllib3": ("system/notify/",),
+        "urllib3": ("system/notify/", "connect/kubernetes/wire.py"),  # the client of Kubernetes raises its errors
         "urllib.request": ("lab/", "remote/"),
         "apprise": ("system/notify/service.py",),
         "smtplib": ("system/notify/failure.py",),

@@ -36,7 +36,9 @@ def test_a_backup_is_verified_in_a_container_and_restored(make_site: MakeSite, t
 
     with client(*site.hosts()) as session:
         session.create("/after")
-    zkprov("backup", "restore", *QUICK, *SHORT_PERIOD, "--wait", timeout_s=500).expect(0)
+    site.change_inventory(lambda group: group["vars"].update(zkprov_release=NEW))
+    newest = max(site.machines["zk2"].shell(f"ls {HOME}/data.backups").split())
+    zkprov("backup", "restore", newest, *QUICK, *SHORT_PERIOD, "--wait", timeout_s=500).expect(0)
     assert modes(site) == ["follower", "follower", "leader"]
     with client(*site.hosts()) as session:
         assert session.exists("/before") and not session.exists("/after")

@@ -61,5 +61,5 @@ def test_sync_writes_settings_with_the_paths_of_the_container(make_site: MakeSit
     for name, member in site.layouts.items():
         assert "maxClientCnxns=77" in word(site.host(name), "conf")
         assert HOME not in member.machine.shell(f"cat {HOME}/conf/zoo.cfg")
-    zkprov("sync", *QUICK).expect(0, "nothing to do")
+    zkprov("sync", *QUICK).expect(0, "in sync")
     site.check_healthy()

@@ -6,11 +6,13 @@ import contextlib
 import logging
 import os
 import threading
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from zkprov.connect.kubernetes.credential_plugin import CredentialPlugin
 from zkprov.connect.kubernetes.errors import ApiError, Failure, short_text
 from zkprov.debug_log import Exchange
 from zkprov.limited_read import read_bytes
@@ -28,6 +30,8 @@ class Login:
         self.configuration = configuration
         self.context = context
         self._renewing = threading.Lock()
+        self._failure: ApiError | None = None
+        self._failed_at = 0.0
 
     @property
     def server(self) -> str:
@@ -36,7 +40,20 @@ class Login:
 
     def headers(self) -> dict[str, str]:
         """The header with the token, which is renewed if it has expired. Raises `ApiError`."""
-        with self._renewing, _failures_of_plugins():
+        asked_at = time.monotonic()
+        with self._renewing:
+            # otherwise each thread that has waited would wait for a plugin that hangs, one after the other
+            if self._failure is not None and self._failed_at > asked_at:
+                raise self._failure
+            try:
+                return self._renewed_headers()
+            except ApiError as error:
+                self._failure = error
+                self._failed_at = time.monotonic()
+                raise
+
+    def _renewed_headers(self) -> dict[str, str]:
+        with _failures_of_plugins():
             try:
                 settings = self.configuration.auth_settings()
             except Exception as error:  # each provider of tokens has its own exceptions
@@ -82,7 +99,10 @@ def _from_service_account(configuration: Any) -> Login:
 
 
 def _from_kubeconfig(configuration: Any, files: list[Path], context: str) -> Login:
-    from kubernetes.config import ConfigException, load_kube_config
+    from kubernetes.config import ConfigException, kube_config, load_kube_config
+
+    # the client has no option for this, and uses the name again whenever a token expires
+    kube_config.ExecProvider = CredentialPlugin
 
     # kubectl skips an empty file, which the client rejects
     documents = {file: document for file in files if (document := _read_kubeconfig(file))}

@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import logging
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 import yaml
 
 from tests.support.fake_kubernetes import TOKEN, kubeconfig
+from zkprov.connect.kubernetes import credential_plugin
 from zkprov.connect.kubernetes.errors import ApiError
 from zkprov.connect.kubernetes.login import log_in
 from zkprov.model.errors import BadInput
@@ -85,6 +87,54 @@ def test_a_failed_credential_plugin_is_an_error(kubeconfigs: Kubeconfigs) -> Non
     with pytest.raises(ApiError, match=r"gives no credentials: .*returned 1"):
         log_in()
     assert logging.getLogger().handlers == handlers
+
+
+def answer_with(**status: str) -> str:
+    """A line of a script that prints this status. The shell expands its values."""
+    answer = json.dumps({"apiVersion": PLUGIN_API, "kind": "ExecCredential", "status": status})
+    return f"cat <<END\n{answer}\nEND"
+
+
+def test_a_credential_plugin_that_hangs_is_stopped(kubeconfigs: Kubeconfigs, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(credential_plugin, "UNATTENDED_S", 0.1)
+    kubeconfigs.use(with_plugin("exec sleep 600"))
+    with pytest.raises(ApiError, match="its plugin sh did not end within"):
+        log_in()
+
+
+def test_a_login_in_a_terminal_may_take_longer(kubeconfigs: Kubeconfigs, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(credential_plugin, "UNATTENDED_S", 0.01)
+    monkeypatch.setattr(credential_plugin, "_is_terminal", lambda _: True)
+    script = """sleep 0.1; case $KUBERNETES_EXEC_INFO in *'"interactive": true'*) asked=yes;; esac; """
+    kubeconfigs.use(with_plugin(script + answer_with(token="$asked")))
+    assert log_in().headers() == {"authorization": "Bearer yes"}
+
+
+def test_waiting_threads_share_a_failed_renewal(
+    kubeconfigs: Kubeconfigs, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    expired = answer_with(token="old", expirationTimestamp="2020-01-01T00:00:00Z")
+    kubeconfigs.use(with_plugin(f"[ -e hangs ] && echo >>hangs && exec sleep 600; {expired}"))
+    login = log_in()
+    (tmp_path / "hangs").touch()
+    monkeypatch.setattr(credential_plugin, "UNATTENDED_S", 1.0)
+    with ThreadPoolExecutor() as threads:
+        renewals = [threads.submit(login.headers) for _ in range(3)]
+    assert all(isinstance(renewal.exception(), ApiError) for renewal in renewals)
+    assert (tmp_path / "hangs").read_text() == "\n"
+
+
+def test_a_credential_plugin_gets_no_password(kubeconfigs: Kubeconfigs, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ZKPROV_SUPER_PASSWORD", "secret")
+    kubeconfigs.use(with_plugin(answer_with(token="${ZKPROV_SUPER_PASSWORD:-unset}")))
+    assert log_in().headers() == {"authorization": "Bearer unset"}
+
+
+def test_a_wrong_answer_of_a_credential_plugin_is_not_quoted(kubeconfigs: Kubeconfigs) -> None:
+    kubeconfigs.use(with_plugin(f"echo {TOKEN}"))
+    with pytest.raises(ApiError, match="did not print an ExecCredential") as raised:
+        log_in()
+    assert TOKEN not in str(raised.value)
 
 
 def test_uses_the_service_account_in_a_pod(

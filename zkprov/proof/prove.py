@@ -44,6 +44,7 @@ from zkprov.proof.search import Search
 from zkprov.proof.witness import ProofCase, Witness
 
 STEPS = 100_000
+NOTHING_READ = "no configuration could be read from any server"
 
 
 class Verdict(StrEnum):
@@ -106,8 +107,7 @@ def _prove(servers: Sequence[ServerUnderProof], budget: Budget) -> Proof:
     case = ProofCase(servers)
     unread = tuple(server.to_fetch() for server in case.servers if not server.seen)
     if unread and not any(server.lists or server.supposed for server in case.servers):
-        reason = "no configuration could be read from any server"
-        return Proof(Verdict.UNKNOWN, reason=reason, fetch=unread, servers=len(case.servers))
+        return Proof(Verdict.UNKNOWN, reason=NOTHING_READ, fetch=unread, servers=len(case.servers))
 
     witness: Witness | None = None
     verdict = Verdict.SAFE

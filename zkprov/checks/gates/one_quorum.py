@@ -36,7 +36,11 @@ class StageProof(NamedTuple):
 
 def one_quorum(topology: Topology, purpose: Purpose) -> GateResult:
     """The gate: no two disjoint sets of the servers seen can each elect a leader (R1)."""
-    proof = prove.prove(servers_of(topology))
+    servers = servers_of(topology)
+    if not servers:
+        return GateResult(gate=Gate.ONE_QUORUM, verdict=Verdict.UNKNOWN, summary=prove.NOTHING_READ, sources=SOURCES)
+
+    proof = prove.prove(servers)
     if proof.safe:
         return _result_of_safe_proof(topology, proof)
 

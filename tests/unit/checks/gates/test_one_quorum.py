@@ -100,6 +100,11 @@ def test_unseen_disks_are_assumed_and_named() -> None:
     assert "zk3" in gate.summary and "zk3" in gate.remedy
 
 
+def test_a_proof_that_has_seen_no_server_is_unknown() -> None:
+    gate = one_quorum(healthy(3).down(1, 2, 3).topology, Purpose.CHANGE)
+    assert (gate.verdict, gate.summary) == (Verdict.UNKNOWN, "no configuration could be read from any server")
+
+
 def seeking(made: FakeSurvey, *names: str, word: FactOutcome = FactOutcome.NOT_SERVING) -> FakeSurvey:
     """They run and serve nobody, and their disks cannot be read from here."""
     for name in names:

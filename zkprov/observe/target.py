@@ -48,6 +48,8 @@ class Target(msgspec.Struct, frozen=True):
     """How its AdminServer wants to be asked, by the inventory."""
     is_recreated: bool = False
     """See `ServerFacts`."""
+    how_to_reach: str = ""
+    """See `ServerFacts`."""
     is_isolated: bool = False
     """Whether it has a network of its own, as a pod has. A loopback address in its answers then means only itself."""
 

@@ -22,6 +22,10 @@ _FactsById = Mapping[int, ServerFacts | None]
 
 def suggest_asking_all(topology: Topology) -> Suggestion:
     """What to do about members that were not asked. One with a known client port has a name that does not resolve."""
+    for facts in topology.unasked if topology.live else topology.survey.servers:
+        if facts.how_to_reach:
+            return manual_step(facts.how_to_reach)
+
     hosts = dict.fromkeys(facts.client.host for facts in topology.unasked if facts.client)
     unresolved = [host for host in hosts if not _is_address(host)]
     if unresolved:

@@ -13,7 +13,7 @@ from math import ceil
 
 import msgspec
 
-from zkprov.checks.cluster.absent_members import ASK_ALL, suggest_asking_all, suggest_bringing_back
+from zkprov.checks.cluster.absent_members import suggest_asking_all, suggest_bringing_back
 from zkprov.checks.cluster.last_result import keeps_last_result
 from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import (
@@ -41,7 +41,7 @@ from zkprov.checks.verdict import (
 )
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import Remedy
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts, Survey
 
 UNRELATED = frozenset({ServerStanding.STRANGER, ServerStanding.DOWN})
@@ -378,7 +378,7 @@ def _judge_no_leader(topology: Topology, purpose: Purpose) -> GateResult:
     """
     if topology.live is None:
         summary = "no configuration could be read from any server"
-        return _result(Verdict.UNKNOWN, summary, evidence=(), remedy=manual_step(ASK_ALL))
+        return _result(Verdict.UNKNOWN, summary, evidence=(), remedy=suggest_asking_all(topology))
     if _has_unreported_leader(topology, topology.live):
         verdict = Verdict.PASS if purpose is Purpose.LOOK else Verdict.UNKNOWN
         summary = "one leader, but no server reports which: a quorum serves with one configuration and one history"

@@ -16,6 +16,10 @@ from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.target import Target
 from zkprov.system.clock import Clock
 
+REACH_PODS = (
+    "check the nodes of the pods: zkprov needs exec and port-forward, which go from the API server to each kubelet"
+)
+
 
 class SurveyTargets:
     def __init__(self, hosts: EnsembleHosts, machines: Machines, tunnels: Tunnels, clock: Clock) -> None:
@@ -61,6 +65,7 @@ class SurveyTargets:
             address=host.server_address if is_hidden else None,
             tunnel_host=(host.access.host if host.access else host.address) if is_tunneled else "",
             is_recreated=host.is_pod and not host.is_absent,
+            how_to_reach=REACH_PODS if host.is_pod else "",
             is_isolated=host.is_pod,
             admin_access=AdminAccess.of(host.effective),
             disk_here=host.is_local,

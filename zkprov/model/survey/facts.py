@@ -261,6 +261,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     `new_mismatches`: by how much a new transaction has raised `MISMATCHES`; asked only if that is not 0
     `start`: what would start on its host now; only read in surveys that are shown to the operator
     `is_recreated`: whether its container may be created again at any time. Only its disk tells what it then starts with
+    `how_to_reach`: what to do if zkprov cannot ask it; empty if it is asked at an address that the operator can name
     """
 
     name: str
@@ -286,6 +287,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     new_mismatches: Fact[int] = Fact("mismatches")
     start: Fact[StartFacts] = Fact("next start")
     is_recreated: bool = False
+    how_to_reach: str = ""
 
     @property
     def why_ending(self) -> str:

@@ -203,6 +203,15 @@ def test_a_broken_forward_is_not_healthy(zk: FakeStatefulSet, zkprov: Commands) 
     assert notes(status)["zk-0"] == "the port-forward broke: its connection was cut"
 
 
+def test_an_unreachable_kubelet_proves_nothing(zk: FakeStatefulSet, zkprov: Commands) -> None:
+    zk.cluster.on_forward = zk.cluster.on_exec = lambda _: None
+    status = zkprov.status()
+    assert status["ensemble"]["verdict"] == "unknown"
+    assert [gate["verdict"] for gate in status["gates"] if gate["gate"] == "one quorum"] == ["unknown"]
+    assert "kubelet" in status["next"][0]
+    assert "--connect" not in json.dumps(status)
+
+
 def test_a_wrong_name_lists_the_statefulsets(zk: FakeStatefulSet, zkprov: Commands) -> None:
     code, text = zkprov("status", "--statefulset", "ns/zookeeper")
     assert code == 2

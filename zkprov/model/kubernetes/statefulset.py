@@ -39,6 +39,7 @@ class StatefulSet(msgspec.Struct, frozen=True):
 
     `namespace`: empty if a manifest names none
     `states_replicas`: false if a manifest omits `replicas`
+    `states_rolling_update`: whether it has the field `rollingUpdate`, even an empty one
     `partition`: a rolling update leaves this many pods alone, counted from the first
     `max_unavailable`: how many pods a rolling update may replace at once
     `min_ready_s`: for how long a pod must be Ready before a rolling update replaces the next one
@@ -55,6 +56,7 @@ class StatefulSet(msgspec.Struct, frozen=True):
     states_replicas: bool
     first_ordinal: int
     strategy: UpdateStrategy
+    states_rolling_update: bool
     partition: int
     max_unavailable: int
     min_ready_s: int
@@ -97,7 +99,7 @@ class _RollingUpdate(Part, frozen=True):
 
 class _Strategy(Part, frozen=True):
     type: UpdateStrategy = UpdateStrategy.ROLLING_UPDATE
-    rolling_update: _RollingUpdate = _RollingUpdate()
+    rolling_update: _RollingUpdate | None = None
 
 
 class _Ordinals(Part, frozen=True):
@@ -146,7 +148,7 @@ def read_statefulset(document: Document) -> StatefulSet:
     read = convert(document, _StatefulSet)
     metadata, spec, status = read.metadata, read.spec, read.status
     replicas = 1 if spec.replicas is None else spec.replicas
-    rolling_update = spec.update_strategy.rolling_update
+    rolling_update = spec.update_strategy.rolling_update or _RollingUpdate()
     owners = [
         Owner(owner.kind, owner.name, owner.api_version) for owner in metadata.owner_references if owner.controller
     ]
@@ -158,6 +160,7 @@ def read_statefulset(document: Document) -> StatefulSet:
         states_replicas=spec.replicas is not None,
         first_ordinal=spec.ordinals.start,
         strategy=spec.update_strategy.type,
+        states_rolling_update=spec.update_strategy.rolling_update is not None,
         partition=rolling_update.partition,
         max_unavailable=_count_pods(rolling_update.max_unavailable, replicas),
         min_ready_s=spec.min_ready_seconds,

@@ -58,6 +58,12 @@ def sizes_of(verdict: ManifestVerdict) -> list[tuple[int, int]]:
     return [(step.replicas, step.servers) for step in verdict.sequence]
 
 
+@pytest.mark.parametrize(("rolling_update", "condition"), [({}, DEGRADED), ({"partition": 0}, DEGRADED), (None, SAFE)])
+def test_on_delete_allows_no_rolling_update(rolling_update: object, condition: Condition) -> None:
+    manifest = with_spec(Chart(), updateStrategy={"type": "OnDelete", "rollingUpdate": rolling_update})
+    expect(running(Chart(strategy=ROLLING)).check(manifest), condition)
+
+
 # -- members
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
@@ -14,7 +15,7 @@ from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
 from zkprov.model.container.new_start import NewStart
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.kubernetes.kept_files import files_for, start_with_kept_files
-from zkprov.model.kubernetes.objects import ObjectKind, Objects, Reference, needed_objects
+from zkprov.model.kubernetes.objects import ObjectKind, Objects, Reference, needed_objects, uses_for_variables
 from zkprov.model.kubernetes.pod import Container, Pod, read_pod, zookeeper_container
 from zkprov.model.kubernetes.pod_state import NO_POD, PodState, pod_state
 from zkprov.model.kubernetes.pod_template import pod_of, spec_in_pod
@@ -45,16 +46,18 @@ class LastReading(NamedTuple):
 class ClusterState:
     """Thread-safe. ConfigMaps and Secrets are read when they are needed, each once.
 
+    `forbidden_secrets`: those of an earlier state. They are not asked for again, because audit logs record each denial.
+
     The constructor and the methods raise `ApiError`, `BadInput`, `MalformedObject` and `NoZooKeeperContainer`.
     """
 
-    def __init__(self, access: StatefulSetAccess) -> None:
+    def __init__(self, access: StatefulSetAccess, forbidden_secrets: Mapping[Reference, str]) -> None:
         document = access.definition()
         self.statefulset = read_statefulset(document)
         self.pods = {name: _existing_pod(pod) for name, pod in access.pods(document).items()}
         self._api = access.api
         self._objects: dict[Reference, Object | None] = {}
-        self._forbidden: dict[Reference, str] = {}
+        self._forbidden = dict(forbidden_secrets)
         self._reading = threading.Lock()
 
     @cached_property
@@ -62,6 +65,12 @@ class ClusterState:
         """Name → the pod that the present template makes, for each pod within `replicas`."""
         statefulset = self.statefulset
         return {statefulset.pod_name(ordinal): pod_of(statefulset, ordinal) for ordinal in statefulset.ordinals}
+
+    @property
+    def forbidden_secrets(self) -> dict[Reference, str]:
+        """Each Secret that zkprov may not read → the denial."""
+        with self._reading:
+            return {reference: why for reference, why in self._forbidden.items() if reference.kind is ObjectKind.SECRET}
 
     def state_of(self, name: str) -> PodState:
         return self.pods[name].state if name in self.pods else NO_POD
@@ -84,7 +93,7 @@ class ClusterState:
         return outdated[-statefulset.max_unavailable :]
 
     def start_in(self, pod: Pod, cluster_domain: str, last: LastReading | None) -> NewStart:
-        """What ZooKeeper starts with in a new container of `pod`. Secrets are read only if it depends on them."""
+        """What ZooKeeper starts with in a new container of `pod`. Secrets count only if it depends on them."""
         kept = files_for(pod, last.pod, last.reading.kept_files) if last else {}
         start = start_with_kept_files(_spec(pod, self._read_objects(pod, ObjectKind.CONFIG_MAP), cluster_domain), kept)
         if start.members is not None:
@@ -100,11 +109,16 @@ class ClusterState:
         return msgspec.structs.replace(start, why_unknown="; ".join((*dict.fromkeys(denials), reason)))
 
     def expected_in(self, name: str, cluster_domain: str, last: LastReading | None) -> Expected:
-        """What to compare and to read in an existing pod. Its revision does not cover ConfigMaps and volumes."""
+        """What to compare and to read in an existing pod. Its revision does not cover ConfigMaps, Secrets and volumes.
+
+        The files from Secrets are not compared, because private keys must not leave the pod.
+        """
         pod = self.pods[name].pod
-        with_maps = _spec(pod, self._read_objects(pod, ObjectKind.CONFIG_MAP), cluster_domain)
         without = _spec(pod, {}, cluster_domain)
-        variables = {key: value for key, value in with_maps.environment.items() if key not in without.environment}
+        for_variables = self._read([use.reference for use in uses_for_variables(self.pods[name].container)])
+        environment = _spec(pod, for_variables, cluster_domain).environment
+        variables = {key: value for key, value in environment.items() if key not in without.environment}
+        with_maps = _spec(pod, self._read_objects(pod, ObjectKind.CONFIG_MAP), cluster_domain)
         paths = sorted(with_maps.files.keys() - without.files.keys())[:MOST_FILES]
 
         kept_paths = set(last.reading.kept_files if last else ())
@@ -115,7 +129,9 @@ class ClusterState:
 
     def _read_objects(self, pod: Pod, *kinds: ObjectKind) -> Objects:
         """Those of these kinds that the pod's server uses, and that zkprov may read."""
-        references = [reference for reference in needed_objects(pod.spec) if reference.kind in kinds]
+        return self._read([reference for reference in needed_objects(pod.spec) if reference.kind in kinds])
+
+    def _read(self, references: Sequence[Reference]) -> Objects:
         with self._reading:
             for reference in references:
                 if reference not in self._objects and reference not in self._forbidden:

@@ -75,9 +75,10 @@ class Pods:
             return self._state
 
     def _read_state(self) -> ClusterState:
+        forbidden_secrets = self.last_state.forbidden_secrets if self.last_state else {}
         with self._as_bad_input():
             for _ in attempts(Deadline(CONTROLLER_S), every_s=0.2):
-                state = ClusterState(self.access)
+                state = ClusterState(self.access, forbidden_secrets)
                 if state.statefulset.is_observed:
                     break
         return state

@@ -65,16 +65,20 @@ def needed_objects(spec: PodSpec, container: str = "") -> tuple[Reference, ...]:
 
 
 def uses_of(spec: PodSpec, container: Container) -> Iterator[Use]:
+    yield from uses_for_variables(container)
+    mounted = {mount.name for mount in container.volume_mounts}
+    for volume in spec.volumes:
+        if volume.name in mounted:
+            yield from uses_by_volume(volume)
+
+
+def uses_for_variables(container: Container) -> Iterator[Use]:
     for source in container.env_from:
         if use := use_by_variables(source):
             yield use
     for variable in container.env:
         if variable.value_from and (use := use_by_variable(variable.name, variable.value_from)):
             yield use
-    mounted = {mount.name for mount in container.volume_mounts}
-    for volume in spec.volumes:
-        if volume.name in mounted:
-            yield from uses_by_volume(volume)
 
 
 def use_by_variables(source: VariablesSource) -> Use | None:

@@ -32,7 +32,7 @@ _ROUNDING_S = 1.0
 
 
 class Expected(msgspec.Struct, frozen=True):
-    """What a new container would get from ConfigMaps. `files`: path → text.
+    """What a new container would get from ConfigMaps, and its variables from Secrets. `files`: path → text.
 
     `kept_paths`: files on volumes that a new container would use
     """
@@ -51,7 +51,7 @@ class PodReading(msgspec.Struct, frozen=True):
     `disk`: None if no ZooKeeper runs in it, as while its entry point still writes the files
     `folders`: the paths of zoo.cfg, of dataDir and of dataLogDir
     `search_domains`: those of its resolver, which tell the DNS domain of the cluster
-    `has_old_objects`: whether a ConfigMap has changed since the server was started
+    `has_old_objects`: whether what `Expected` has was changed since the server was started
     `kept_files`: those of `Expected.kept_paths`, as far as they can be read
     """
 

@@ -307,12 +307,34 @@ def test_a_changed_config_map_outdates_a_pod(zk: FakeStatefulSet) -> None:
     assert disk_of("zk-0").recreation.is_outdated
 
 
-def test_reads_a_secret_only_if_the_members_depend_on_it(zk: FakeStatefulSet) -> None:
+def use_password(zk: FakeStatefulSet) -> dict[str, Any]:
+    """Restarts zk-0 with a variable from a Secret, which is returned."""
+    zk.template["env"].append({"name": "PASSWORD", "valueFrom": {"secretKeyRef": {"name": "zk", "key": "value"}}})
+    zk.start_pod(0, members=3).environment["PASSWORD"] = "old"
+    return zk.cluster.add("secrets", {"metadata": {"name": "zk"}, "stringData": {"value": "old"}})
+
+
+def test_a_changed_variable_from_a_secret_outdates_a_pod(zk: FakeStatefulSet) -> None:
+    secret = use_password(zk)
+    assert not disk_of("zk-0").recreation.is_outdated
+    secret["stringData"]["value"] = "new"
+    assert disk_of("zk-0").recreation.is_outdated
+
+
+def test_a_forbidden_secret_is_asked_for_once(zk: FakeStatefulSet, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pods, "SHARED_S", 0.0)
+    use_password(zk)
+    zk.cluster.forbidden.add("secrets")
+    assert not disk_of("zk-0").recreation.is_outdated
+    pods.pods_of(NAME).read_disk("zk-0")
+    assert zk.cluster.asked.count("secrets/zk") == 1
+
+
+def test_needs_a_secret_only_if_the_members_depend_on_it(zk: FakeStatefulSet) -> None:
     zk.cluster.forbidden.add("secrets")
     from_secret = {"secretKeyRef": {"name": "zk", "key": "value"}}
     zk.template["env"].append({"name": "PASSWORD", "valueFrom": from_secret})
     assert disk_of("zk-0").recreation.config is not None
-    assert "secrets/zk" not in zk.cluster.asked
 
     zk.template["env"][0] = {"name": "ZOO_SERVERS", "valueFrom": from_secret}
     recreation = disk_of("zk-0").recreation

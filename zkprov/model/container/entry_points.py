@@ -67,7 +67,6 @@ _CONFLUENT_SETTINGS = {
     "ZOOKEEPER_SSL_QUORUM": "sslQuorum",
     "ZOOKEEPER_ADMIN_ENABLE_SERVER": "admin.enableServer",
     "ZOOKEEPER_ADMIN_SERVER_PORT": "admin.serverPort",
-    "ZOOKEEPER_4LW_COMMANDS_WHITELIST": "4lw.commands.whitelist",
 }
 
 
@@ -168,6 +167,11 @@ def _official_servers(shell: Shell) -> list[str]:
 def _prepare_bitnami(shell: Shell) -> None:
     """It writes zoo.cfg only if it is missing, and myid only into an empty folder."""
     _require_unchanged(shell, "/opt/bitnami/scripts")
+    # The file that NAME_FILE names replaces the value of NAME.
+    for variable in ("ZOO_SERVER_ID", *_BITNAMI_SETTINGS, *_BITNAMI_SWITCHES):
+        if shell.variables.get(f"{variable}_FILE"):
+            shell.variables[variable] = unknown(f"the file of {variable}_FILE")
+
     if _is_missing(shell, BITNAMI.zoo_cfg):
         settings = {"dataDir": BITNAMI.data_dir} | _BITNAMI_DEFAULTS | _settings(shell, _BITNAMI_SETTINGS)
         settings |= _bitnami_servers(shell, settings["clientPort"])

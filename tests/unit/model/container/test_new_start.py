@@ -86,6 +86,24 @@ def test_bitnami_numbers_by_position_unless_ids_are_given() -> None:
     assert hosts(start("a:2888:3888")) == {}
 
 
+def test_bitnami_may_take_any_variable_from_a_file() -> None:
+    def start(**variables: str) -> NewStart:
+        environment = {"ZOO_SERVERS": "a:2888:3888,c:2888:3888", "ZOO_SERVER_ID": "2", **variables}
+        return new_start(ContainerSpec("bitnami/zookeeper", environment=environment))
+
+    assert start(ZOO_CLIENT_PASSWORD_FILE="/run/value").my_id == 2
+    assert start(ZOO_SERVER_ID_FILE="/run/value").my_id is None
+    assert start(ZOO_SERVERS_FILE="/run/value").members is None
+    assert start(ZOO_DATA_LOG_DIR_FILE="/run/value").members is None
+
+
+def test_confluent_has_no_variable_for_the_four_letter_words() -> None:
+    environment = {"ZOOKEEPER_SERVERS": "a:2888:3888;c:2888:3888", "ZOOKEEPER_4LW_COMMANDS_WHITELIST": "*"}
+    start = new_start(ContainerSpec("confluentinc/cp-zookeeper", environment=environment))
+    assert hosts(start) == {1: "a", 2: "c"}
+    assert "4lw.commands.whitelist" not in start.settings
+
+
 def test_confluent_writes_all_files_at_every_start() -> None:
     environment = {"ZOOKEEPER_SERVERS": "a:2888:3888;c:2888:3888", "ZOOKEEPER_SERVER_ID": "2"}
     mounts = (Mount("/etc/kafka", "/srv/etc"), Mount("/var/lib/zookeeper", "/srv/data"))

@@ -32,6 +32,7 @@ from zkprov.plan.kept_config import refuse_forgetful_members
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.release_notes import with_release_notes
+from zkprov.plan.removable import refuse_unremovable
 from zkprov.plan.restarts import target_release
 from zkprov.plan.server_settings import with_server_settings
 from zkprov.plan.step import RECONFIGURING, StepKind
@@ -44,6 +45,7 @@ def check_plan(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
         return plan
     for check in (
         _check_kept_config,
+        _check_removable,
         check_archives,
         check_brokers,
         check_capacity,
@@ -66,6 +68,11 @@ def _check_kept_config(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     topology = topology_of(ensemble.surveys.last or ensemble.survey())
     leavers = [step.host for step in plan.steps if step.kind is StepKind.REMOVE]
     return refuse_forgetful_members(topology, traits_of(plan).command(plan), leavers) or plan
+
+
+def _check_removable(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+    survey = ensemble.surveys.last or ensemble.survey()
+    return refuse_unremovable(plan, survey, traits_of(plan).command(plan)) or plan
 
 
 def _check_server_settings(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:

@@ -129,6 +129,13 @@ class ProcessFacts(msgspec.Struct, frozen=True):
     bytes_read: int | None = None
 
 
+class RemovalObstacle(msgspec.Struct, frozen=True):
+    """Why a server could not be stopped for good, or its folders could not be moved aside."""
+
+    what: str
+    remedy: str
+
+
 class Recreation(msgspec.Struct, frozen=True):
     """What a server starts with in a new container, made from the present Compose file, unit or pod template."""
 
@@ -166,6 +173,7 @@ class Recreation(msgspec.Struct, frozen=True):
     """The lines that `source` needs for `keeps_config`, if there are any."""
     published: dict[int, int] | None = None
     """Port in it → port on its host; None if the other servers reach its ports directly."""
+    removal_obstacles: tuple[RemovalObstacle, ...] = ()
 
 
 class Disk(msgspec.Struct, frozen=True):

@@ -48,6 +48,7 @@ class ContainerActs(object):
             "is_active": self._starter.is_active,
             "enable": self._enable,
             "at_rest": self._starter.is_at_rest,
+            "check_stays_stopped": self._starter.check_stays_stopped,
             "note_move": lambda: note_move(self._control, self._arguments["config_dir"], self._arguments["label"]),
             "server_pids": self._server_pids,
             "mounts": lambda: mounts_of(inspect_container(self._container) or {}),
@@ -161,6 +162,7 @@ class ContainerActs(object):
         return True
 
     def _disable(self) -> None:
+        self._starter.check_stays_stopped()
         disable(self._control, self._container["unit"], self._arguments["for_repair"])
         self._starter.disable()
 

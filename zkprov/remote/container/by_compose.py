@@ -10,6 +10,7 @@ from ..files.records import record_in, write
 from ..problem import Problem
 from ..process.programs import run_program
 from .compose import FOLDER, PROJECT, SERVICE, compose_command, project_folder
+from .compose_definition import LET_IT_DETACH, in_foreground, unit_attached_to
 from .runtime import inspect, inspect_container, is_running, labels_of, name_of, output_of
 from .stopping import stop_container
 
@@ -52,6 +53,13 @@ class ByCompose(object):
         """This is what `compose stop` does. But Compose may take a second to begin, and it needs a valid file."""
         for found in self._containers():
             stop_container(self._runtime, found, timeout_s)
+
+    def check_stays_stopped(self) -> None:
+        """Raises `Problem` if something would start the container again, whatever its restart policy is."""
+        folder = project_folder(self._container, inspect_container(self._container))
+        unit = unit_attached_to(self._container, folder)
+        if unit:
+            raise Problem("unhealthy", in_foreground(unit), LET_IT_DETACH)
 
     def disable(self) -> None:
         for found in self._containers():

@@ -64,6 +64,9 @@ class ByUnit(object):
         if state.get("ActiveState") == "failed":
             systemctl("reset-failed", self._service)
 
+    def check_stays_stopped(self) -> None:
+        """Only the unit starts the container."""
+
     def disable(self) -> None:
         """The condition that every disabled unit gets is enough."""
 

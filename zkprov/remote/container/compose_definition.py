@@ -32,6 +32,7 @@ COMPUTED_PATH = re.compile(r"(?m)^[ \t-]*(?:env_file|file|path|include):(?:.*|\s
 """A variable in the name of a file that Compose reads."""
 DEFINITION_ENDINGS = (".yml", ".yaml", ".env")
 DETACHED = {"-d", "--detach", "--wait", "--no-start"}
+LET_IT_DETACH = "let that unit run `up -d`"
 MOST_FILES = 200
 MOST_BYTES = 1000000
 HASH = "com.docker.compose.config-hash"
@@ -101,6 +102,11 @@ def unit_attached_to(container: "Dict[str, Any]", folder: str) -> str:
         if unit and unit[: -len(".service")].partition("@")[0] not in GENERAL_UNITS:
             return unit
     return ""
+
+
+def in_foreground(unit: str) -> str:
+    """What is wrong with a `unit_attached_to` the project, for messages."""
+    return f"{unit} runs Compose in the foreground, and may start a stopped server"
 
 
 def is_foreground_up(words: "List[str]") -> bool:

@@ -84,6 +84,14 @@ def test_a_disabled_server_does_not_start(host: Host) -> None:
     assert host.docker.state == (OLD, False, "no")
 
 
+def test_a_server_that_a_unit_would_start_again_is_not_disabled(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert host.do("check_stays_stopped") is None
+    monkeypatch.setattr(by_compose, "unit_attached_to", lambda *_: "zk.service")
+    for act in ("check_stays_stopped", "disable"):
+        assert "zk.service runs Compose in the foreground" in host.answer(act)["text"]
+    assert host.docker.changes == []
+
+
 def test_a_running_container_is_not_replaced_by_a_start(host: Host) -> None:
     host.docker.defined = "zk:new"
     host.do("start")

@@ -9,6 +9,7 @@ from zkprov.model.host.disk_facts import Disk, Recreation
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.container.new_container import recreation_of, unknown_recreation
 from zkprov.observe.host.container.reader import Reading, read_container
+from zkprov.observe.host.container.removal import removal_obstacles
 from zkprov.observe.host.remote import RemoteHostFacts, interpret_document
 
 
@@ -26,7 +27,7 @@ def facts_of(host: InventoryHost, reading: Reading) -> RemoteHostFacts:
     if disk is None:
         return replace(facts, active=active)
 
-    recreation = recreation_in(reading)
+    recreation = replace(recreation_in(reading), removal_obstacles=tuple(removal_obstacles(host, answer)))
     if not _has_same_data(disk, recreation):
         recreation = replace(recreation, keeps_data=False)
     if answer.present is not None and not (answer.is_mounted and answer.zoo_cfg == recreation.zoo_cfg):

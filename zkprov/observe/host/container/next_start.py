@@ -11,6 +11,7 @@ from zkprov.observe.host.container.answer import Written
 from zkprov.observe.host.container.disk import recreation_in
 from zkprov.observe.host.container.reader import Reading, recent_reading
 from zkprov.observe.host.next_start import SOURCE
+from zkprov.remote.container.compose_definition import LET_IT_DETACH, in_foreground
 
 
 def read_container_start(connections: Connections, host: InventoryHost) -> Fact[StartFacts]:
@@ -26,7 +27,7 @@ def start_facts_of(reading: Reading) -> StartFacts:
     written = reading.answer.definition.ok or Written()
     obstacles = [] if reading.new else [Obstacle(StartPart.DEFINITION, recreation.why_unknown)]
     if written.attached_unit:
-        text = f"{written.attached_unit} runs Compose in the foreground, and may start a stopped server; let it run `up -d`"
+        text = f"{in_foreground(written.attached_unit)}; {LET_IT_DETACH}"
         obstacles.append(Obstacle(StartPart.DEFINITION, text))
 
     pulls = written.pulls or (reading.new is not None and reading.new.definition.always_pulls)

@@ -223,6 +223,30 @@ def test_compose_in_the_foreground_of_a_unit_stops_a_restart() -> None:
     assert "zk.service runs Compose in the foreground" in start.obstacles[0].text
 
 
+def test_compose_in_the_foreground_of_a_unit_stops_a_removal() -> None:
+    host = RecordedHost("compose_mounted")
+    assert host.recreation.removal_obstacles == ()
+    host = RecordedHost("compose_mounted")
+    host.container["definition"]["ok"]["attached_unit"] = "zk.service"
+    (obstacle,) = host.recreation.removal_obstacles
+    assert "zk.service runs Compose in the foreground" in obstacle.what
+
+
+@pytest.mark.parametrize(
+    ("name", "folder", "is_in_the_way"),
+    [
+        ("compose_mounted", "/srv/zk/conf", True),
+        ("compose_mounted", "/srv/zk/data/deploy", True),
+        ("compose_mounted", "/srv/zk/configs", False),
+        ("compose_unmounted", "/etc/zookeeper", False),
+    ],
+)
+def test_a_compose_file_in_a_folder_of_the_server_stops_a_removal(name: str, folder: str, is_in_the_way: bool) -> None:
+    host = RecordedHost(name)
+    host.host = replace(host.host, compose_files=(f"{folder}/compose.yml",))
+    assert bool(host.recreation.removal_obstacles) is is_in_the_way
+
+
 def test_a_start_that_pulls_may_get_another_image() -> None:
     host = RecordedHost("podman_run")
     host.container["definition"]["ok"]["words"].insert(0, "--pull=newer")

@@ -46,6 +46,10 @@ class ContainerSetup(msgspec.Struct, frozen=True):
         """None if the container does not publish the port."""
         return port if self.published is None else dict(self.published).get(port)
 
+    def has_port_on_host(self, port: int) -> bool:
+        """Whether this port of the host may lead to the container."""
+        return self.published is None or port in dict(self.published).values()
+
 
 class ServerSetup(msgspec.Struct, frozen=True):
     """One running server. Paths are absolute; an empty text means unknown or none.

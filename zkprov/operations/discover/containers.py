@@ -41,8 +41,11 @@ def container_values(setup: ServerSetup, container: ContainerSetup) -> dict[str,
     return {field: value for field, value in values.items() if value}
 
 
-def container_gaps(setup: ServerSetup) -> Iterator[tuple[str, str]]:
-    """What keeps zkprov from changing a server in a container, and what to do about it."""
+def container_gaps(setup: ServerSetup, client_port: int | None) -> Iterator[tuple[str, str]]:
+    """What keeps zkprov from changing a server in a container, and what to do about it.
+
+    `client_port`: on the host; None if unknown
+    """
     container = setup.container
     if container is None:
         what = "the server runs in a container that root's Docker or podman does not list"
@@ -51,5 +54,8 @@ def container_gaps(setup: ServerSetup) -> Iterator[tuple[str, str]]:
     if not container.compose_files and not container.unit:
         what = f"neither Compose nor a systemd unit starts the container {container.name}"
         yield what, "write a Compose file or a unit for it, then repeat this"
+    if client_port is not None and not container.has_port_on_host(client_port):
+        what = f"the container {container.name} does not publish its client port {client_port}"
+        yield what, "publish it, if only on 127.0.0.1, then repeat this"
     if setup.settings and not (setup.data_dir and setup.data_log_dir):
         yield "its data is in no mount, so a new container would lose it", "give the data folders a volume"

@@ -19,6 +19,7 @@ from zkprov.model.survey.facts import ServerFacts
 from zkprov.observe.host.server_setup import Wanted, read_local_setup, read_remote_setup
 from zkprov.observe.target import is_local_address
 from zkprov.operations.discover.matching import election_addresses, matching_servers
+from zkprov.operations.discover.neighbours import with_neighbours
 from zkprov.operations.discover.values import Member, is_ip, runs_member
 from zkprov.system.tasks import THREADS, at_once
 
@@ -63,7 +64,7 @@ class HostReader:
             setup = only_server(reach or "this machine", host, line, client)
             tunnel = reach != THIS_MACHINE and not (line_resolves and addresses_of(reach))
             members.append(Member(name="", line=line, facts=facts, reach=reach, tunnel=tunnel, host=host, setup=setup))
-        return tuple(members)
+        return with_neighbours(members)
 
     def _candidate_addresses(self, known: Known) -> list[str]:
         """The names and addresses by which SSH may reach a member's host, the best first; or `THIS_MACHINE`.

@@ -22,21 +22,28 @@ def matching_servers(host: HostSetup, line: Server | None, client: HostPort | No
     They are found by the addresses and ports on which they listen. If these cannot be seen, their files must name them.
     """
     contained = [server for server in host.servers if _is_contained_member(server, line, client)]
+    # two ensembles on one host may have the same ids, and the same ports in their own networks
+    contained = [server for server in contained if _publishes(server, client)] or contained
     on_host = msgspec.structs.replace(host, servers=tuple(server for server in host.servers if not server.container))
     return _matching_by_ports(on_host, line, client) or contained or _matching_by_files(on_host, line, client)
 
 
 def _is_contained_member(server: ServerSetup, line: Server | None, client: HostPort | None) -> bool:
     """Containers of one host may have the same ports in their own networks. So their ids and published ports decide."""
-    container = server.container
-    if container is None:
+    if server.container is None:
         return False
-    inside = {socket.port for socket in server.ports or ()}
-    on_host = {container.port_on_host(port) for port in inside}
     if line is None:
-        return client is not None and client.port in on_host
-    has_port = any(address.election_port in inside | on_host for address in line.addresses)
+        return _publishes(server, client)
+    elections = election_addresses(line)
+    has_port = _has_port(server, elections) or any(_publishes(server, address) for address in elections)
     return server.my_id == line.id and has_port
+
+
+def _publishes(server: ServerSetup, address: HostPort | None) -> bool:
+    """Whether this port of the host leads to the server in its container."""
+    if server.container is None or address is None:
+        return False
+    return any(server.container.port_on_host(socket.port) == address.port for socket in server.ports or ())
 
 
 def election_addresses(line: Server) -> list[HostPort]:

@@ -30,6 +30,7 @@ from zkprov.operations.discover.values import (
     Values,
     common_settings,
     common_withheld,
+    for_clients,
     hidden_settings,
     new_server_settings,
     running_release,
@@ -179,7 +180,8 @@ def _release_values(members: Sequence[Member], unfit: Unfit, gaps: list[Gap]) ->
 
     # on this machine, zkprov installs no archives
     all_are_remote = all(member.reach for member in members)
-    all_have_images = all(member.setup and member.setup.container for member in members)
+    setups = [member.setup for member in members if member.setup]
+    all_have_images = bool(setups) and all(setup.container for setup in setups)
     needed = needed_releases(releases) if all_are_remote and not all_have_images else ()
     if needed:
         values["releases"] = release_entries(needed)
@@ -263,7 +265,8 @@ def gaps_of_unread(member: Member) -> Iterator[Gap]:
     elif setup is None:
         yield Gap(servers, "no server with these ports runs there", "start the server, then repeat this", blind=True)
     elif setup.contained:
-        yield from (Gap(servers, what, how) for what, how in container_gaps(setup))
+        client_port = for_clients(member).get("client_port")
+        yield from (Gap(servers, what, how) for what, how in container_gaps(setup, client_port))
     if setup is not None and not setup.settings and (setup.container or not setup.contained):
         yield Gap(servers, f"zoo.cfg was not read: {setup.problem}", "read it as root", blind=True)
 

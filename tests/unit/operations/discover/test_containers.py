@@ -10,12 +10,14 @@ from tests.support.surveys import server
 from tests.unit.operations.discover.test_plan import LIVE, document, drafted, setup, three
 from zkprov.inventory.host_variables import host_of
 from zkprov.model.cluster.server import HostPort
+from zkprov.model.host.disk_facts import ConfigOnDisk
 from zkprov.model.host.server_setup import ContainerSetup, HostSetup, ServerSetup
 from zkprov.model.inventory.container import Runtime
 from zkprov.operations.discover.matching import server_on
+from zkprov.operations.discover.neighbours import with_neighbours
 from zkprov.operations.discover.plan import wrong_values
 from zkprov.operations.discover.request import USUAL
-from zkprov.operations.discover.values import GivenAccess
+from zkprov.operations.discover.values import GivenAccess, Member
 
 BY_COMPOSE = ContainerSetup(
     "zk",
@@ -70,3 +72,33 @@ def test_containers_of_one_host_are_told_apart_by_id_and_published_port() -> Non
     assert server_on(host, server(2), None) == second
     assert server_on(host, server(3), None) is None
     assert server_on(host, None, HostPort("10.0.0.1", 12181)) == first
+
+
+def in_project(number: int, project: str, port: int) -> ServerSetup:
+    container = replace(BY_COMPOSE, project=project, published=((2181, port),))
+    return contained(setup(number), container, acting=ConfigOnDisk(LIVE, "zoo.cfg"))
+
+
+def test_two_ensembles_of_one_host_are_told_apart_by_the_port_that_answered() -> None:
+    host = HostSetup((in_project(1, "one", 12181), in_project(1, "other", 22181)))
+    assert server_on(host, server(1), HostPort("10.0.0.1", 22181)) == host.servers[1]
+    assert server_on(host, server(1), None) is None
+
+
+def test_members_are_found_in_the_project_of_the_one_that_answered() -> None:
+    others = (in_project(2, "other", 22182), in_project(3, "other", 22183))
+    host = HostSetup((*others, in_project(1, "one", 12181), in_project(2, "one", 12182)))
+    asked = Member("", server(1), reach="10.0.0.1", tunnel=True, host=host, setup=host.servers[2])
+    unresolved = [
+        Member("", server(number), reach=f"zoo{number}", host=HostSetup(problem="no such name")) for number in (2, 3)
+    ]
+
+    _, second, third = with_neighbours([asked, *unresolved])
+    assert (second.reach, second.tunnel, second.setup) == ("10.0.0.1", True, host.servers[3])
+    assert third == unresolved[1]
+
+
+def test_a_client_port_that_is_not_published_is_reported() -> None:
+    members = three(lambda one: contained(one, replace(BY_COMPOSE, published=((3888, 3888),))))
+    (gap,) = drafted(members, stopped=True).gaps
+    assert gap.what == "the container zk does not publish its client port 2181"

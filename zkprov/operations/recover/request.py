@@ -113,11 +113,20 @@ def release_on(ensemble: Ensemble, name: str) -> str:
     if start is not None and len(start.jars) == 1 and start.jars[0].release:
         return start.jars[0].release
     if not ensemble.inventory_host(name).can_switch_release:
-        return ""
+        return _defined_release(ensemble.host(name))
     try:
         return ensemble.host(name).releases.current()
     except NotSwitchable:
         return ""  # the host has no unit yet, or one that zkprov has never switched
+
+
+def _defined_release(host: Host) -> str:
+    """The release that the operator's own file chooses; empty if it chooses none, or cannot be read."""
+    try:
+        defined = host.releases.defined()
+    except NotHealthyError:
+        return ""  # if that file is needed, `check_configurable` names the cause
+    return defined.release if defined else ""
 
 
 def fenced_error(host: Host, holder: str, command: str) -> BusyError:

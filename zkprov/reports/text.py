@@ -32,6 +32,7 @@ COLOURS = {
     "pass": "green",
     "fail": "red",
 }
+BULLET = "- "
 GAP = 2
 """Blanks between columns."""
 SHORT = 16
@@ -182,6 +183,8 @@ def labelled(out: Console, entries: Iterable[tuple[str, str]]) -> None:
 
 def _suggestion_or_sentence(text: str, width: int, first: str) -> list[str]:
     """The lines of a command with its purpose, or of any other text."""
+    if text.startswith(BULLET):
+        return wrapped(text.removeprefix(BULLET), width, first + BULLET)
     command, purpose = parse_suggestion(text)
     if command and purpose:
         return command_lines(command, purpose, width, first)

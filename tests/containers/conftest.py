@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
 
 from tests.containers.layouts import FOLDERS, Compose, Layout, PodmanUnit
 from tests.containers.machines import PACKAGES, ContainerMachines
+from tests.containers.other_layouts import newer_programs
 from tests.containers.site import NEW, OLD, Site
 from tests.hosts.base import Missing, base
 from tests.hosts.conftest import ending_connections
@@ -20,17 +21,30 @@ from zkprov.model.errors import NotHealthyError
 MakeSite = Callable[..., Site]
 
 
-@pytest.fixture(scope="session")
-def can_have_containers() -> None:
-    """The base of the machines and the images are there. Elsewhere than in CI, a test without them is skipped."""
+@contextmanager
+def skipped_if_missing() -> Iterator[None]:
+    """In CI, the test fails instead."""
     try:
-        base(*PACKAGES)
-        for release in (OLD, NEW):
-            build.zookeeper(release)
+        yield
     except (Missing, NotHealthyError) as problem:
         if os.environ.get("CI"):
             raise
         pytest.skip(str(problem))
+
+
+@pytest.fixture(scope="session")
+def can_have_containers() -> None:
+    """The base of the machines and the images are there."""
+    with skipped_if_missing():
+        base(*PACKAGES)
+        for release in (OLD, NEW):
+            build.zookeeper(release)
+
+
+@pytest.fixture(scope="session")
+def has_newer_programs() -> None:
+    with skipped_if_missing():
+        newer_programs()
 
 
 @pytest.fixture(params=[Compose, PodmanUnit], ids=["compose", "podman"])
@@ -40,13 +54,18 @@ def layout(request: pytest.FixtureRequest) -> type[Layout]:
 
 @pytest.fixture
 def make_site(can_have_containers: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[MakeSite]:
-    """`make_site(layouts, release=NEW, folders=FOLDERS, start=True) -> Site`: one machine for each layout; three are members."""
+    """`make_site(layouts, …) -> Site`: one machine for each layout. The first `members` are the ensemble."""
 
     def make(
-        layouts: Sequence[type[Layout]], *, release: str = NEW, folders: Sequence[str] = FOLDERS, start: bool = True
+        layouts: Sequence[type[Layout]],
+        *,
+        release: str = NEW,
+        folders: Sequence[str] = FOLDERS,
+        members: int = 3,
+        start: bool = True,
     ) -> Site:
         machines = ending.enter_context(ContainerMachines(tmp_path / "machines", len(layouts)))
-        site = Site(machines, [kind(m, folders) for kind, m in zip(layouts, machines, strict=True)], tmp_path)
+        site = Site(machines, [kind(m, folders) for kind, m in zip(layouts, machines, strict=True)], tmp_path, members)
         site.set_up(release)
         site.write_inventory()
         if start:

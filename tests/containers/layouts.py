@@ -6,13 +6,14 @@ import shlex
 import shutil
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
-from typing import ClassVar
+from typing import Any, ClassVar
 
 import yaml
 
 from tests.hosts.archive import LOGBACK
 from tests.hosts.machine import Machine
 from tests.hosts.operator import BRIEF, DIGEST
+from tests.images.build import Kind
 from tests.images.layer import Image
 
 HOME = "/srv/zk"
@@ -30,6 +31,7 @@ class Layout(ABC):
     """The operator's file that defines the container."""
     source: ClassVar[str]
     """How zkprov names that file."""
+    image_kind: ClassVar[Kind] = "official"
 
     def __init__(self, machine: Machine, folders: Sequence[str] = FOLDERS) -> None:
         self.machine = machine
@@ -63,8 +65,18 @@ class Layout(ABC):
 
     def set_up(self, image: Image, number: int, members: Sequence[Machine]) -> None:
         """The image, the folders and the definition; nothing is started."""
+        self.environment = self.environment_for(number, members)
+        self.load(image)
+        for folder in self.folders:
+            self.machine.shell(f"install -d -o {SERVER_UID} -g {SERVER_UID} {HOME}/{folder}")
+        if "conf" in self.folders:
+            # the mount hides the image's file, and without one the server logs at DEBUG
+            (self.machine.root / f"{HOME[1:]}/conf/logback.xml").write_text(LOGBACK)
+        self.define(image.name)
+
+    def environment_for(self, number: int, members: Sequence[Machine]) -> dict[str, str]:
         lines = [f"server.{n}={member.address}:2888:3888;2181" for n, member in enumerate(members, 1)]
-        self.environment = {
+        return {
             "ZOO_MY_ID": str(number),
             "ZOO_SERVERS": " ".join(lines),
             "ZOO_STANDALONE_ENABLED": "false",
@@ -75,13 +87,6 @@ class Layout(ABC):
             "ZOO_CFG_EXTRA": "reconfigEnabled=true quorumListenOnAllIPs=true",
             "JVMFLAGS": f"-Xmx128m {BRIEF} -Dzookeeper.DigestAuthenticationProvider.superDigest=super:{DIGEST}",
         }
-        self.load(image)
-        for folder in self.folders:
-            self.machine.shell(f"install -d -o {SERVER_UID} -g {SERVER_UID} {HOME}/{folder}")
-        if "conf" in self.folders:
-            # the mount hides the image's file, and without one the server logs at DEBUG
-            (self.machine.root / f"{HOME[1:]}/conf/logback.xml").write_text(LOGBACK)
-        self.define(image.name)
 
     def define(self, image: str = "", **environment: str) -> None:
         """Edits the definition, as an operator does. The container stays as it is."""
@@ -124,13 +129,14 @@ class Compose(Layout):
     runtime = "docker"
     definition = f"{HOME}/compose.yml"
     source = definition
+    program = "docker-compose"
 
     @property
     def variables(self) -> dict[str, str]:
         return super().variables | {"zkprov_compose_file": self.definition, "zkprov_compose_service": "zookeeper"}
 
-    def _write_definition(self) -> None:
-        server = {
+    def service(self) -> dict[str, Any]:
+        return {
             "image": self.image,
             "container_name": CONTAINER,
             "hostname": self.machine.name,
@@ -140,15 +146,17 @@ class Compose(Layout):
             "volumes": self.mounts,
             "depends_on": ["other"],
         }
+
+    def _write_definition(self) -> None:
         other = {"image": self.image, "container_name": "other", "entrypoint": ["sleep", "infinity"]}
-        document = {"services": {"zookeeper": server, "other": other}}
+        document = {"services": {"zookeeper": self.service(), "other": other}}
         self._write(self.definition, yaml.safe_dump(document, sort_keys=False, width=1000))
 
     def start(self) -> None:
-        self.machine.shell(f"cd {HOME}; docker-compose -f compose.yml up -d --no-deps zookeeper", timeout_s=120)
+        self.machine.shell(f"cd {HOME}; {self.program} -f compose.yml up -d --no-deps zookeeper", timeout_s=120)
 
     def stop(self) -> None:
-        self.machine.shell(f"docker stop -t 0 {CONTAINER}")
+        self.machine.shell(f"{self.runtime} stop -t 0 {CONTAINER}")
 
 
 UNIT = """\
@@ -181,10 +189,13 @@ class PodmanUnit(Layout):
         return super().variables | {"zkprov_unit": "zk"}
 
     def _write_definition(self) -> None:
-        mounts = " ".join(f"-v {mount}" for mount in self.mounts)
         self._write(f"{HOME}/zookeeper.env", "".join(f"{name}={value}\n" for name, value in self.environment.items()))
-        self._write(self.definition, UNIT.format(name=CONTAINER, home=HOME, mounts=mounts, image=self.image))
+        self._write_unit()
         self.machine.shell("systemctl daemon-reload")
+
+    def _write_unit(self) -> None:
+        mounts = " ".join(f"-v {mount}" for mount in self.mounts)
+        self._write(self.definition, UNIT.format(name=CONTAINER, home=HOME, mounts=mounts, image=self.image))
 
     def start(self) -> None:
         self.machine.shell("systemctl enable --quiet --now zk")

@@ -7,7 +7,7 @@ from pathlib import Path
 from tests.hosts.machines import Machine, Machines
 
 PACKAGES = (
-    *("podman", "crun", "runc", "netavark", "aardvark-dns", "docker.io", "docker-compose"),
+    *("podman", "crun", "runc", "netavark", "aardvark-dns", "docker.io", "docker-compose", "podman-compose"),
     *("containernetworking-plugins", "iptables", "catatonit"),
 )
 # A test machine has no control groups to give away, and podman's overlay storage does not work in it.

@@ -18,13 +18,14 @@ from tests.hosts.machines import Machines
 from tests.hosts.operator import DIGEST, PASSWORD
 from tests.images import build
 from tests.images.layer import Image
-from tests.real.driver import Load, Sampler, Zkprov, events_in, mode, wait_for, word
+from tests.real.driver import Load, Sampler, Zkprov, events_in, live_config, mode, wait_for, word
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
 
 OLD = "3.8.6"
 NEW = "3.9.5"
 QUICK = ("--yes", "--settle", "0", "--samples", "2", "--sample-interval", "0.2", "--timeout", "10")
+SHORT_PERIOD = ("--season", "6s", "--reason", "a test cannot wait for 15 minutes")
 
 
 class Site:
@@ -39,10 +40,9 @@ class Site:
         self.zkprov = Zkprov(cast(Lab, None), folder / "runs", self.inventory, (PASSWORD, DIGEST))
 
     def set_up(self, release: str) -> None:
-        image = build.zookeeper(release)
         members = [self.machines[name] for name in self.founders]
         for number, layout in enumerate(self.layouts.values(), 1):
-            layout.set_up(image, number, members)
+            layout.set_up(build.zookeeper(release, layout.image_kind), number, members)
 
     def start(self) -> None:
         """Starts the members without zkprov, and returns when all serve."""
@@ -101,6 +101,11 @@ class Site:
     def starts(self) -> dict[str, str]:
         """Host → when its container started; empty if it has none."""
         return {name: layout.inspect("{{.State.StartedAt}}") for name, layout in self.layouts.items()}
+
+    def voters(self, asked: str) -> list[str]:
+        """The hosts of the voters, as the server of `asked` has them."""
+        config = live_config(self.host(asked))
+        return [machine.name for machine in self.machines if f"={machine.address}:2888:3888:participant" in config]
 
     def followers(self) -> list[str]:
         return [name for name in self.founders if mode(self.host(name)) == "follower"]

@@ -8,11 +8,10 @@ import pytest
 
 from tests.containers.conftest import MakeSite
 from tests.containers.layouts import HOME, Compose, PodmanUnit
-from tests.containers.site import NEW, QUICK, Site
+from tests.containers.site import NEW, QUICK, SHORT_PERIOD, Site
 from tests.real.driver import client, mode, wait_for
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
-SHORT_PERIOD = ("--season", "6s", "--reason", "a test")
 
 
 def modes(site: Site) -> list[str]:
@@ -36,7 +35,6 @@ def test_a_backup_is_verified_in_a_container_and_restored(make_site: MakeSite, t
 
     with client(*site.hosts()) as session:
         session.create("/after")
-    site.change_inventory(lambda group: group["vars"].update(zkprov_release=NEW))
     newest = max(site.machines["zk2"].shell(f"ls {HOME}/data.backups").split())
     zkprov("backup", "restore", newest, *QUICK, *SHORT_PERIOD, "--wait", timeout_s=500).expect(0)
     assert modes(site) == ["follower", "follower", "leader"]

@@ -11,7 +11,7 @@ import pytest
 
 from tests.containers.layouts import FOLDERS, Compose, Layout, PodmanUnit
 from tests.containers.machines import PACKAGES, ContainerMachines
-from tests.containers.other_layouts import newer_programs
+from tests.containers.other_layouts import newer_programs, podman_compose
 from tests.containers.site import NEW, OLD, Site
 from tests.hosts.base import Missing, base
 from tests.hosts.conftest import ending_connections
@@ -45,6 +45,7 @@ def can_have_containers() -> None:
 def has_newer_programs() -> None:
     with skipped_if_missing():
         newer_programs()
+        podman_compose()
 
 
 @pytest.fixture(params=[Compose, PodmanUnit], ids=["compose", "podman"])

@@ -2,23 +2,38 @@
 
 from __future__ import annotations
 
+import os
 import shutil
+import sys
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 from tests import conda
 from tests.containers.layouts import CONTAINER, HOME, Compose, PodmanUnit
+from tests.debian import run
 from tests.hosts.machine import Machine
 from tests.hosts.operator import BRIEF
+from zkprov.lab.home import cache_home
 
 # Later releases of Compose need a newer Docker than Debian's.
 NEWER_PROGRAMS = ("docker-compose=2.40", "podman=5")
+PODMAN_COMPOSE = "podman-compose==1.5.0"
 
 
 def newer_programs() -> Path:
     """Raises `Missing`."""
     return conda.installed("containers", NEWER_PROGRAMS)
+
+
+def podman_compose() -> Path:
+    """Its only file, from PyPI. Raises `Missing`."""
+    folder = cache_home().with_name("zkprov-tests") / "containers" / PODMAN_COMPOSE
+    file = folder / "podman_compose.py"
+    if not file.exists():
+        install = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", f"--target={folder}"]
+        run([*install, PODMAN_COMPOSE], dict(os.environ))
+    return file
 
 
 def _copy_program(source: Path, target: Path) -> None:
@@ -38,8 +53,14 @@ class ComposePlugin(Compose):
 
 
 class PodmanCompose(Compose):
+    """A newer release takes the place of Debian's, and uses the libraries of that."""
+
     runtime = "podman"
     program = "podman-compose"
+
+    def __init__(self, machine: Machine, folders: Sequence[str]) -> None:
+        super().__init__(machine, folders)
+        _copy_program(podman_compose(), machine.root / "usr/lib/python3/dist-packages/podman_compose.py")
 
     def service(self) -> dict[str, Any]:
         service = super().service() | {"network_mode": "host"}

@@ -10,7 +10,8 @@ from ..files.records import record_in, write
 from ..problem import Problem
 from ..process.programs import run_program
 from .compose import FOLDER, PROJECT, SERVICE, compose_command, project_folder
-from .compose_definition import LET_IT_DETACH, in_foreground, unit_attached_to
+from .compose_definition import LET_IT_DETACH, in_foreground, text_of_compose_files, unit_attached_to
+from .podman_compose import check_leaves_others_alone, is_podman_compose
 from .runtime import inspect, inspect_container, is_running, labels_of, name_of, output_of
 from .stopping import stop_container
 
@@ -84,18 +85,32 @@ class ByCompose(object):
         """
         present = inspect_container(self._container)
         self.enable()
-        if not self.is_active():
-            words = compose_command(self._container, present)
-            options = ["-d", "--no-deps", "--no-build", *without_pull(words)]
-            if not recreates:
-                options.append("--no-recreate")
-            if former:
-                self._keep_log(present)
-                override = {"services": {self._container["service"]: {"image": former}}}
-                write(self._override, json.dumps(override).encode())
-                words += ["-f", self._override]
-            output_of([*words, "up", *options, self._container["service"]], UP_S)
+        if self.is_active():
+            self._check_name()
+            return
+        if self._runtime == "podman" and present is not None and not recreates:
+            # podman-compose ignores `--no-recreate` before 1.5
+            output_of(["podman", "start", present["Id"]], UP_S)
+            return
+        self._up(present, former, recreates)
         self._check_name()
+
+    def _up(self, present: "Optional[Dict[str, Any]]", former: str, recreates: bool) -> None:
+        words = compose_command(self._container, present)
+        if is_podman_compose(words):
+            check_leaves_others_alone(words, text_of_compose_files(self._container))
+        options = ["-d", "--no-deps", "--no-build", *without_pull(words)]
+        if not recreates:
+            options.append("--no-recreate")
+        elif is_podman_compose(words):
+            # by itself, it notices neither an edited env_file nor a tag that names another image now
+            options.append("--force-recreate")
+        if former:
+            self._keep_log(present)
+            override = {"services": {self._container["service"]: {"image": former}}}
+            write(self._override, json.dumps(override).encode())
+            words += ["-f", self._override]
+        output_of([*words, "up", *options, self._container["service"]], UP_S)
 
     def _keep_log(self, failed: "Optional[Dict[str, Any]]") -> None:
         """The rollback removes the failed container, and its log with it."""
@@ -108,9 +123,12 @@ class ByCompose(object):
 
     def _check_name(self) -> None:
         names = [name_of(found) for found in self._containers()]
+        if not names:
+            # podman-compose ends with 0 even if podman has failed
+            text = f"Compose has not created the container {self._container['name']}"
+            raise Problem("unhealthy", text, "check zkprov_container, and whether `up --no-start` reports an error")
         if self._container["name"] not in names:
-            made = ", ".join(names) or "another container"
-            text = f"Compose has started {made}, not {self._container['name']}"
+            text = f"Compose has started {', '.join(names)}, not {self._container['name']}"
             raise Problem("unhealthy", text, "correct zkprov_container, or set container_name in the Compose file")
 
     def _containers(self) -> "List[Dict[str, Any]]":

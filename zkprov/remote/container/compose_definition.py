@@ -18,6 +18,7 @@ from .compose import (
     labelled_files,
     project_folder,
 )
+from .podman_compose import check_has_config, check_leaves_others_alone, check_not_required, is_podman_compose
 from .runtime import labels_of, output_of
 
 TYPE_CHECKING = False
@@ -44,7 +45,7 @@ def compose_definition(
     """`stamp`: changes with the files. Unless it is `known_stamp`, also what Compose makes of them. Raises `Problem`.
 
     `text`: the resolved files. `is_edited`: whether Compose would create the present container again, because of an edit
-    `attached_unit`: see `unit_attached_to`
+    `attached_unit`: see `unit_attached_to`. `why_not_replaceable`: see that function
     """
     check_files(container, inspected)
     folder = project_folder(container, inspected)
@@ -53,19 +54,22 @@ def compose_definition(
     states = [(path, state_of(path)) for path in files_named_by(sources, folder)]
     definitions = [path for path, _ in states if path in sources or path.endswith(DEFINITION_ENDINGS)]
     may_be_edited = inspected is not None and any(written_at(path) > created_at(inspected) for path in definitions)
-    attached_unit = unit_attached_to(container, folder)
 
     stamp = hashlib.sha256(ascii((states, folder, project, may_be_edited)).encode()).hexdigest()
+    uncached = {
+        "stamp": stamp,
+        "attached_unit": unit_attached_to(container, folder),
+        "why_not_replaceable": why_not_replaceable(container, inspected),
+    }
     if stamp == known_stamp:
-        return {"stamp": stamp, "attached_unit": attached_unit}
+        return uncached
     command = compose_command(container, inspected)
     return {
-        "stamp": stamp,
-        "attached_unit": attached_unit,
+        **uncached,
         "text": resolved_text(command, container),
         "folder": folder,
         "project": project,
-        "by_podman": command[0] == "podman-compose",
+        "by_podman": is_podman_compose(command),
         "is_edited": may_be_edited and has_other_hash(command, container, labels_of(inspected)),
     }
 
@@ -80,8 +84,31 @@ def resolved_text(command: "List[str]", container: "Dict[str, Any]") -> str:
     try:
         return output_of(words, RESOLVE_S)
     except Problem:
+        if is_podman_compose(command):
+            check_has_config(command)
         remedy = "to see why, run there: " + " ".join(map(shlex.quote, words))
         raise Problem("unhealthy", "Compose cannot resolve " + container["compose_files"][0], remedy) from None
+
+
+def why_not_replaceable(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> str:
+    """Why Compose could not create this container, and only this one, again; empty if it could."""
+    if container["runtime"] != "podman":
+        return ""
+    try:
+        command = compose_command(container, inspected)
+        if is_podman_compose(command):
+            check_leaves_others_alone(command, text_of_compose_files(container))
+        check_not_required(inspected)
+    except Problem as problem:
+        return "; ".join(filter(None, (problem.text, problem.remedy)))
+    return ""
+
+
+def text_of_compose_files(container: "Dict[str, Any]") -> str:
+    """That of the Compose files, and of all that they may include."""
+    sources = container["compose_files"]
+    paths = files_named_by(sources, os.path.dirname(sources[0]))
+    return "\n".join(text_of(path) for path in paths if path in sources or path.endswith(DEFINITION_ENDINGS))
 
 
 def unit_attached_to(container: "Dict[str, Any]", folder: str) -> str:
@@ -189,7 +216,7 @@ def created_at(inspected: "Dict[str, Any]") -> float:
 
 def has_other_hash(command: "List[str]", container: "Dict[str, Any]", labels: "Dict[str, str]") -> bool:
     """Whether Compose's hash of the service is not that of the container. True if Compose cannot tell it."""
-    if command[0] == "podman-compose":
+    if is_podman_compose(command):
         return True
     try:
         answer = output_of([*command, "config", "--hash", container["service"]], RESOLVE_S)

@@ -42,6 +42,7 @@ class Written(msgspec.Struct, frozen=True):
     variables: dict[str, str] = {}
     pulls: bool = False
     attached_unit: str = ""
+    why_not_replaceable: str = ""
 
     def __repr__(self) -> str:
         return f"Written(stamp={self.stamp!r})"

@@ -29,6 +29,8 @@ def start_facts_of(reading: Reading) -> StartFacts:
     if written.attached_unit:
         text = f"{in_foreground(written.attached_unit)}; {LET_IT_DETACH}"
         obstacles.append(Obstacle(StartPart.DEFINITION, text))
+    if written.why_not_replaceable and recreation.is_on_restart:
+        obstacles.append(Obstacle(StartPart.DEFINITION, written.why_not_replaceable))
 
     pulls = written.pulls or (reading.new is not None and reading.new.definition.always_pulls)
     may_get_other_image = pulls and "@sha256:" not in recreation.image

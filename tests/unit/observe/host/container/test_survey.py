@@ -247,6 +247,15 @@ def test_a_compose_file_in_a_folder_of_the_server_stops_a_removal(name: str, fol
     assert bool(host.recreation.removal_obstacles) is is_in_the_way
 
 
+@pytest.mark.parametrize("is_outdated", [True, False])
+def test_a_container_that_cannot_be_replaced_stops_only_its_replacement(is_outdated: bool) -> None:
+    host = RecordedHost("compose_mounted")
+    host.container["definition"]["ok"] |= {"why_not_replaceable": "kafka requires it", "is_edited": is_outdated}
+    start = read_container_start(host.connections, host.host).value
+    assert start is not None
+    assert [obstacle.text for obstacle in start.obstacles] == ["kafka requires it"] * is_outdated
+
+
 def test_a_start_that_pulls_may_get_another_image() -> None:
     host = RecordedHost("podman_run")
     host.container["definition"]["ok"]["words"].insert(0, "--pull=newer")

@@ -156,7 +156,7 @@ def _undo_changes(
         if changes.switched and (defined := host.releases.defined()):
             done += f"; {defined.source} still names {defined.image}, which a new container would get"
             if defined.failed_log:
-                done += f"; the log of the failed container is in {defined.failed_log}"
+                done += f"; the failed container is gone, and its log is in {defined.failed_log}"
     return _with_its_vote(run, step, done)
 
 

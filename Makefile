@@ -26,7 +26,7 @@ test: $(STAMP)
 test-all: $(STAMP)
 	@.ci/test --whole
 
-# Ensembles in Docker and podman, on test machines. It needs root, and installs Debian's packages.
+# Ensembles in Docker and podman, on test machines. It needs root, and for two tests micromamba.
 test-containers: $(STAMP)
 	@.ci/test --whole containers
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.containers.conftest import MakeSite
-from tests.containers.layouts import Compose
+from tests.containers.layouts import CONTAINER, Compose
 from tests.containers.other_layouts import ComposePlugin, PodmanCompose, Quadlet
 from tests.containers.site import NEW, OLD, QUICK, SHORT_PERIOD
 from tests.images import build
@@ -29,6 +29,12 @@ def test_they_are_discovered_upgraded_and_rebooted(make_site: MakeSite) -> None:
 
 def test_each_is_removed_and_added_again(make_site: MakeSite) -> None:
     site = make_site([*PROGRAMS, Compose], members=4)
+    depending = site.machines["zk2"]
+    options = f"--name kafka --network host --label com.docker.compose.project=zk --requires {CONTAINER}"
+    depending.shell(f"podman create {options} localhost/zookeeper:{NEW}", timeout_s=120)
+    site.zkprov("remove-node", "zk2", *QUICK).expect(4, "required by kafka")
+    depending.shell("podman rm kafka")
+
     for name in site.founders[:3]:
         member = site.layouts[name]
         site.zkprov("remove-node", name, *QUICK, *SHORT_PERIOD, "--wait", timeout_s=300).expect(0)

@@ -25,7 +25,7 @@ def refuse_unremovable(plan: Plan, survey: Survey, command: str) -> Refusal | No
     remedies = dict.fromkeys(obstacle.remedy for obstacles in blocked.values() for obstacle in obstacles)
     return Refusal(
         rule=Rule.COMPLETE_REMOVAL,
-        headline=f"zkprov could not remove the server of {', '.join(blocked)} completely.",
+        headline=f"zkprov cannot stop {', '.join(blocked)} for good and move the data aside.",
         evidence=tuple(f"{name}: {obstacle.what}" for name, obstacles in blocked.items() for obstacle in obstacles),
         next=(*map(manual_step, remedies), Suggestion(command, AFTER_THAT)),
         exit_code=ExitCode.NOT_HEALTHY,

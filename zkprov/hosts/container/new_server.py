@@ -46,7 +46,7 @@ class ContainerNewServer(NewServer):
             raise NotHealthyError(problem, place=self._host.name, remedy=remedy)
         self._transport.check_mounted([self._host.zoo_cfg, self._host.data_dir, self._host.data_log_dir])
         self._transport.check_movable(folders_of(self._host))
-        self._transport.on_container("check_stays_stopped")
+        self._transport.on_container("check_replaceable")
 
     def install(self) -> None:
         """Pulls the image if it is missing."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 from collections.abc import Callable, Iterable, Mapping
 from threading import Event
 from typing import Any
@@ -13,8 +12,9 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.errors import NotHealthyError, UnreachableError
 from zkprov.model.host.disk_facts import CONTROL
+from zkprov.model.inventory.container import MOVE_COMPOSE_FILE
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.remote.container.paths import PATH_KEY, is_within, path_in_container, path_on_host, with_container_paths
+from zkprov.remote.container.paths import PATH_KEY, path_in_container, path_on_host, with_container_paths
 from zkprov.remote.files.zoo_cfg import properties
 
 QUICK_S = 90.0
@@ -128,10 +128,8 @@ class ContainerTransport(SshTransport):
 
     def check_movable(self, folders: Iterable[str]) -> None:
         """Raises `NotHealthyError` if one of the folders has a Compose file, which must stay in its place."""
-        for folder, compose_file in itertools.product(folders, self.container.compose_files):
-            if is_within(compose_file, folder):
-                problem = f"zkprov cannot move {folder} aside, because it contains {compose_file}"
-                raise NotHealthyError(problem, place=self.host.name, remedy="mount a folder that only the server uses")
+        if problems := self.container.why_not_movable(folders):
+            raise NotHealthyError(problems[0], place=self.host.name, remedy=MOVE_COMPOSE_FILE)
 
     def setting_for_container(self, key: str, value: str) -> str:
         """The value of a setting, with the container's path if it names a file in a mount."""

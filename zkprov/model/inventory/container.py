@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from enum import StrEnum
+from pathlib import PurePosixPath
 from typing import Any
 
 import msgspec
 
 from zkprov.model.text.shell import shell_command
+
+MOVE_COMPOSE_FILE = "make the paths in the Compose file absolute, move it and its .env out of that folder, and correct zkprov_compose_file"
 
 
 class Runtime(StrEnum):
@@ -44,6 +48,15 @@ class HostContainer(msgspec.Struct, frozen=True):
         if self.unit:
             return shell_command("journalctl -u {}", self.unit)
         return shell_command("{} logs {}", self.runtime.value, self.name)
+
+    def why_not_movable(self, folders: Iterable[str]) -> list[str]:
+        """A sentence for each of these folders that must stay in its place. The remedy is `MOVE_COMPOSE_FILE`."""
+        return [
+            f"zkprov cannot move {folder} aside, because it contains {compose_file}"
+            for folder in dict.fromkeys(folders)
+            for compose_file in self.compose_files
+            if PurePosixPath(compose_file).is_relative_to(folder)
+        ]
 
     @property
     def arguments(self) -> dict[str, Any]:

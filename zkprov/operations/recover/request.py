@@ -124,6 +124,8 @@ def _defined_release(host: Host) -> str:
     """The release that the operator's own file chooses; empty if it chooses none, or cannot be read."""
     try:
         defined = host.releases.defined()
+    except UnreachableError:
+        raise
     except NotHealthyError:
         return ""  # if that file is needed, `check_configurable` names the cause
     return defined.release if defined else ""

@@ -48,7 +48,7 @@ class ContainerActs(object):
             "is_active": self._starter.is_active,
             "enable": self._enable,
             "at_rest": self._starter.is_at_rest,
-            "check_stays_stopped": self._starter.check_stays_stopped,
+            "check_replaceable": self._starter.check_replaceable,
             "note_move": lambda: note_move(self._control, self._arguments["config_dir"], self._arguments["label"]),
             "server_pids": self._server_pids,
             "mounts": lambda: mounts_of(inspect_container(self._container) or {}),

@@ -10,8 +10,16 @@ from ..files.records import record_in, write
 from ..problem import Problem
 from ..process.programs import run_program
 from .compose import FOLDER, PROJECT, SERVICE, compose_command, project_folder
-from .compose_definition import LET_IT_DETACH, in_foreground, text_of_compose_files, unit_attached_to
-from .podman_compose import check_leaves_others_alone, is_podman_compose
+from .compose_definition import text_of_compose_files
+from .other_starters import (
+    DROP_DEPENDENCY,
+    LET_IT_DETACH,
+    containers_requiring,
+    describe_attached,
+    describe_requiring,
+    unit_attached_to,
+)
+from .podman_compose import INSTALL_NEWER, is_podman_compose, why_others_replaced
 from .runtime import inspect, inspect_container, is_running, labels_of, name_of, output_of
 from .stopping import stop_container
 
@@ -57,10 +65,23 @@ class ByCompose(object):
 
     def check_stays_stopped(self) -> None:
         """Raises `Problem` if something would start the container again, whatever its restart policy is."""
-        folder = project_folder(self._container, inspect_container(self._container))
-        unit = unit_attached_to(self._container, folder)
+        present = inspect_container(self._container)
+        unit = unit_attached_to(self._container, present)
         if unit:
-            raise Problem("unhealthy", in_foreground(unit), LET_IT_DETACH)
+            raise Problem("unhealthy", describe_attached(unit), LET_IT_DETACH)
+        requiring = containers_requiring(self._container, present)
+        if requiring:
+            raise Problem("unhealthy", describe_requiring(requiring), DROP_DEPENDENCY)
+
+    def check_replaceable(self) -> None:
+        """Raises `Problem` unless the container can be stopped for good and created again, while all others stay."""
+        self.check_stays_stopped()
+        self._check_leaves_others_alone(compose_command(self._container, inspect_container(self._container)))
+
+    def _check_leaves_others_alone(self, command: "List[str]") -> None:
+        why = why_others_replaced(command, text_of_compose_files(self._container))
+        if why:
+            raise Problem("unhealthy", why, INSTALL_NEWER)
 
     def disable(self) -> None:
         for found in self._containers():
@@ -97,12 +118,12 @@ class ByCompose(object):
 
     def _up(self, present: "Optional[Dict[str, Any]]", former: str, recreates: bool) -> None:
         words = compose_command(self._container, present)
-        if is_podman_compose(words):
-            check_leaves_others_alone(words, text_of_compose_files(self._container))
+        self._check_leaves_others_alone(words)
+        is_forced = recreates and is_podman_compose(words)
         options = ["-d", "--no-deps", "--no-build", *without_pull(words)]
         if not recreates:
             options.append("--no-recreate")
-        elif is_podman_compose(words):
+        elif is_forced:
             # by itself, it notices neither an edited env_file nor a tag that names another image now
             options.append("--force-recreate")
         if former:
@@ -111,6 +132,16 @@ class ByCompose(object):
             write(self._override, json.dumps(override).encode())
             words += ["-f", self._override]
         output_of([*words, "up", *options, self._container["service"]], UP_S)
+        if is_forced and present is not None:
+            self._check_gone(present)
+
+    def _check_gone(self, former: "Dict[str, Any]") -> None:
+        """If podman cannot remove a container, podman-compose starts that one again, and ends with 0."""
+        if inspect(self._runtime, "container", former["Id"]) is not None:
+            text = f"podman-compose has started the former container {name_of(former)}, instead of a new one"
+            raise Problem(
+                "unhealthy", text, "find out why podman does not remove it, such as another container that requires it"
+            )
 
     def _keep_log(self, failed: "Optional[Dict[str, Any]]") -> None:
         """The rollback removes the failed container, and its log with it."""

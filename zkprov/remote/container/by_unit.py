@@ -67,6 +67,9 @@ class ByUnit(object):
     def check_stays_stopped(self) -> None:
         """Only the unit starts the container."""
 
+    def check_replaceable(self) -> None:
+        """The unit decides that."""
+
     def disable(self) -> None:
         """The condition that every disabled unit gets is enough."""
 

@@ -8,8 +8,6 @@ import shlex
 import time
 
 from ..problem import Problem
-from ..process.server_processes import list_pids, unit_of
-from ..process.shared_unit import GENERAL_UNITS
 from .compose import (
     PROJECT,
     RESOLVE_S,
@@ -18,7 +16,7 @@ from .compose import (
     labelled_files,
     project_folder,
 )
-from .podman_compose import check_has_config, check_leaves_others_alone, check_not_required, is_podman_compose
+from .podman_compose import check_has_config, is_podman_compose, why_others_replaced
 from .runtime import labels_of, output_of
 
 TYPE_CHECKING = False
@@ -32,8 +30,6 @@ PATH_WORD = re.compile(r"[\w./@+~-]+")
 COMPUTED_PATH = re.compile(r"(?m)^[ \t-]*(?:env_file|file|path|include):(?:.*|\s*(?:-.*\s*)*?-.*)\$")
 """A variable in the name of a file that Compose reads."""
 DEFINITION_ENDINGS = (".yml", ".yaml", ".env")
-DETACHED = {"-d", "--detach", "--wait", "--no-start"}
-LET_IT_DETACH = "let that unit run `up -d`"
 MOST_FILES = 200
 MOST_BYTES = 1000000
 HASH = "com.docker.compose.config-hash"
@@ -45,7 +41,7 @@ def compose_definition(
     """`stamp`: changes with the files. Unless it is `known_stamp`, also what Compose makes of them. Raises `Problem`.
 
     `text`: the resolved files. `is_edited`: whether Compose would create the present container again, because of an edit
-    `attached_unit`: see `unit_attached_to`. `why_not_replaceable`: see that function
+    `replaces_others`: why Compose may not create this container without touching another one; empty if it does
     """
     check_files(container, inspected)
     folder = project_folder(container, inspected)
@@ -56,20 +52,16 @@ def compose_definition(
     may_be_edited = inspected is not None and any(written_at(path) > created_at(inspected) for path in definitions)
 
     stamp = hashlib.sha256(ascii((states, folder, project, may_be_edited)).encode()).hexdigest()
-    uncached = {
-        "stamp": stamp,
-        "attached_unit": unit_attached_to(container, folder),
-        "why_not_replaceable": why_not_replaceable(container, inspected),
-    }
     if stamp == known_stamp:
-        return uncached
+        return {"stamp": stamp}
     command = compose_command(container, inspected)
     return {
-        **uncached,
+        "stamp": stamp,
         "text": resolved_text(command, container),
         "folder": folder,
         "project": project,
         "by_podman": is_podman_compose(command),
+        "replaces_others": why_others_replaced(command, text_of_compose_files(container)),
         "is_edited": may_be_edited and has_other_hash(command, container, labels_of(inspected)),
     }
 
@@ -90,55 +82,11 @@ def resolved_text(command: "List[str]", container: "Dict[str, Any]") -> str:
         raise Problem("unhealthy", "Compose cannot resolve " + container["compose_files"][0], remedy) from None
 
 
-def why_not_replaceable(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> str:
-    """Why Compose could not create this container, and only this one, again; empty if it could."""
-    if container["runtime"] != "podman":
-        return ""
-    try:
-        command = compose_command(container, inspected)
-        if is_podman_compose(command):
-            check_leaves_others_alone(command, text_of_compose_files(container))
-        check_not_required(inspected)
-    except Problem as problem:
-        return "; ".join(filter(None, (problem.text, problem.remedy)))
-    return ""
-
-
 def text_of_compose_files(container: "Dict[str, Any]") -> str:
     """That of the Compose files, and of all that they may include."""
     sources = container["compose_files"]
     paths = files_named_by(sources, os.path.dirname(sources[0]))
     return "\n".join(text_of(path) for path in paths if path in sources or path.endswith(DEFINITION_ENDINGS))
-
-
-def unit_attached_to(container: "Dict[str, Any]", folder: str) -> str:
-    """The service that runs `up` for this project in the foreground; empty if there is none.
-
-    That program ends with the container, and systemd may then start both again.
-    """
-    for pid in list_pids():
-        try:
-            with open("/proc/%d/cmdline" % pid, "rb") as file:
-                words = os.fsdecode(file.read(MOST_BYTES)).split("\0")
-            if not is_foreground_up(words):
-                continue
-            is_ours = os.readlink("/proc/%d/cwd" % pid) == folder or container["compose_files"][0] in words
-        except OSError:
-            continue
-        unit = unit_of(pid) if is_ours else ""
-        if unit and unit[: -len(".service")].partition("@")[0] not in GENERAL_UNITS:
-            return unit
-    return ""
-
-
-def in_foreground(unit: str) -> str:
-    """What is wrong with a `unit_attached_to` the project, for messages."""
-    return f"{unit} runs Compose in the foreground, and may start a stopped server"
-
-
-def is_foreground_up(words: "List[str]") -> bool:
-    is_compose = any(os.path.basename(word).endswith("compose") for word in words[:3])
-    return is_compose and "up" in words and DETACHED.isdisjoint(words)
 
 
 def check_files(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> None:

@@ -1,22 +1,22 @@
-"""Where podman-compose differs from Docker's Compose: it cannot always replace one container and leave the others alone."""
+"""Where podman-compose differs from Docker's Compose: old releases lack a command, or touch other services."""
 
-import json
 import re
 
 from ..problem import Problem
-from .compose import PROJECT, RESOLVE_S
-from .runtime import labels_of, name_of, output_of
+from .compose import RESOLVE_S
+from .runtime import output_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Optional, Tuple
+    from typing import List, Tuple
 
 PROGRAM = "podman-compose"
 HAS_CONFIG = (1, 0, 6)
 HAS_NO_DEPS = (1, 4, 0)
 """Earlier releases accept `--no-deps`, but stop and replace the services that the named one depends on."""
 INSTALL_NEWER = "install podman-compose 1.4 or later"
-_DEPENDENCY = re.compile(r"\b(?:depends_on|links)\b")
+_DEPENDENCY = re.compile(r"\b(?:depends_on|links)[\"']?\s*:")
+_COMMENT = re.compile(r"(?m)^[ \t]*#.*")
 _VERSION = re.compile(r"podman-composer? version +(\d+)\.(\d+)\.(\d+)")
 
 
@@ -39,27 +39,12 @@ def check_has_config(command: "List[str]") -> None:
         raise Problem("unhealthy", f"{_named(version)} has no command `config`", INSTALL_NEWER)
 
 
-def check_leaves_others_alone(command: "List[str]", compose_text: str) -> None:
-    """Raises `Problem` if `up` for one service may stop another one. `compose_text`: that of all Compose files."""
-    if not _DEPENDENCY.search(compose_text):
-        return
+def why_others_replaced(command: "List[str]", compose_text: str) -> str:
+    """Why `up` for one service may stop another one; empty if it does not. `compose_text`: that of all Compose files."""
+    if not is_podman_compose(command) or not _DEPENDENCY.search(_COMMENT.sub("", compose_text)):
+        return ""
     version = version_of(command)
-    if version < HAS_NO_DEPS:
-        text = f"{_named(version)} may also replace the services in depends_on"
-        raise Problem("unhealthy", text, INSTALL_NEWER)
-
-
-def check_not_required(inspected: "Optional[Dict[str, Any]]") -> None:
-    """Raises `Problem` if podman would refuse to remove the container, because another one depends on it."""
-    if inspected is None:
-        return
-    in_project = "--filter=label={}={}".format(PROJECT, labels_of(inspected).get(PROJECT, ""))
-    ids = output_of(["podman", "ps", "--all", "--quiet", in_project]).split()
-    others = json.loads(output_of(["podman", "container", "inspect", *ids])) if ids else []
-    names = [name_of(other) for other in others if inspected["Id"] in (other.get("Dependencies") or ())]
-    if names:
-        text = "podman cannot replace the container, because it is required by " + ", ".join(names)
-        raise Problem("unhealthy", text, "remove that depends_on, and create those containers again")
+    return f"{_named(version)} may also replace the services in depends_on" if version < HAS_NO_DEPS else ""
 
 
 def _named(version: "Tuple[int, ...]") -> str:

@@ -188,6 +188,7 @@ def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
         "present": inspected and {key: inspected.get(key) for key in CONTAINER_FIELDS},
         "is_running": is_running(inspected),
         "definition": definition,
+        **other_starters(container, inspected),
         "images": {name: image and {"Id": image["Id"], "Config": image["Config"]} for name, image in images.items()},
         "volumes": {name: source_of_volume(runtime, name, inspected) for name in asked["volumes"]},
         "env_files": {path: variables_text(path) for path in asked["env_files"]},
@@ -200,6 +201,18 @@ def main(wanted: "Dict[str, Any]") -> "Dict[str, Any]":
         "memory_kb": memory_kb(),
     }
     return answer
+
+
+def other_starters(container: "Dict[str, Any]", inspected: "Optional[Dict[str, Any]]") -> "Dict[str, Any]":
+    """They are known even if the definition is not."""
+    if container["unit"]:
+        return {}
+    from ..container.other_starters import containers_requiring, unit_attached_to
+
+    return {
+        "attached_unit": unit_attached_to(container, inspected),
+        "required_by": containers_requiring(container, inspected),
+    }
 
 
 def read_definition(

@@ -85,9 +85,9 @@ def test_a_disabled_server_does_not_start(host: Host) -> None:
 
 
 def test_a_server_that_a_unit_would_start_again_is_not_disabled(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert host.do("check_stays_stopped") is None
+    assert host.do("check_replaceable") is None
     monkeypatch.setattr(by_compose, "unit_attached_to", lambda *_: "zk.service")
-    for act in ("check_stays_stopped", "disable"):
+    for act in ("check_replaceable", "disable"):
         assert "zk.service runs Compose in the foreground" in host.answer(act)["text"]
     assert host.docker.changes == []
 

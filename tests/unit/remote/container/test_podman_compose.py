@@ -11,7 +11,7 @@ import pytest
 from zkprov.model.inventory.container import HostContainer, Runtime
 from zkprov.remote.container import compose, runtime
 from zkprov.remote.container.by_compose import ByCompose
-from zkprov.remote.container.compose_definition import compose_definition, why_not_replaceable
+from zkprov.remote.container.compose_definition import compose_definition
 from zkprov.remote.problem import Problem
 
 SERVER = {"Id": "1f", "Name": "zk", "State": {"Running": False}}
@@ -27,7 +27,7 @@ class Podman:
         self.container = HostContainer("zk", Runtime.PODMAN, (str(self.file),), "zk").arguments
         self.starter = ByCompose(str(folder), self.container)
         self.version_line = "podman-compose version 1.5.0"
-        self.others = []
+        self.containers = [SERVER]
         self.changes = []
 
     def run(self, words, _timeout_s):
@@ -38,11 +38,14 @@ class Podman:
             case ["podman-compose", *_, "config"]:
                 return subprocess.CompletedProcess(words, 2, b"", b"invalid choice")
             case ["podman", "ps", *_]:
-                output = "1f"
-            case ["podman", "container", "inspect", *_]:
-                output = json.dumps([SERVER, *self.others])
+                output = "\n".join(one["Name"] for one in self.containers)
+            case ["podman", "container", "inspect", "--", name]:
+                found = [one for one in self.containers if name in (one["Id"], one["Name"])]
+                return subprocess.CompletedProcess(words, 0 if found else 125, json.dumps(found).encode(), b"")
             case _:
                 self.changes.append(words)
+                if "--force-recreate" in words and not any("Dependencies" in one for one in self.containers):
+                    self.containers[0] = SERVER | {"Id": "4c"}
         return subprocess.CompletedProcess(words, 0, output.encode(), b"")
 
 
@@ -63,26 +66,32 @@ def test_a_container_that_stays_is_started_without_compose(podman: Podman) -> No
 @pytest.mark.parametrize("version", ["1.0.6", "1.3.0"])
 def test_an_old_release_replaces_no_container_that_depends_on_another(podman: Podman, version: str) -> None:
     podman.version_line = f"podman-compose version {version}"
-    assert f"{version} may also replace" in why_not_replaceable(podman.container, SERVER)
+    with pytest.raises(Problem, match=f"{version} may also replace"):
+        podman.starter.check_replaceable()
     with pytest.raises(Problem, match="may also replace"):
         podman.starter.start("image", former="", recreates=True)
     assert podman.changes == []
 
-    podman.file.write_text("services:\n  zk: {}\n")
-    assert why_not_replaceable(podman.container, SERVER) == ""
+    podman.file.write_text("# useful links: none\nservices:\n  zk:\n    # depends_on: [other]\n")
+    podman.starter.check_replaceable()
 
 
 @pytest.mark.parametrize("version", ["1.4.0", "1.10.1"])
 def test_a_new_release_replaces_it(podman: Podman, version: str) -> None:
     podman.version_line = f"podman-compose version {version}"
-    assert why_not_replaceable(podman.container, SERVER) == ""
+    podman.starter.check_replaceable()
     podman.starter.start("image", former="", recreates=True)
     assert [" ".join(words[3:]) for words in podman.changes] == ["up -d --no-deps --no-build --force-recreate zk"]
 
 
-def test_a_container_that_another_one_requires_cannot_be_replaced(podman: Podman) -> None:
-    podman.others = [{"Id": "2e", "Name": "kafka", "Dependencies": ["1f"]}, {"Id": "3d", "Name": "ui"}]
-    assert "it is required by kafka;" in why_not_replaceable(podman.container, SERVER)
+def test_a_container_that_another_one_requires_is_neither_replaced_nor_disabled(podman: Podman) -> None:
+    podman.containers += [{"Id": "2e", "Name": "kafka", "Dependencies": ["1f"]}, {"Id": "3d", "Name": "ui"}]
+    for check in (podman.starter.check_replaceable, podman.starter.check_stays_stopped):
+        with pytest.raises(Problem) as raised:
+            check()
+        assert raised.value.text.endswith("it is required by kafka")
+    with pytest.raises(Problem, match="has started the former container zk"):
+        podman.starter.start("image", former="", recreates=True)
 
 
 def test_a_release_that_cannot_print_its_files_is_named(podman: Podman) -> None:

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from zkprov.remote.container import compose_definition, runtime
+from zkprov.remote.container.other_starters import is_foreground_up
 from zkprov.remote.container.paths import path_in_container, with_container_paths, with_host_paths
 from zkprov.remote.container.unit import names_container, runtime_calls
 from zkprov.remote.container.view import ContainerView
@@ -154,7 +155,7 @@ def test_an_error_of_compose_is_not_quoted(tmp_path: Path, monkeypatch: pytest.M
     [("python3 /usr/bin/docker-compose up", True), ("docker compose up -d zk", False), ("ip link set eth0 up", False)],
 )
 def test_compose_in_the_foreground_is_recognised(command: str, is_attached: bool) -> None:
-    assert compose_definition.is_foreground_up(command.split()) is is_attached
+    assert is_foreground_up(command.split()) is is_attached
 
 
 @pytest.mark.parametrize(

@@ -41,8 +41,7 @@ class Written(msgspec.Struct, frozen=True):
     words: tuple[str, ...] | None = None
     variables: dict[str, str] = {}
     pulls: bool = False
-    attached_unit: str = ""
-    why_not_replaceable: str = ""
+    replaces_others: str = ""
 
     def __repr__(self) -> str:
         return f"Written(stamp={self.stamp!r})"
@@ -59,6 +58,7 @@ class ContainerAnswer(msgspec.Struct, frozen=True):
 
     `texts`, `absent`, `unread`: the files in `mounts` that were asked for, by their paths in the container
     `zoo_cfg`: of the server; its path on the host if `is_mounted`, otherwise that in the container
+    `attached_unit`, `required_by`: see `remote/container/other_starters.py`
     """
 
     present: InspectedContainer | None
@@ -76,6 +76,8 @@ class ContainerAnswer(msgspec.Struct, frozen=True):
     hostname: str = ""
     memory_kb: int = 0
     listeners: tuple[Listener, ...] = ()
+    attached_unit: str = ""
+    required_by: tuple[str, ...] = ()
 
     def __repr__(self) -> str:
         return f"ContainerAnswer(zoo_cfg={self.zoo_cfg!r})"

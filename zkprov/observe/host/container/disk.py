@@ -27,7 +27,7 @@ def facts_of(host: InventoryHost, reading: Reading) -> RemoteHostFacts:
     if disk is None:
         return replace(facts, active=active)
 
-    recreation = replace(recreation_in(reading), removal_obstacles=tuple(removal_obstacles(host, answer)))
+    recreation = replace(recreation_in(reading), removal_obstacles=tuple(removal_obstacles(host, reading)))
     if not _has_same_data(disk, recreation):
         recreation = replace(recreation, keeps_data=False)
     if answer.present is not None and not (answer.is_mounted and answer.zoo_cfg == recreation.zoo_cfg):

@@ -29,6 +29,7 @@ class NewContainer(NamedTuple):
     """`spec`: without the image's own variables and command if `image` is None, because the host lacks it.
 
     `is_created_by_start`: whether each start makes a new container, as `run` does
+    `replaces_others`: why creating it may replace other containers too; empty if it does not
     """
 
     definition: Definition
@@ -37,6 +38,7 @@ class NewContainer(NamedTuple):
     start: NewStart
     is_outdated: bool = False
     is_created_by_start: bool = False
+    replaces_others: str = ""
 
 
 class NeedsAnswer(Exception):
@@ -85,7 +87,7 @@ def new_container(
     if answer.present is not None and not only_starts:
         is_outdated = written.is_edited or image is None or not is_made_from(answer.present, spec, image)
     is_created_by_start = written.words is not None or answer.present is None
-    return NewContainer(definition, image, spec, start, is_outdated, is_created_by_start)
+    return NewContainer(definition, image, spec, start, is_outdated, is_created_by_start, written.replaces_others)
 
 
 def pairs_of(mounts: tuple[Mount, ...]) -> MountPairs:

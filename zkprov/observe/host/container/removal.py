@@ -5,23 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zkprov.model.host.disk_facts import RemovalObstacle
+from zkprov.model.inventory.container import MOVE_COMPOSE_FILE
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.observe.host.container.answer import ContainerAnswer
-from zkprov.remote.container.compose_definition import LET_IT_DETACH, in_foreground
-from zkprov.remote.container.paths import is_within, path_in_container
+from zkprov.observe.host.container.reader import Reading
+from zkprov.remote.container.other_starters import DROP_DEPENDENCY, LET_IT_DETACH, describe_attached, describe_requiring
+from zkprov.remote.container.paths import path_in_container
 
 
-def removal_obstacles(host: InventoryHost, answer: ContainerAnswer) -> Iterator[RemovalObstacle]:
-    written = answer.definition.ok
-    if written is not None and written.attached_unit:
-        yield RemovalObstacle(in_foreground(written.attached_unit), LET_IT_DETACH)
+def removal_obstacles(host: InventoryHost, reading: Reading) -> Iterator[RemovalObstacle]:
+    answer = reading.answer
+    if answer.attached_unit:
+        yield RemovalObstacle(describe_attached(answer.attached_unit), LET_IT_DETACH)
+    if answer.required_by:
+        yield RemovalObstacle(describe_requiring(answer.required_by), DROP_DEPENDENCY)
 
     folders = [host.data_dir, host.data_log_dir]
     # without a mount, config_dir belongs to something else, and stays in its place
     if path_in_container(host.config_dir, answer.mounts) is not None:
         folders.append(host.config_dir)
-    for folder in dict.fromkeys(folders):
-        for compose_file in host.compose_files:
-            if is_within(compose_file, folder):
-                what = f"{folder} cannot be moved aside, because it contains {compose_file}"
-                yield RemovalObstacle(what, "move the Compose file out of that folder, and correct zkprov_compose_file")
+    for what in reading.container.why_not_movable(folders):
+        yield RemovalObstacle(what, MOVE_COMPOSE_FILE)

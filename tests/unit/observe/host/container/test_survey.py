@@ -217,19 +217,20 @@ def test_an_unknown_definition_stops_a_restart() -> None:
 
 def test_compose_in_the_foreground_of_a_unit_stops_a_restart() -> None:
     host = RecordedHost("compose_mounted")
-    host.container["definition"]["ok"]["attached_unit"] = "zk.service"
+    host.container["attached_unit"] = "zk.service"
     start = read_container_start(host.connections, host.host).value
     assert start is not None
     assert "zk.service runs Compose in the foreground" in start.obstacles[0].text
 
 
-def test_compose_in_the_foreground_of_a_unit_stops_a_removal() -> None:
+def test_what_would_start_it_again_stops_a_removal_even_without_a_definition() -> None:
     host = RecordedHost("compose_mounted")
     assert host.recreation.removal_obstacles == ()
     host = RecordedHost("compose_mounted")
-    host.container["definition"]["ok"]["attached_unit"] = "zk.service"
-    (obstacle,) = host.recreation.removal_obstacles
-    assert "zk.service runs Compose in the foreground" in obstacle.what
+    host.container |= {"attached_unit": "zk.service", "required_by": ["kafka"], "definition": {"text": "it is missing"}}
+    attached, required = host.recreation.removal_obstacles
+    assert "zk.service runs Compose in the foreground" in attached.what
+    assert "required by kafka" in required.what
 
 
 @pytest.mark.parametrize(
@@ -250,10 +251,11 @@ def test_a_compose_file_in_a_folder_of_the_server_stops_a_removal(name: str, fol
 @pytest.mark.parametrize("is_outdated", [True, False])
 def test_a_container_that_cannot_be_replaced_stops_only_its_replacement(is_outdated: bool) -> None:
     host = RecordedHost("compose_mounted")
-    host.container["definition"]["ok"] |= {"why_not_replaceable": "kafka requires it", "is_edited": is_outdated}
+    host.container["required_by"] = ["kafka"]
+    host.container["definition"]["ok"] |= {"replaces_others": "Compose is too old", "is_edited": is_outdated}
     start = read_container_start(host.connections, host.host).value
     assert start is not None
-    assert [obstacle.text for obstacle in start.obstacles] == ["kafka requires it"] * is_outdated
+    assert len(start.obstacles) == (2 if is_outdated else 0)
 
 
 def test_a_start_that_pulls_may_get_another_image() -> None:

@@ -79,9 +79,10 @@ def _advice(usual: Sequence[str], health: Health, here: RunsHere, workload: Work
             *_about_unread_pods(health, workload),
         )
     )
-    losses = [gate.remedy for gate in health.gates if gate.gate == Gate.NEW_CONTAINER and gate.verdict is Verdict.FAIL]
-    if (losses or about_pods) and not health.incidents:
-        return [*suggestion_lines(_stop_rollout(workload) if losses else ()), *losses, *about_pods]
+    failed = [gate for gate in health.gates if gate.gate == Gate.NEW_CONTAINER and gate.verdict is Verdict.FAIL]
+    losses = [line for gate in failed for line in gate.remedy.splitlines()]
+    if (failed or about_pods) and not health.incidents:
+        return [*suggestion_lines(_stop_rollout(workload) if failed else ()), *losses, *about_pods]
     return [*_possible(usual), *suggestion_lines(_about_outdated_pods(health, workload))]
 
 

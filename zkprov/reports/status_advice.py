@@ -29,12 +29,14 @@ MOST_OF_A_KIND = 3
 
 def status_advice(health: Health, here: RunsHere) -> list[str]:
     """The lines after `next`. Only the most urgent subject is shown."""
-    return (
+    advice = (
         _about_incidents_and_repair(health, here)
         or _about_standalone_server(health.topology.survey)
         or _about_blocking_run(health, here)
         or _about_gates(health, here)
     )
+    # the remedy of a gate has a line for each of its suggestions
+    return [line for text in advice for line in text.splitlines()]
 
 
 def _about_incidents_and_repair(health: Health, here: RunsHere) -> list[str]:

@@ -125,6 +125,17 @@ def test_recognises_the_outage_from_three_to_seven(zk: FakeStatefulSet, zkprov: 
     assert "zkprov heal" not in json.dumps(status)
 
 
+def test_each_suggestion_has_its_own_line_while_a_new_pod_starts(zk: FakeStatefulSet, zkprov: Commands) -> None:
+    zk.apply(replicas=4)
+    starting = zk.start_pod(3, members=4, has_data=False)
+    starting.sessions = None
+    (starting.root / "proc/7/comm").write_text("bash\n")
+
+    wait, restart = zkprov.status()["next"]
+    assert wait == "wait until zk-3 serves"
+    assert restart.startswith("zkprov restart ")
+
+
 def test_shows_outdated_pods(zk: FakeStatefulSet, zkprov: Commands) -> None:
     zk.apply(replicas=3)
     zk.template["image"] = "zookeeper:3.9.6"

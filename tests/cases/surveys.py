@@ -354,6 +354,7 @@ def _containers(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
 
     `pods`: a restart creates them again. `ephemeral`: without their data. `id=2`: with this id.
     `image=3.9.6`: the tag, which is 3.9.5 in the present ones. `tickTime=1000`: a setting. `outdated`: for another reason.
+    `partial`: zkprov cannot predict `tickTime`.
     """
     given = dict(w.split("=") for w in rest if "=" in w)
     config = None if given["list"] == "unknown" else ConfigOnDisk(_list(given["list"]), "zk.yml: ZOO_SERVERS")
@@ -365,6 +366,8 @@ def _containers(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
         running_image = f"zookeeper:{server.srvr.value.release if server.srvr.value else '3.9.5'}"
         image = f"zookeeper:{given['image']}" if "image" in given else running_image
         settings = {**disk.settings, "tickTime": given.get("tickTime", "2000")}
+        if "partial" in rest:
+            del settings["tickTime"]
         has_other_members = bool(config and disk.acting and config.members.ids != disk.acting.members.ids)
         recreation = Recreation(
             source="zk.yml",
@@ -372,6 +375,7 @@ def _containers(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
             why_unknown="" if config else "ZOO_SERVERS comes from a Secret that was not read",
             my_id=int(given.get("id", server_id)),
             settings=settings,
+            has_more_settings="partial" in rest,
             keeps_data="ephemeral" not in rest,
             image=image,
             running_image=running_image,

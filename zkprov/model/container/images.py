@@ -14,6 +14,7 @@ class Family(NamedTuple):
     `entry_point`, `arguments`: what such an image starts by default
     `environment`: the variables that it has by default, as far as they decide on zoo.cfg
     `members_variable`: the variable that has the members
+    `writes_more_settings`: whether its entry point writes more into zoo.cfg than zkprov predicts
     """
 
     entry_point: tuple[str, ...]
@@ -23,6 +24,7 @@ class Family(NamedTuple):
     zoo_cfg: str
     data_dir: str
     data_log_dir: str
+    writes_more_settings: bool = False
 
 
 OFFICIAL = Family(
@@ -56,6 +58,7 @@ BITNAMI = Family(
     zoo_cfg="/opt/bitnami/zookeeper/conf/zoo.cfg",
     data_dir="/bitnami/zookeeper/data",
     data_log_dir="/bitnami/zookeeper/data",
+    writes_more_settings=True,
 )
 CONFLUENT = Family(
     entry_point=(),
@@ -65,6 +68,7 @@ CONFLUENT = Family(
     zoo_cfg="/etc/kafka/zookeeper.properties",
     data_dir="/var/lib/zookeeper/data",
     data_log_dir="/var/lib/zookeeper/log",
+    writes_more_settings=True,
 )
 
 FAMILIES = (OFFICIAL, BITNAMI, CONFLUENT)

@@ -33,6 +33,7 @@ class NewStart(msgspec.Struct, frozen=True):
     `my_id`: the id of a server whose data folder is empty; None if unknown
     `rewrites_my_id`: whether that id replaces the one in the data folder
     `settings`: those of zoo.cfg that zkprov knows, with only their harmless values
+    `has_more_settings`: whether zoo.cfg may have further ones
     `keeps_config`: whether the container finds the files that ZooKeeper wrote at the last `reconfig`
     `rewrites_config`: whether the image writes zoo.cfg at every start, so that no mount can keep a `reconfig`
     `is_keeper`: whether it runs ClickHouse Keeper, and not ZooKeeper
@@ -48,6 +49,7 @@ class NewStart(msgspec.Struct, frozen=True):
     data_dir: str = ""
     data_log_dir: str = ""
     settings: dict[str, str] = {}
+    has_more_settings: bool = False
     keeps_config: bool = False
     keeps_data: bool = True
     rewrites_config: bool = False
@@ -66,6 +68,7 @@ class NewStart(msgspec.Struct, frozen=True):
             why_unknown=self.why_unknown,
             my_id=present_id if keeps_id else self.my_id,
             settings=self.settings,
+            has_more_settings=self.has_more_settings,
             keeps_config=self.keeps_config,
             keeps_data=self.keeps_data,
         )
@@ -171,6 +174,7 @@ def _start_of(spec: ContainerSpec, family: Family | None, path: StartPath) -> Ne
         source = family.members_variable
     if _runs_alone_with_other_line(cfg, members, my_id):
         members = Members(())
+    is_written_in_part = family is not None and family.writes_more_settings and path.zoo_cfg in path.files.written
     return NewStart(
         members=members,
         members_source=source,
@@ -179,6 +183,7 @@ def _start_of(spec: ContainerSpec, family: Family | None, path: StartPath) -> Ne
         data_dir=data_dir,
         data_log_dir=data_log_dir,
         settings=cfg.public_settings,
+        has_more_settings=is_unknown(text) or is_written_in_part,
         keeps_data=all(spec.keeps(f"{folder}/version-2") for folder in (data_dir, data_log_dir)),
     )
 

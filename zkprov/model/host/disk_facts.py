@@ -174,6 +174,8 @@ class Recreation(msgspec.Struct, frozen=True):
     published: dict[int, int] | None = None
     """Port in it → port on its host; None if the other servers reach its ports directly."""
     removal_obstacles: tuple[RemovalObstacle, ...] = ()
+    has_more_settings: bool = False
+    """Whether its zoo.cfg may have settings that `settings` lacks."""
 
 
 class Disk(msgspec.Struct, frozen=True):

@@ -81,7 +81,8 @@ def _setting_differences(disk: Disk, recreation: Recreation, hosts: tuple[str, .
     new = recreation.settings
     if not old or not new:
         return
-    for key in sorted((old.keys() | new.keys()) - {POINTER}):
+    keys = new.keys() if recreation.has_more_settings else old.keys() | new.keys()
+    for key in sorted(keys - {POINTER}):
         what = f"zoo.cfg {key}"
         if key not in old:
             yield Difference("+", what, new=new[key], hosts=hosts)

@@ -104,6 +104,14 @@ def test_confluent_has_no_variable_for_the_four_letter_words() -> None:
     assert "4lw.commands.whitelist" not in start.settings
 
 
+def test_knows_all_settings_only_of_the_official_image_and_of_a_mounted_file() -> None:
+    zoo_cfg = "/opt/bitnami/zookeeper/conf/zoo.cfg"
+    mounted = ContainerSpec("bitnami/zookeeper", mounts=(Mount(zoo_cfg, "/srv/cfg"),), files={zoo_cfg: "dataDir=/d\n"})
+    assert new_start(ContainerSpec("bitnami/zookeeper")).as_recreation("compose.yml", 1).has_more_settings
+    assert not new_start(mounted).has_more_settings
+    assert not official().has_more_settings
+
+
 def test_confluent_writes_all_files_at_every_start() -> None:
     environment = {"ZOOKEEPER_SERVERS": "a:2888:3888;c:2888:3888", "ZOOKEEPER_SERVER_ID": "2"}
     mounts = (Mount("/etc/kafka", "/srv/etc"), Mount("/var/lib/zookeeper", "/srv/data"))

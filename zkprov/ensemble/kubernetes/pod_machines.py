@@ -11,15 +11,16 @@ from zkprov.ensemble.kubernetes.pods import Pods
 from zkprov.ensemble.machines import DiskReader, PlaySettings
 from zkprov.ensemble.real.real_machines import RealMachines
 from zkprov.model.errors import ZkprovError
+from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.host.certificates import Stores
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import StartChange, StartFacts
+from zkprov.model.kubernetes.heap import has_same_heap
 from zkprov.model.survey.facts import Fact, FactOutcome
 
 if TYPE_CHECKING:
     from zkprov.hosts.host import Host
     from zkprov.model.config.secrets import Seal
-    from zkprov.model.host.capacity import HostCapacity
     from zkprov.model.host.installed import Installed
     from zkprov.model.host.server_failure import ServerFailure
     from zkprov.model.inventory.hosts import Inventory, InventoryHost
@@ -80,6 +81,17 @@ class PodMachines(RealMachines):
             return ServerFailure(state.why, is_recent=True)
         return logged
 
+    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, HostCapacity | None]:
+        return {host.name: HostCapacity(running=self._lasting_heap_flags(host.name), own_unit=True) for host in hosts}
+
+    def _lasting_heap_flags(self, name: str) -> tuple[str, ...] | None:
+        """Those of the pod's server; None if they were not read, or if a new pod may get others."""
+        last = self._pods.last_readings.get(name)
+        wanted = self._pods.last_state.wanted.get(name) if self._pods.last_state else None
+        if last is None or wanted is None or last.reading.has_old_objects:
+            return None
+        return last.reading.heap_flags if has_same_heap(last.pod, wanted) else None
+
     # -- what only the commands need that install servers
 
     def stores(self, host: InventoryHost) -> Stores:
@@ -90,6 +102,3 @@ class PodMachines(RealMachines):
 
     def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Jvm]:
         return {host.name: Jvm() for host in hosts}
-
-    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, HostCapacity | None]:
-        return dict.fromkeys(host.name for host in hosts)

@@ -70,6 +70,12 @@ def heap_by(flags: Sequence[str], memory_kb: int) -> int | None:
     return max(int(memory * percentage / 100), initial_heap)
 
 
+def heap_flags(flags: Sequence[str]) -> tuple[str, ...]:
+    """Those that decide the heap. Others may have secrets."""
+    patterns = (_LARGEST, _MEMORY, _PERCENTAGE, _FRACTION, _INITIAL)
+    return tuple(flag for flag in flags if any(pattern.fullmatch(flag) for pattern in patterns))
+
+
 def names_largest_heap(flags: Sequence[str]) -> bool:
     """Whether the flags have `-Xmx` in any spelling. Then a part of the memory does not count."""
     return bool(_last(_LARGEST, flags))

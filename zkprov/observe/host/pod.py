@@ -14,6 +14,7 @@ from zkprov.connect.kubernetes.errors import ApiError, Failure
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.errors import BadInput
+from zkprov.model.host.capacity import heap_flags
 from zkprov.model.host.disk_facts import CONFIG_READ_WINDOW_S, MAX_GAP_BETWEEN_CONFIG_WRITES_S, Disk, DiskSpace
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.kubernetes.kept_files import KeptFiles
@@ -53,6 +54,7 @@ class PodReading(msgspec.Struct, frozen=True):
     `search_domains`: those of its resolver, which tell the DNS domain of the cluster
     `has_old_objects`: whether what `Expected` has was changed since the server was started
     `kept_files`: those of `Expected.kept_paths`, as far as they can be read
+    `heap_flags`: those of the server's command line
     """
 
     disk: Fact[Disk] | None = None
@@ -60,6 +62,7 @@ class PodReading(msgspec.Struct, frozen=True):
     search_domains: tuple[str, ...] = ()
     has_old_objects: bool = False
     kept_files: KeptFiles = {}
+    heap_flags: tuple[str, ...] = ()
 
     def __repr__(self) -> str:
         return f"PodReading({self.disk})"
@@ -109,6 +112,7 @@ def interpret_answer(pod: str, sections: Sequence[Section], expected: Expected) 
         search_domains=search_domains,
         has_old_objects=has_old_variables or has_old_files,
         kept_files=_read_all(expected.kept_paths, files),
+        heap_flags=heap_flags(server.text.split("\0")),
     )
 
 

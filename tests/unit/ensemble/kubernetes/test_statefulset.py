@@ -17,6 +17,7 @@ from zkprov.cli.common.surroundings import Surroundings
 from zkprov.connect.kubernetes.api import KubernetesApi
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.kubernetes import pods
+from zkprov.ensemble.kubernetes.pod_machines import PodMachines
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.statefulset_source import StatefulSetName
@@ -316,6 +317,21 @@ def test_a_changed_config_map_outdates_a_pod(zk: FakeStatefulSet) -> None:
     assert not disk_of("zk-0").recreation.is_outdated
     config_map["data"]["ZOO_TICK_TIME"] = "3000"
     assert disk_of("zk-0").recreation.is_outdated
+
+
+def test_the_heap_of_a_new_pod_is_known_until_the_template_may_change_it(zk: FakeStatefulSet) -> None:
+    def heap() -> int | None:
+        hosts = inventory()
+        capacity = PodMachines(hosts, pods.pods_of(NAME)).capacities(hosts.hosts)["zk-0"]
+        assert capacity is not None and "secret" not in repr(capacity)
+        return capacity.present_heap
+
+    container = zk.containers["zk-0"]
+    container.start(str(container.zoo_cfg), flags=("-Xmx1000m", "-Dpassword=secret", "-Xmx128m"))
+    zk.apply(replicas=3, members=4)
+    assert heap() == 128 * 2**20
+    zk.template["env"].append({"name": "JVMFLAGS", "value": "-Xmx64m"})
+    assert heap() is None
 
 
 def use_password(zk: FakeStatefulSet) -> dict[str, Any]:

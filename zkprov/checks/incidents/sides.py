@@ -22,7 +22,7 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gates.leaders import Leader, leaders_of
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Identity, ServerFacts, Survey
+from zkprov.model.survey.facts import FactOutcome, Identity, ServerFacts, Survey
 
 LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 
@@ -201,6 +201,9 @@ def _side(name: str, leader: Leader | None, servers: Iterable[ServerFacts]) -> S
     leader_name = leader.name if leader else ""
     first = next((facts for facts in by_id if facts.name == leader_name), by_id[0])
     identities = [facts.identity.value for facts in (first, *by_id) if facts.identity.value]
+    # A server of the other side may keep its znodes when it joins this one, if both sides have the same epoch.
+    if first.name == leader_name and first.identity.outcome is FactOutcome.ABSENT:
+        identities = []
     zxids = [answer.zxid for facts in by_id for answer in (facts.srvr.value, facts.zabstate.value) if answer]
     epochs = [epoch for epoch in map(epoch_of, by_id) if epoch is not None]
     leaders_config = leader.members if leader else None

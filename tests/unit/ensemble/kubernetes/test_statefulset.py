@@ -126,6 +126,18 @@ def test_recognises_the_outage_from_three_to_seven(zk: FakeStatefulSet, zkprov: 
     assert "zkprov heal" not in json.dumps(status)
 
 
+def test_a_pod_that_took_its_data_to_the_empty_side_is_to_be_replaced(zk: FakeStatefulSet, zkprov: Commands) -> None:
+    zk.apply(replicas=7)
+    zk.start_pod(0, members=7)
+    for ordinal in range(3, 7):
+        zk.start_pod(ordinal, members=7, leads=ordinal == 6, has_data=False)
+
+    _, text = zkprov("status", *SELECTION)
+    assert "both sides have the same" not in text
+    assert "keeps zk-1, zk-2, which have the older data" in text
+    assert "then delete the claims and the pods of zk-0," in text
+
+
 def test_each_suggestion_has_its_own_line_while_a_new_pod_starts(zk: FakeStatefulSet, zkprov: Commands) -> None:
     zk.apply(replicas=4)
     starting = zk.start_pod(3, members=4, has_data=False)

@@ -30,7 +30,7 @@ def test_they_are_discovered_upgraded_and_rebooted(make_site: MakeSite) -> None:
 def test_each_is_removed_and_added_again(make_site: MakeSite) -> None:
     site = make_site([*PROGRAMS, Compose], members=4)
     depending = site.machines["zk2"]
-    options = f"--name kafka --network host --label com.docker.compose.project=zk --requires {CONTAINER}"
+    options = f"--name kafka --pod pod_zk --network host --label com.docker.compose.project=zk --requires {CONTAINER}"
     depending.shell(f"podman create {options} localhost/zookeeper:{NEW}", timeout_s=120)
     site.zkprov("remove-node", "zk2", *QUICK).expect(4, "required by kafka")
     depending.shell("podman rm kafka")

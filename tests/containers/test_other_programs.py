@@ -37,7 +37,7 @@ def test_each_is_removed_and_added_again(make_site: MakeSite) -> None:
 
     for name in site.founders[:3]:
         member = site.layouts[name]
-        site.zkprov("remove-node", name, *QUICK, *SHORT_PERIOD, "--wait", timeout_s=300).expect(0)
+        site.zkprov("remove-node", name, *QUICK, timeout_s=300).expect(0)
         member.machine.reboot()
         member.machine.shell("systemctl is-system-running --wait || true")
         assert not member.is_running, name

@@ -1,4 +1,4 @@
-"""Checks that hosts can get the files of a new server, before a repair or a bootstrap changes anything."""
+"""Checks that hosts can get the files of a new server, before anything is changed."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from collections.abc import Iterable
 
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import UnreachableError
+from zkprov.model.host.disk_facts import Recreation
 
 
 def check_configurable(ensemble: Ensemble, names: Iterable[str]) -> None:
@@ -17,3 +18,13 @@ def check_configurable(ensemble: Ensemble, names: Iterable[str]) -> None:
         if host is not None and host.has_image:
             with contextlib.suppress(UnreachableError):
                 ensemble.host(name).new_server.check_configurable()
+
+
+def next_container(ensemble: Ensemble, name: str) -> Recreation | None:
+    """None if no image brings the host's server. A survey has no facts about the container of an empty host."""
+    if not ensemble.inventory_host(name).has_image:
+        return None
+    start = ensemble.hosts.read_next_start(name)
+    if start.value is None:
+        return Recreation(source="its definition", why_unknown=start.detail or str(start))
+    return start.value.recreation

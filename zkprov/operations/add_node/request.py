@@ -12,6 +12,7 @@ from zkprov.checks.cluster.topology import release_of, topology_of
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, first_stop
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.hosts.new_servers import next_container
 from zkprov.ensemble.hosts.preflight import run_preflight
 from zkprov.ensemble.hosts.reachability import members_on_hosts
 from zkprov.ensemble.hosts.server_files import render_joiner
@@ -20,7 +21,6 @@ from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.inventory.host_line import host_line
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.rules import Rule
@@ -123,7 +123,7 @@ def prepare_new_servers(
         notes += line_notes(new.host, new.server, topology)
         notes += inherit_settings_from_members(ensemble, new.host, topology, new.render)
 
-        if recreation := _next_container(ensemble, new.host):
+        if recreation := next_container(ensemble, new.host):
             if refusal := refuse_unfit_container(ensemble.inventory_host(new.host), recreation, command):
                 return refusal
             notes.append(note_on_other_id(new.host, new.server, recreation))
@@ -131,16 +131,6 @@ def prepare_new_servers(
 
     distinct_notes = [note for note in dict.fromkeys(notes) if note]
     return plan.with_notes(*distinct_notes)
-
-
-def _next_container(ensemble: Ensemble, name: str) -> Recreation | None:
-    """None if no image brings the host's server. A survey has no facts about the container of an empty host."""
-    if not ensemble.inventory_host(name).has_image:
-        return None
-    start = ensemble.hosts.read_next_start(name)
-    if start.value is None:
-        return Recreation(source="its definition", why_unknown=start.detail or str(start))
-    return start.value.recreation
 
 
 def notes_on_unchecked(gates: Iterable[GateResult]) -> list[str]:

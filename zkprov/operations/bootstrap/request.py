@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from zkprov.checks.health import check_health
 from zkprov.checks.security.certificates import founders_certificates
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_stores
-from zkprov.ensemble.hosts.new_servers import check_configurable
+from zkprov.ensemble.hosts.new_servers import check_configurable, next_container
 from zkprov.ensemble.hosts.server_files import with_super_user
 from zkprov.inventory.super_user import SETTING, credential_of
 from zkprov.model.errors import BadInput
@@ -16,6 +18,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, parse_suggestion
 from zkprov.operations.bootstrap.first_server import FOUNDER_S
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_bootstrap, starting_members
+from zkprov.plan.kept_config import refuse_unfit_container
 from zkprov.plan.plan import Refusal
 from zkprov.plan.refusals import AGAIN
 from zkprov.system.clock import sleep
@@ -49,8 +52,10 @@ def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> BootstrapP
         sleep(ensemble.clock, SURVEY_EVERY_S)
 
     if isinstance(planned, BootstrapPlan) and planned.stage in (Stage.BARE, Stage.BEGUN):
-        check_configurable(ensemble, (planned.host, *planned.others))
-        planned = _refuse_unfit_certificates(ensemble, health.topology.survey.began) or planned
+        names = (planned.host, *planned.others)
+        check_configurable(ensemble, names)
+        now_s = health.topology.survey.began
+        planned = _refuse_unfit_containers(ensemble, names) or _refuse_unfit_certificates(ensemble, now_s) or planned
     has_super_user = _has_super_user(ensemble.inventory, founder)
     if isinstance(planned, BootstrapPlan) and not has_super_user:
         problem = "no super user: without one, the members of the new ensemble could not be changed"
@@ -68,6 +73,16 @@ def _has_super_user(inventory: Inventory, host: InventoryHost) -> bool:
         return True
     has_certificate = inventory.client_files and inventory.client_files.cert
     return bool(host.super_dn and has_certificate) or bool(host.client_sasl and host.sasl_super)
+
+
+def _refuse_unfit_containers(ensemble: Ensemble, names: Iterable[str]) -> Refusal | None:
+    for name in names:
+        recreation = next_container(ensemble, name)
+        if recreation is None:
+            continue
+        if refusal := refuse_unfit_container(ensemble.inventory_host(name), recreation, "zkprov bootstrap"):
+            return refusal
+    return None
 
 
 def _refuse_unfit_certificates(ensemble: Ensemble, now_s: float) -> Refusal | None:

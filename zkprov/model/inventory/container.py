@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from enum import StrEnum
-from pathlib import PurePosixPath
 from typing import Any
 
 import msgspec
 
+from zkprov.model.container.spec import Mount
 from zkprov.model.text.shell import shell_command
 
 MOVE_COMPOSE_FILE = "make the paths in the Compose file absolute, move it and its .env out of that folder, and correct zkprov_compose_file"
@@ -55,7 +55,7 @@ class HostContainer(msgspec.Struct, frozen=True):
             f"zkprov cannot move {folder} aside, because it contains {compose_file}"
             for folder in dict.fromkeys(folders)
             for compose_file in self.compose_files
-            if PurePosixPath(compose_file).is_relative_to(folder)
+            if Mount(folder).contains(compose_file)
         ]
 
     @property

@@ -45,7 +45,7 @@ def test_a_backup_is_verified_in_a_container_and_restored(make_site: MakeSite, t
 
 def test_an_ensemble_is_bootstrapped(make_site: MakeSite) -> None:
     site = make_site([Compose, PodmanUnit, Compose], start=False)
-    site.zkprov("bootstrap", *QUICK).expect(4, "set quorumListenOnAllIPs: true")
+    site.write_inventory(zkprov_release=NEW)("bootstrap", *QUICK).expect(4, "set quorumListenOnAllIPs: true")
     assert not any(site.starts().values())
 
     zkprov = site.write_inventory(zkprov_release=NEW, zkprov_settings={"quorumListenOnAllIPs": True})

@@ -8,7 +8,6 @@ from typing import Any
 
 import msgspec
 
-from zkprov.model.container.spec import Mount
 from zkprov.model.text.shell import shell_command
 
 MOVE_COMPOSE_FILE = "make the paths in the Compose file absolute, move it and its .env out of that folder, and correct zkprov_compose_file"
@@ -55,7 +54,7 @@ class HostContainer(msgspec.Struct, frozen=True):
             f"zkprov cannot move {folder} aside, because it contains {compose_file}"
             for folder in dict.fromkeys(folders)
             for compose_file in self.compose_files
-            if Mount(folder).contains(compose_file)
+            if compose_file.startswith(folder.rstrip("/") + "/")
         ]
 
     @property

@@ -12,6 +12,7 @@ import sys
 from collections.abc import Mapping
 from typing import IO, Any
 
+from zkprov.debug_log import Exchange, exit_text
 from zkprov.live.area import AREA
 from zkprov.model.text.durations import short_duration
 from zkprov.system.environment import for_others
@@ -51,17 +52,20 @@ class CredentialPlugin:
         variables = {variable["name"]: variable["value"] for variable in self._entry.get("env") or ()}
         variables["KUBERNETES_EXEC_INFO"] = json.dumps(self._request(may_ask=may_ask))
         try:
-            done = subprocess.run(
-                [self._entry["command"], *(self._entry.get("args") or ())],
-                stdin=None if may_ask else subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
-                stderr=messages,
-                cwd=self._folder,
-                env=for_others(os.environ, variables),
-                timeout=limit_s,
-                errors="replace",
-                check=False,
-            )
+            # its arguments may have a secret, so the log has only the program
+            with Exchange("this machine", f"run the credential plugin {self._entry['command']}") as logged:
+                done = subprocess.run(
+                    [self._entry["command"], *(self._entry.get("args") or ())],
+                    stdin=None if may_ask else subprocess.DEVNULL,
+                    stdout=subprocess.PIPE,
+                    stderr=messages,
+                    cwd=self._folder,
+                    env=for_others(os.environ, variables),
+                    timeout=limit_s,
+                    errors="replace",
+                    check=False,
+                )
+                logged.answer(exit_text(done.returncode))
         except subprocess.TimeoutExpired:
             raise PluginFailed(f"{self._name} did not end within {short_duration(limit_s)}") from None
         except OSError as error:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import hashlib
 import json
@@ -17,6 +18,7 @@ from zkprov.lab.download import CheckedResolver, NoSuchFile
 from zkprov.lab.home import cache_home
 
 SMALL_JVM = ("-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+_REPEATS = 3
 
 
 def classpath_of(name: str, wanted: Sequence[str], *, complete: bool = False) -> str:
@@ -35,7 +37,7 @@ def classpath_of(name: str, wanted: Sequence[str], *, complete: bool = False) ->
             for jar in jars:
                 (repository / jar).unlink(missing_ok=True)
             try:
-                paths = _download(repository, wanted, complete)
+                paths = _download_patiently(repository, wanted, complete)
             except (requests.RequestException, NoSuchFile) as problem:
                 raise Missing(f"{name} cannot be downloaded from Maven Central: {problem}") from None
             jars = {str(path.relative_to(repository)): _digest(path) for path in paths}
@@ -45,6 +47,14 @@ def classpath_of(name: str, wanted: Sequence[str], *, complete: bool = False) ->
 
 def _digest(path: Path) -> str:
     return hashlib.sha256(path.read_bytes()).hexdigest() if path.is_file() else ""
+
+
+def _download_patiently(repository: Path, wanted: Sequence[str], complete: bool) -> list[Path]:
+    """A mirror may be slow while it fetches a file itself. The files of an earlier attempt are not downloaded again."""
+    for _ in range(_REPEATS):
+        with contextlib.suppress(requests.ConnectionError, requests.Timeout):
+            return _download(repository, wanted, complete)
+    return _download(repository, wanted, complete)
 
 
 def _download(repository: Path, wanted: Sequence[str], complete: bool) -> list[Path]:

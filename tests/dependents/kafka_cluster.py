@@ -46,6 +46,8 @@ class Kafka(System):
         self.processes[member] = broker.process
 
     def is_up(self, member: int) -> bool:
+        if not self.brokers[member].is_ready():
+            return False
         with client(*self._servers[member]) as session:
             return session.exists(f"/kafka/brokers/ids/{member}") is not None
 

@@ -36,6 +36,8 @@ def split(software: None, lab_home: Path, tmp_path: Path) -> Iterator[tuple[Lab,
     try:
         brokers[0].start([lab.host(3)])
         brokers[1].start([lab.host(1), lab.host(2)])
+        for broker in brokers:
+            broker.await_ready()
         wait_for(lambda: ids(lab.host(1)) == {"1", "2"}, START_S, "the brokers are registered")
         static_3_5(Scene(lab, START_S))
         yield lab, brokers
@@ -60,7 +62,9 @@ def test_brokers_in_the_second_ensemble_are_named_until_they_restart(
     expired.process.send_signal(signal.SIGCONT)
     restarted.stop(START_S)
     restarted.start([lab.host(4), lab.host(5)])
-    wait_for(lambda: ids(new) == {"1", "2"}, START_S, "both register in the second ensemble")
+    restarted.await_ready()
+    wait_for(lambda: "2" in ids(new), START_S, "broker 2 registers in the second ensemble")
+    wait_for(lambda: expired.is_ready() and "1" in ids(new), START_S, "broker 1 registers in the second ensemble")
 
     zkprov = Zkprov(lab, tmp_path / "runs")
     both = f"on zk3's side: {expired} (/kafka/brokers/ids/1), {restarted} (/kafka/brokers/ids/2)"
@@ -74,7 +78,7 @@ def test_brokers_in_the_second_ensemble_are_named_until_they_restart(
         wait_for(lambda: session.exists("/kafka/controller"), START_S, "a controller on the other side")
         session.set("/kafka/controller_epoch", b"50")
         session.delete("/kafka/controller")
-        wait_for(lambda: session.get("/kafka/controller_epoch")[0] == b"51", START_S, "a new controller")
+        wait_for(lambda: int(session.get("/kafka/controller_epoch")[0]) > 50, START_S, "a new controller")
     zkprov("heal", "--keep", "zk1", "--yes", *QUICK, timeout_s=240).expect(0, f"restart the client {expired}")
     elsewhere = Zkprov(lab, tmp_path / "another-machine")
     for command, code in (("check", 4), ("status", 0)):
@@ -85,8 +89,10 @@ def test_brokers_in_the_second_ensemble_are_named_until_they_restart(
 
     expired.stop(START_S)
     expired.start([old])
+    expired.await_ready()
     wait_for(lambda: str(expired) not in elsewhere("check").out, START_S, "one of them has restarted")
     assert f"{restarted} (/kafka/brokers/ids/2) must restart" in elsewhere("status").out
     restarted.stop(START_S)
     restarted.start([old])
+    restarted.await_ready()
     wait_for(lambda: elsewhere("check").code == 0, START_S, "both have restarted")

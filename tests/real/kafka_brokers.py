@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import contextlib
+import socket
 import subprocess
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from tests.pace import paced
+from tests.real.driver import wait_for
 from tests.real.maven_jars import SMALL_JVM, classpath_of
 from zkprov.lab.provision import java
 from zkprov.model.inventory.hosts import InventoryHost
 
 RELEASE = "3.9.1"
 WANTED = (f"org.apache.kafka:kafka_2.13:{RELEASE}", "org.slf4j:slf4j-reload4j:1.7.36")
+START_S = 60.0
 
 
 def classpath() -> str:
@@ -22,7 +25,7 @@ def classpath() -> str:
 
 
 class KafkaBroker:
-    """A broker or a KRaft controller in its own process. A broker is registered some seconds after `start`.
+    """A broker or a KRaft controller in its own process. A broker is ready some seconds after `start`.
 
     `settings`: of server.properties; an empty one is left out
     """
@@ -73,6 +76,19 @@ class KafkaBroker:
                 stdout=out,
                 stderr=out,
             )
+
+    def is_ready(self) -> bool:
+        """Whether a broker in ZooKeeper mode has finished its start, the last step of which opens its port.
+
+        Its znode does not show that. It registers earlier, and exits if its session expires in between.
+        """
+        assert self.process is not None
+        assert self.process.poll() is None, f"broker {self.number} has exited:\n{self.log[-4000:]}"
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", self.port)) == 0
+
+    def await_ready(self) -> None:
+        wait_for(self.is_ready, START_S, f"broker {self.number} is ready")
 
     @property
     def log(self) -> str:

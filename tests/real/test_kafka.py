@@ -84,6 +84,7 @@ class Registered:
         self.expected -= {str(broker.number)}
         broker.stop(patient(20))
         broker.start(connect)
+        broker.await_ready()
         wait_for(lambda: str(broker.number) in (self.ids() or ()), START_S, f"{broker} is back")
         self.expected |= {str(broker.number)}
 
@@ -140,6 +141,8 @@ def cluster(make_lab, tmp_path) -> Iterator[tuple[Lab, list[KafkaBroker]]]:
             }
             made.append(KafkaBroker(tmp_path / f"broker{number}", number, port, classpath(), **settings))
             made[-1].start(lab.founders)
+        for broker in made:
+            broker.await_ready()
         yield lab, made
     finally:
         for broker in made:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
@@ -24,6 +25,8 @@ _GROUPS = {STATEFULSET: "apps", SERVICE: "", ObjectKind.CONFIG_MAP: "", ObjectKi
 """The kinds that zkprov reads, and their API groups. Other groups may have kinds with the same names."""
 _NAME = re.compile(r"[a-z0-9]([-.a-z0-9]*[a-z0-9])?|")
 """The name of an object. It is empty if Kubernetes is to generate one."""
+_MISSPELT = 0.85
+"""From this similarity on, a kind is taken for a misspelling. No kind of Kubernetes is so similar to another."""
 _CORRECT_IT = "correct the manifest; Kubernetes would reject it too"
 
 
@@ -63,6 +66,10 @@ class _Head(Part, frozen=True):
     api_version: str
     metadata: _Name
 
+    @property
+    def group(self) -> str:
+        return self.api_version.rpartition("/")[0]
+
 
 class _ServiceSpec(Part, frozen=True):
     selector: dict[str, str] = msgspec.field(default_factory=dict)
@@ -87,7 +94,9 @@ def manifest_of(documents: Iterable[PlacedDocument], target: StatefulSetName, so
             place=source,
             remedy="if a command such as helm template writes it, look at the errors of that command",
         )
-    known = [each for each in everything if _GROUPS.get(each.head.kind) == each.head.api_version.rpartition("/")[0]]
+    for each in everything:
+        _refuse_misspelt_type(each)
+    known = [each for each in everything if _GROUPS.get(each.head.kind) == each.head.group]
     here = _by_name(each for each in known if each.head.metadata.namespace in ("", target.namespace))
 
     statefulset = None
@@ -135,6 +144,25 @@ def _objects_in(place: str, value: object) -> Iterator[_Object]:
         except MalformedObject as error:
             raise BadInput(f"not a Kubernetes object: {error}", place=place, remedy=_CORRECT_IT) from None
         yield _Object(place, head, value)
+
+
+def _refuse_misspelt_type(found: _Object) -> None:
+    """Raises `BadInput` if an object is meant as a kind that zkprov reads, but has a wrong kind or API group.
+
+    kubectl rejects only that object. It applies the others, so a new pod could start with an old ConfigMap.
+    """
+    head = found.head
+    is_custom = "." in head.group
+    if is_custom or _GROUPS.get(head.kind) == head.group:
+        return
+    kinds = {kind.lower(): kind for kind in _GROUPS}
+    similar = difflib.get_close_matches(head.kind.lower(), kinds, n=1, cutoff=_MISSPELT)
+    if not similar:
+        return
+    meant = kinds[similar[0]]
+    api_version = f"{_GROUPS[meant]}/v1".lstrip("/")
+    problem = f"Kubernetes has no kind {head.kind!r} with the apiVersion {head.api_version!r:.80}"
+    raise BadInput(problem, place=found.place, remedy=f"write kind: {meant} and apiVersion: {api_version}")
 
 
 def _by_name(objects: Iterable[_Object]) -> dict[tuple[str, str], _Object]:

@@ -97,6 +97,44 @@ def test_says_what_is_wrong(text: str, words: str) -> None:
     assert words in f"{caught.value} {caught.value.remedy}"
 
 
+def with_object(api_version: str, kind: str) -> str:
+    return f"{TEXT}---\napiVersion: {api_version}\nkind: {kind}\nmetadata:\n  name: further\n"
+
+
+@pytest.mark.parametrize(
+    ("api_version", "kind", "remedy"),
+    [
+        ("v1", "configmap", "write kind: ConfigMap and apiVersion: v1"),
+        ("v1", "ConfigMaps", "write kind: ConfigMap and apiVersion: v1"),
+        ("core/v1", "ConfigMap", "write kind: ConfigMap and apiVersion: v1"),
+        ("apps/v1", "Secret", "write kind: Secret and apiVersion: v1"),
+        ("v1", "Servce", "write kind: Service and apiVersion: v1"),
+        ("apps/v1", "Statefulset", "write kind: StatefulSet and apiVersion: apps/v1"),
+        ("apps/v1", "StatefullSet", "write kind: StatefulSet and apiVersion: apps/v1"),
+        ("v1", "StatefulSet", "write kind: StatefulSet and apiVersion: apps/v1"),
+    ],
+)
+def test_refuses_an_object_with_a_misspelt_type(api_version: str, kind: str, remedy: str) -> None:
+    with pytest.raises(BadInput) as caught:
+        parse_manifest(with_object(api_version, kind), TARGET, "zk.yaml")
+    assert f"has no kind '{kind}' with the apiVersion '{api_version}'" in str(caught.value)
+    assert caught.value.remedy == remedy
+
+
+@pytest.mark.parametrize(
+    ("api_version", "kind"),
+    [
+        ("v1", "ServiceAccount"),
+        ("apps/v1", "ReplicaSet"),
+        ("policy/v1", "PodDisruptionBudget"),
+        ("serving.knative.dev/v1", "Service"),
+        ("apps.kruise.io/v1beta1", "StatefulSet"),
+    ],
+)
+def test_ignores_other_kinds_with_similar_names(api_version: str, kind: str) -> None:
+    assert parse_manifest(with_object(api_version, kind), TARGET, "zk.yaml") == parse_manifest(TEXT, TARGET, "zk.yaml")
+
+
 @pytest.mark.parametrize(
     "value",
     ["*c4nary", "!c4nary x", "!!int c4nary", "!!bool c4nary", '"c4nary\\q"', "c4nary: x", "c4nary!", "[c4nary]"],

@@ -29,7 +29,10 @@ if TYPE_CHECKING:
 
 
 STEP = 14
-"""Columns for the name of a step."""
+"""Columns for the name of a step, if its host has a name of at most `SHORT_HOST` characters."""
+SHORT_HOST = 6
+WIDEST_STEP = 26
+"""A longer name of a step gets a line of its own, which leaves room for the result in 80 columns."""
 TOOK = 8
 PAUSE = 11
 
@@ -44,6 +47,7 @@ class Progress(LiveLine):
         self._host = ""
         self._holder = ""
         self._headed = False
+        self._step_columns = STEP
         self.show(self._run.activity)
 
     def __call__(self, event: Event) -> None:
@@ -82,11 +86,22 @@ class Progress(LiveLine):
         """Print the row of a step that has ended, with the column titles above the first one."""
         if not self._headed:
             self._headed = True
-            self._print(_row("#", "step", "took", "write pause") + "result")
-        first = _row(str(number), step_label(name, self._host), took, pause)
-        rest = " " * len(_row("", "", "", ""))
+            self._step_columns = _step_columns(self._host)
+            self._print(self._row("#", "step", "took", "write pause") + "result")
+
+        label = step_label(name, self._host)
+        if len(label) > WIDEST_STEP:
+            self._print(f"{number:<2} {label}")
+            first = self._row("", "", took, pause)
+        else:
+            first = self._row(str(number), label, took, pause)
+        rest = self._row("", "", "", "")
         for line in wrapped(result, self._out.width, first, rest):
             self._print(line)
+
+    def _row(self, number: str, step: str, took: str, pause: str) -> str:
+        """The columns before the result."""
+        return f"{number:<2} {step:<{self._step_columns}} {took:>{TOOK}}  {pause:>{PAUSE}}  "
 
     def _log_lock_holder(self, waiting: WaitingForLock) -> None:
         """In a log, name each run that holds the lock at once."""
@@ -106,6 +121,6 @@ def showing_progress(phase: str) -> Iterator[Meters]:
         yield Meters.outside_run(progress)
 
 
-def _row(number: str, step: str, took: str, pause: str) -> str:
-    """The columns before the result."""
-    return f"{number:<2} {step:<{STEP}} {took:>{TOOK}}  {pause:>{PAUSE}}  "
+def _step_columns(first_host: str) -> int:
+    """Rows are printed one by one, so the first host stands for all. The hosts of an ensemble have similar names."""
+    return min(STEP + max(len(first_host) - SHORT_HOST, 0), WIDEST_STEP)

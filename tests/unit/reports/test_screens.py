@@ -283,6 +283,21 @@ def test_steps_have_short_names(name: str, host: str, label: str) -> None:
     assert step_label(name, host) == label
 
 
+@pytest.mark.parametrize("host", ["zk4", "zk-zookeeper-3", "zookeeper-4.kafka.production.example.org"])
+def test_the_columns_of_steps_stay_below_their_titles(screen: Screen, host: str) -> None:
+    begun = {"step": "promote 4", "title": "promote", "host": host}
+    done = {"step": "promote 4", "took_s": 1.25, "longest_pause_s": 0.483, "said": "voting"}
+    events = [
+        Event("2026-12-22T05:00:00Z", "4f1c00", 1, kind, evidence)
+        for kind, evidence in (("step.begun", begun), ("step.done", done))
+    ]
+    progress = Progress()
+    titles, *rows = screen(lambda: list(map(progress, events))).splitlines()
+    assert rows[0].startswith(f"1  promote {host}")
+    assert rows[-1].index("voting") == titles.index("result")
+    assert rows[-1].index("483 ms  ") + len("483 ms") == titles.index("pause") + len("pause")
+
+
 def test_an_event_without_its_host_is_shown_too(screen: Screen) -> None:
     event = Event("2026-12-22T05:00:00Z", "4f1c00", 1, "step.done", {"step": "promote 4"})
     full = msgspec.structs.replace(event, evidence={**event.evidence, "took_s": 1, "longest_pause_s": 0, "said": "ok"})

@@ -22,7 +22,8 @@ _FactsById = Mapping[int, ServerFacts | None]
 
 def suggest_asking_all(topology: Topology) -> Suggestion:
     """What to do about members that were not asked. One with a known client port has a name that does not resolve."""
-    for facts in topology.unasked if topology.live else topology.survey.servers:
+    unreached = topology.unasked if topology.live else topology.survey.servers
+    for facts in unreached:
         if facts.how_to_reach:
             return manual_step(facts.how_to_reach)
 

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import json
 import random
+import shlex
 
 import pytest
 
 from tests.containers.conftest import MakeSite
-from tests.containers.layouts import HOME, Compose, Layout, PodmanUnit
+from tests.containers.layouts import CONTAINER, HOME, Compose, Layout, PodmanUnit
 from tests.containers.site import QUICK
-from tests.real.driver import epoch, word
+from tests.real.driver import epoch, wait_for, word
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 
@@ -35,6 +37,37 @@ def test_a_discovered_ensemble_is_restarted_without_a_loss(
     assert all("EDITED=yes" in member.inspect("{{.Config.Env}}") for member in site.layouts.values())
     if layout is Compose:
         assert {member.inspect("{{.HostConfig.RestartPolicy.Name}}") for member in site.layouts.values()} == {"always"}
+    site.check_healthy()
+
+
+def leave_half_removed(member: Layout) -> None:
+    """Stops the unit as if systemd had ended podman after it removed the container's storage, but not yet its name."""
+    machine = member.machine
+    member.stop()
+    # The program that creates a container is also the one that removes it. This copy is gone by then.
+    options = f"-d --rm --replace --name {CONTAINER} --network host --cgroups=disabled --entrypoint sleep"
+    machine.shell(f"cp /usr/bin/podman /root && /root/podman run {options} {member.image} 600 && rm /root/podman")
+    machine.shell(f"kill -9 {member.inspect('{{.State.Pid}}')}")
+    wait_for(lambda: member.inspect("{{.State.Status}}") == "stopped", what="the end of the container")
+
+    storage = "/var/lib/containers/storage"
+    (container,) = json.loads(machine.shell(f"cat {storage}/vfs-containers/containers.json"))
+    layers = json.loads(machine.shell(f"cat {storage}/vfs-layers/layers.json"))
+    others = json.dumps([layer for layer in layers if layer["id"] != container["layer"]])
+    machine.shell(f"printf %s {shlex.quote(others)} > {storage}/vfs-layers/layers.json")
+    assert "layer not known" in machine.shell(f"podman container inspect {CONTAINER} 2>&1 || true")
+
+
+def test_a_half_removed_container_does_not_keep_its_server_down(make_site: MakeSite) -> None:
+    site = make_site([PodmanUnit] * 3)
+    name = site.followers()[0]
+    member = site.layouts[name]
+    # without this option, the unit does not free the container's name itself
+    member.machine.shell(f"sed -i 's/ --replace//' {member.definition} && systemctl daemon-reload")
+    leave_half_removed(member)
+
+    site.zkprov("restart", "--only", name, *QUICK, timeout_s=300).expect(0)
+    member.define(member.image)
     site.check_healthy()
 
 

@@ -13,7 +13,7 @@ from ..server.bound_units import record_bound_units
 from ..server.unit_start import launch_unit
 from ..server.unit_stop import EXEC_STOP_S, RUNTIME_UNITS, end_unit, expected_end, is_started
 from .runtime import inspect_container, is_running
-from .stopping import stop_container
+from .stopping import remove_remnant, stop_container
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -97,6 +97,7 @@ class ByUnit(object):
         if is_started(state):
             # it has outlived its container, and systemd would not start it again
             self.stop(0)
+        remove_remnant(self._container["runtime"], self._container["name"])
 
         try:
             if former:

@@ -20,6 +20,8 @@ LISTINGS = {
     "volume": ["volume", "ls", "--quiet"],
 }
 """Kind of object → the arguments that list such objects."""
+ENDED = ("exited", "stopped", "removing")
+"""The states of a container in podman's list, after its process has ended."""
 
 
 def output_of(words: "List[str]", timeout_s: float = QUERY_S) -> str:
@@ -49,14 +51,15 @@ def inspect(runtime: str, kind: str, name: str) -> "Optional[Dict[str, Any]]":
 
     Raises `Problem` if the runtime does not answer.
     """
+    command = [runtime, kind, "inspect", "--", name]
     try:
-        answer = output_of([runtime, kind, "inspect", "--", name])
+        answer = output_of(command)
     except Problem:
         # the exit status is the same for a missing object and a stopped daemon, so ask for a list
-        names = output_of([runtime, *LISTINGS[kind]]).split()
-        if name in names:
-            raise
-        return None
+        if not is_listed(runtime, kind, name):
+            return None
+        # it may have been created just now
+        answer = output_of(command)
     try:
         found = dict(json.loads(answer)[0])
     except (ValueError, LookupError, TypeError):
@@ -64,6 +67,36 @@ def inspect(runtime: str, kind: str, name: str) -> "Optional[Dict[str, Any]]":
     # the runtime also takes a name as the beginning of an id
     is_other_container = kind == "container" and name_of(found) != name and found.get("Id") != name
     return None if is_other_container else found
+
+
+def is_listed(runtime: str, kind: str, name: str) -> bool:
+    """Whether the runtime has such an object. A remnant does not count. Raises `Problem`."""
+    if (runtime, kind) == ("podman", "container"):
+        listed = listed_by_podman(name)
+        return listed is not None and not is_remnant(listed)
+    return name in output_of([runtime, *LISTINGS[kind]]).split()
+
+
+def listed_by_podman(name: str) -> "Optional[Dict[str, Any]]":
+    """The entry in podman's list for the container with this name or id, if any. Raises `Problem`."""
+    answer = output_of(["podman", "ps", "--all", "--format", "json"])
+    try:
+        entries = [dict(entry) for entry in json.loads(answer) or ()]
+    except (ValueError, TypeError):
+        raise Problem("unhealthy", "podman ps: invalid answer") from None
+    for entry in entries:
+        if name == entry.get("Id") or name in (entry.get("Names") or ()):
+            return entry
+    return None
+
+
+def is_remnant(listed: "Dict[str, Any]") -> bool:
+    """Whether an entry of podman's list is a container of `run --rm` that has ended, but is not yet removed.
+
+    When systemd stops a unit, it may also end the process that removes the container. Then the remnant
+    keeps its name forever, and `inspect` fails if its storage is gone already.
+    """
+    return bool(listed.get("AutoRemove")) and listed.get("State") in ENDED
 
 
 def inspect_container(container: "Dict[str, Any]") -> "Optional[Dict[str, Any]]":

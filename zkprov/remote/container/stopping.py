@@ -5,7 +5,7 @@ import shlex
 
 from ..problem import Problem
 from ..waiting import wait_until
-from .runtime import inspect, is_running, name_of, output_of
+from .runtime import inspect, is_remnant, is_running, listed_by_podman, name_of, output_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -35,3 +35,14 @@ def stop_container(runtime: str, inspected: "Dict[str, Any]", timeout_s: float) 
         name = name_of(inspected)
         remedy = f"see: {runtime} container inspect {shlex.quote(name)}"
         raise Problem("unhealthy", f"the container {name} does not stop: {reason}", remedy)
+
+
+def remove_remnant(runtime: str, name: str) -> None:
+    """Finishes podman's removal of an ended container of `run --rm`, so that a new container can have its name."""
+    if runtime != "podman":
+        return
+    # if this fails, the start reports that the name is in use, unless the unit itself frees it
+    with contextlib.suppress(Problem):
+        listed = listed_by_podman(name)
+        if listed is not None and is_remnant(listed):
+            output_of(["podman", "rm", "--", listed["Id"]])

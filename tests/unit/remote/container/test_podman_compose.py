@@ -37,6 +37,8 @@ class Podman:
                 output = f"{self.version_line}\npodman version 4.3.1\n"
             case ["podman-compose", *_, "config"]:
                 return subprocess.CompletedProcess(words, 2, b"", b"invalid choice")
+            case ["podman", "ps", "--all", "--format", "json"]:
+                output = json.dumps([{"Id": one["Id"], "Names": [one["Name"]]} for one in self.containers])
             case ["podman", "ps", *_]:
                 output = "\n".join(one["Name"] for one in self.containers)
             case ["podman", "container", "inspect", "--", name]:

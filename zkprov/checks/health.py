@@ -41,6 +41,8 @@ from zkprov.checks.incidents.recognize import find_incidents, incidents_gate
 from zkprov.checks.incidents.tree_comparison import equal_trees
 from zkprov.checks.overall import Condition as Condition  # noqa: PLC0414 — most callers need both names
 from zkprov.checks.overall import Overall
+from zkprov.checks.readiness.gates import readiness_gates
+from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.security.certificates import certificates
 from zkprov.checks.security.sasl import sasl
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_danger
@@ -60,6 +62,7 @@ class Health(msgspec.Struct, frozen=True):
     `spare`: how many voters may fail before the quorum is lost; −1 if it is lost
     `incidents`: the known scenarios of a second, lost or stuck ensemble that the survey shows
     `suspected`: whether the next survey may show one
+    `readiness`: what was measured beyond the survey; None if nothing was
     """
 
     condition: Condition
@@ -70,6 +73,7 @@ class Health(msgspec.Struct, frozen=True):
     gates: tuple[GateResult, ...]
     incidents: tuple[Incident, ...] = ()
     suspected: bool = False
+    readiness: Readiness | None = None
 
     @property
     def overall(self) -> Overall:
@@ -126,6 +130,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
     shut_s: float = 0.0,
     credentials: bool | None = None,
     may_change: bool = False,
+    readiness: Readiness | None = None,
 ) -> Health:
     """Ask every gate about a survey.
 
@@ -149,7 +154,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         no_standalone(topology, purpose),
         members_answer(topology, purpose, excused),
         same_config(topology, purpose, excused, may_change=may_change),
-        next_start(topology, purpose, excused),
+        next_start(topology, excused, readiness.starts if readiness else None),
         voting_as_planned(topology, purpose, excused),
         synced(topology, purpose, earlier, excused),
         same_history(topology, purpose, excused),
@@ -161,6 +166,8 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         enough_disk_space(topology, purpose, excused),
         one_quorum(topology, purpose),
     ]
+    if readiness is not None:
+        results += readiness_gates(topology, readiness)
     if has_containers(topology):
         results.append(new_container(topology, purpose, excused))
     if purpose is Purpose.CHANGE:
@@ -188,6 +195,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         gates=with_repair_advice(results, topology),
         incidents=findings.incidents,
         suspected=bool(findings.suspected),
+        readiness=readiness,
     )
 
 

@@ -126,7 +126,7 @@ class Ensemble:
 
     def _new_surveys(self) -> Surveys:
         surveys = Surveys(
-            targets=SurveyTargets(self.hosts, self.machines, self.tunnels, self.clock),
+            targets=SurveyTargets(self.hosts, self.machines, self.tunnels),
             ask=lambda questions: self.servers.survey(questions, self.timeout_s),
             own_session_ids=self.clients.own_session_ids,
             clock=self.clock,

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from zkprov.model.host.disk_facts import Disk
     from zkprov.model.host.installed import Installed
     from zkprov.model.host.jvm import Jvm
+    from zkprov.model.host.links import LinkReport, LinkTest
     from zkprov.model.host.server_failure import ServerFailure
     from zkprov.model.host.start_facts import StartChange, StartFacts
     from zkprov.model.inventory.hosts import InventoryHost
@@ -107,6 +108,9 @@ class Machines(Protocol):
 
     def reachability(self, asked: Sequence[PortsToTry], names: Sequence[str]) -> tuple[Reach, ...]:
         """How each of these hosts resolves `names`, and which of its ports it reaches."""
+
+    def try_links(self, tests: Sequence[LinkTest]) -> dict[str, LinkReport]:
+        """Host → what came of its connections to the other servers. Never raises for what a host does."""
 
     def listening_here(self, places: Set[HostPort]) -> set[HostPort]:
         """Those of `places` that accept a connection from this machine."""

@@ -13,7 +13,6 @@ from zkprov import debug_log
 from zkprov.connect.threads import in_thread
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts
@@ -324,16 +323,8 @@ class Questions:
         # the reader returns a fact itself; the outer one only tells whether it was late or failed
         disk = read.value or Fact(source, read.outcome, at=read.at, detail=read.detail)
         self._facts[number]["disk"] = msgspec.structs.replace(disk, at=read.at)
-        if target.start and disk.value is not None:
-            self.start(self._read_next_start(number, partial(target.start, disk.value)))
         if self._discovery and disk.value is not None and disk.value.peers:
             await self._discovery.ask_connected(number, disk.value)
-
-    async def _read_next_start(self, number: int, reader: Callable[[], Fact[StartFacts]]) -> None:
-        """Asked after the disk, so that it cannot delay what the verdict needs."""
-        source = f"next start@{self._targets[number].name}"
-        read = await self._dialer.fact(source, partial(in_thread, reader, self._dialer.limits.disks))
-        self._facts[number]["start"] = read.value or Fact("next start", read.outcome, detail=read.detail)
 
     def ask_all(self, target: Target) -> None:
         number = self._answers.add(target)

@@ -11,7 +11,6 @@ import msgspec
 
 from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, ServerAddress, loopback
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.facts import Fact
 from zkprov.model.text.shell import plain_name
@@ -42,8 +41,6 @@ class Target(msgspec.Struct, frozen=True):
     """Whether the disk is on this machine, where reading it takes milliseconds."""
     tunnel_host: str = ""
     """The SSH address of its host if it is asked through a tunnel, for which the name in `client` need not resolve here."""
-    start: Callable[[Disk], Fact[StartFacts]] | None = None
-    """Reads what would start on the host of this disk now, if that is wanted."""
     admin_access: AdminAccess = AdminAccess()
     """How its AdminServer wants to be asked, by the inventory."""
     is_recreated: bool = False
@@ -61,7 +58,7 @@ class Target(msgspec.Struct, frozen=True):
 
     def merged(self, other: Target) -> Target:
         """Combine two targets with the same endpoint. The name of this one stays."""
-        names = ("client", "admin", "disk", "address", "start")
+        names = ("client", "admin", "disk", "address")
         either = {name: getattr(self, name) or getattr(other, name) for name in names}
         return msgspec.structs.replace(
             self,

@@ -10,6 +10,7 @@ import msgspec
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import check_health
+from zkprov.engine.steps.readiness import measure_for_steps
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_jvms
 from zkprov.ensemble.surveys.brokers import check_brokers
@@ -22,7 +23,7 @@ from zkprov.operations.configure.differences import differences_of_new
 from zkprov.operations.configure.request import render_files
 from zkprov.operations.hook_checks import check_hooks
 from zkprov.operations.local_archives import check_archives
-from zkprov.operations.registry import traits_of
+from zkprov.operations.registry import HANDLERS, traits_of
 from zkprov.operations.start_checks import check_starts
 from zkprov.plan.difference import Difference
 from zkprov.plan.duration import Experience
@@ -31,6 +32,7 @@ from zkprov.plan.implied_differences import Present
 from zkprov.plan.kept_config import refuse_forgetful_members
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.readiness import with_readiness
 from zkprov.plan.release_notes import with_release_notes
 from zkprov.plan.removable import refuse_unremovable
 from zkprov.plan.restarts import target_release
@@ -50,6 +52,7 @@ def check_plan(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
         check_brokers,
         check_capacity,
         check_starts,
+        _check_readiness,
         _check_server_settings,
         check_clients,
     ):
@@ -73,6 +76,15 @@ def _check_kept_config(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
 def _check_removable(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     survey = ensemble.surveys.last or ensemble.survey()
     return refuse_unremovable(plan, survey, traits_of(plan).command(plan)) or plan
+
+
+def _check_readiness(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+    """A plan that begins without a quorum is a repair, which no latent fault may prevent."""
+    if HANDLERS[plan.kind].create_quorumless_run is not None:
+        return plan
+    topology = topology_of(ensemble.surveys.last or ensemble.survey())
+    readiness = measure_for_steps(ensemble, topology, plan, plan.steps)
+    return plan if readiness is None else with_readiness(plan, topology, readiness, traits_of(plan).command(plan))
 
 
 def _check_server_settings(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:

@@ -9,6 +9,7 @@ import msgspec
 
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
+from zkprov.checks.readiness.risks import NEXT_START
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, Obstacle, StartChange, StartFacts, StartPart
 from zkprov.model.release.release import Release
@@ -30,8 +31,6 @@ from zkprov.plan.step import FORMER, Step, StepKind
 
 OTHER_RELEASE = "other-release"
 """The word for `--accept` with which a restart may start another release."""
-NEXT_START = "next-start"
-"""The word with which a server is stopped although zkprov expects that it would not start. Scripts can be misread."""
 READ_FROM_HOST = (StartPart.FILES, StartPart.JAVA, StartPart.JARS, StartPart.PORT, StartPart.DATA)
 """The obstacles that `--accept next-start` overrides."""
 

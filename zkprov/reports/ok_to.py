@@ -8,7 +8,7 @@ import msgspec
 
 from zkprov.checks.changes.stop_or_remove import Leave, Leaver, Reason
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, parse_suggestion
 from zkprov.reports.words import commented, next_line, tolerated
 
 
@@ -58,8 +58,9 @@ def leave_lines(ensemble: str, act: str, leave: Leave, complete: Callable[[str],
     for number, reason in enumerate(leave.reasons):
         lines.append(f"and {reason}" if number else f"{ensemble}  NOT OK to {act} {names}: {reason}")
         lines += [f"  {line}" for line in reason.evidence]
-    suggestion = commented(next_line(*_suggestion(act, leave)))
-    return [*lines, *notes, f"next  {complete(suggestion)}"]
+    own = [parse_suggestion(line) for line in leave.reasons[0].next]
+    first, *others = (complete(commented(next_line(*step))) for step in own or [_suggestion(act, leave)])
+    return [*lines, *notes, f"next  {first}", *(f"      {line}" for line in others)]
 
 
 def _suggestion(act: str, leave: Leave) -> Suggestion:  # noqa: PLR0911 - a table with one case for each rule

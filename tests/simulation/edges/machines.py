@@ -31,6 +31,7 @@ from zkprov.model.host.certificates import Stores
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.installed import Installed
 from zkprov.model.host.jvm import Jvm
+from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerReport, ListenerState, Outcome, PortKind
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost
@@ -140,6 +141,32 @@ class SimulatedMachines:
         if other is None or not self._world.are_connected(machine, other):
             return "no answer"
         return "open" if port in open_ports(other) else "refused"
+
+    def try_links(self, tests: Sequence[LinkTest]) -> dict[str, LinkReport]:
+        """It takes no time. The hosts that answer listen where their servers do not."""
+        self._process.check_alive()
+        machines = {test.host.name: answering_machine(self._world, test.host.name) for test in tests}
+        listening = {test.host.name: test.listens for test in tests if machines[test.host.name]}
+
+        def outcome(machine: Machine, attempt: Attempt) -> str:
+            target = self._world.machine_at(attempt.at.host)
+            if target is not None and target.quorum_port_closed and attempt.port is PortKind.QUORUM:
+                return Outcome.NO_ANSWER
+            found = self._try_port(machine, attempt.at.host, attempt.at.port)
+            return (
+                Outcome.OPEN
+                if found == Outcome.REFUSED and attempt.port in listening.get(attempt.target, ())
+                else found
+            )
+
+        def report(test: LinkTest) -> LinkReport:
+            machine = machines[test.host.name]
+            if machine is None:
+                return LinkReport(problem=NO_ANSWER)
+            outcomes = tuple(outcome(machine, attempt) for attempt in test.attempts)
+            return LinkReport(outcomes, listener=ListenerReport(ListenerState.LISTENED, test.host.address))
+
+        return {test.host.name: report(test) for test in tests}
 
     # -- the machine on which zkprov runs
 

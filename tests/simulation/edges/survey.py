@@ -113,8 +113,6 @@ class Surveyor:
         facts: dict[str, Any] = {}
         if disk is not None:
             facts["disk"] = disk
-            if target.start and disk.value is not None:
-                facts["start"] = target.start(disk.value)
         at = target.client
         if at is None:
             return server_of(target, facts, target.expected_id)

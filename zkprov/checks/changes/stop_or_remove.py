@@ -25,16 +25,14 @@ from zkprov.checks.gates.data_consistency import joining_voter
 from zkprov.checks.gates.leaders import number_in, synced_voters_in
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.new_container import losses_in_new_container, recreation_of, why_unknown
-from zkprov.checks.gates.next_start import surveyed_start, why_next_start_fails
+from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.one_quorum import prove_step
-from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_danger, listed
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids, tolerated_failures
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
-from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import ServerFacts
 
@@ -83,11 +81,13 @@ class Reason(msgspec.Struct, frozen=True):
 
     `rule`: such as R4
     `evidence`: one line for each value
+    `next`: what corrects it, if its rule does not say that
     """
 
     rule: Rule
     what: str
     evidence: tuple[str, ...] = ()
+    next: tuple[str, ...] = ()
 
     # not a field, because documents have every field; each other kind is a subclass
     kind: ClassVar[ReasonKind] = ReasonKind.OTHER
@@ -154,7 +154,7 @@ def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
 
 
 def ok_to_stop(health: Health, names: Sequence[str]) -> Leave:
-    """Whether all servers in `names` may be stopped at once."""
+    """Whether all servers in `names` may be stopped at once, by the quorum. `checks/readiness/` has the latent faults."""
     topology = health.topology
     live = topology.live
     leavers = tuple(member_named(topology, name) for name in names)
@@ -250,29 +250,9 @@ def _notes_on_stop(topology: Topology, leavers: Sequence[Leaver], staying: Set[i
     if joiner is not None and joiner.name in outsiders:
         outsiders.remove(joiner.name)
     notes += [f"{name} is not a member: the ensemble does not need it" for name in outsiders]
-    for leaver in leavers:
-        notes += [f"{leaver.name} would not start again: {why}" for why in why_next_start_fails(topology, leaver.name)]
+    for name in (leaver.name for leaver in leavers if not leaver.up):
+        notes += [f"{name} would not start again: {why}" for why in why_next_start_fails(topology, name)]
     return notes
-
-
-def with_next_starts(answer: Leave, topology: Topology) -> Leave:
-    """The answer of `ok_to_stop`, which becomes no if a member that serves would not start again.
-
-    The operator may start it in another way than zkprov, or with another release. So these are only notes.
-    """
-    reasons = list(answer.reasons)
-    notes = list(answer.notes)
-    for leaver in answer.leavers:
-        if not leaver.is_member:
-            continue
-        verdict = surveyed_start(topology, leaver.name)
-        fatal = verdict.without(StartPart.RELEASE, StartPart.STARTER) if leaver.up else StartVerdict()
-        if fatal.obstacles:
-            evidence = tuple(obstacle.text for obstacle in fatal.obstacles)
-            reasons.append(Reason(Rule.ASK_EVERY_SERVER, f"{leaver.name} would not start again", evidence))
-        notes += [f"{leaver.name} {line}" for line in verdict.lines if line not in fatal.lines]
-        notes += [f"cannot determine whether {leaver.name} would start again: {why}" for why in verdict.unknown]
-    return msgspec.structs.replace(answer, reasons=tuple(reasons), notes=tuple(notes))
 
 
 def _answer_without_config(health: Health, leavers: tuple[Leaver, ...]) -> Leave:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Mapping, Sequence, Set
 
 import msgspec
 
@@ -15,23 +15,28 @@ from zkprov.checks.gates.members_to_check import (
     members_to_check,
     why_disk_unknown,
 )
-from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
+from zkprov.checks.gates.start_obstacles import StartVerdict
+from zkprov.checks.readiness.risks import NOT_FATAL
+from zkprov.checks.verdict import Evidence, GateResult, gate_result, names_in
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import FactOutcome, ServerFacts
+from zkprov.model.survey.facts import ServerFacts
+
+CORRECT_LINES = manual_step("correct these lines; that needs no restart")
 
 
-def next_start(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
-    """For a change, it fails if ZooKeeper would refuse a member's files. A change checks the rest before each stop.
+def next_start(
+    topology: Topology, excused: Set[int] = frozenset(), starts: Mapping[str, StartVerdict] | None = None
+) -> GateResult:
+    """Fails if ZooKeeper would refuse a member's files, or if `starts` says that it would not start on its host.
 
-    Otherwise all that is found is a warning: the member runs, and only its next start fails.
+    `starts`: host → the verdict on its next start; None if only the files were read. A change reads the rest before each stop.
     Files that were not read are unknown here, and stop a change by the gate `same config`.
     """
-    is_change = purpose is Purpose.CHANGE
     members = members_to_check(topology, excused)
-    obstacles = list[Evidence]()
+    failed = list[Evidence]()
+    warnings = list[Evidence]()
     suggestions = list[Suggestion]()
     unknown = [] if topology.live else [NO_CONFIG]
     for server, facts in members:
@@ -41,36 +46,32 @@ def next_start(topology: Topology, purpose: Purpose, excused: Set[int] = frozens
             unknown.append(Evidence(facts.name, elsewhere))
         else:
             in_files = why_next_start_fails(topology, facts.name)
-            obstacles += [Evidence(facts.name, f"would not start again: {why}") for why in in_files]
-            on_host = StartVerdict() if is_change else surveyed_start(topology, facts.name)
-            obstacles += [Evidence(facts.name, line) for line in on_host.lines]
+            failed += [Evidence(facts.name, f"would not start again: {why}") for why in in_files]
+            suggestions += [CORRECT_LINES] if in_files else []
+
+            on_host = (starts or {}).get(facts.name, StartVerdict())
+            fatal = on_host.without(*NOT_FATAL)
+            failed += [Evidence(facts.name, line) for line in fatal.lines]
+            warnings += [Evidence(facts.name, line) for line in on_host.lines if line not in fatal.lines]
             unknown += [Evidence(facts.name, why) for why in on_host.unknown]
             suggestions += on_host.next
 
-    if is_change:
-        return _result(members, obstacles, unknown, are_hosts_read=False)
-    are_hosts_read = all(facts is not None and facts.start.value for _, facts in members)
-    result = _result(members, failed=[], unknown=unknown, are_hosts_read=are_hosts_read)
-    if not obstacles:
-        return result
-
-    names = ", ".join(dict.fromkeys(obstacle.server for obstacle in obstacles))
-    summary = f"{names} would not start again"
-    if suggestions:
-        summary += " as before"
-    return msgspec.structs.replace(result, summary=summary).with_warnings(obstacles).with_next(suggestions[:1])
+    result = _result(members, failed, unknown, are_hosts_read=starts is not None).with_warnings(warnings)
+    if warnings and not failed:
+        result = msgspec.structs.replace(result, summary=f"{names_in(warnings)} would not start again as before")
+    return result.with_next(tuple(dict.fromkeys(suggestions))) if suggestions else result
 
 
 def _result(
     members: Sequence[CheckedMember], failed: Sequence[Evidence], unknown: Sequence[Evidence], *, are_hosts_read: bool
 ) -> GateResult:
-    """`are_hosts_read`: whether the survey has seen what starts each server, and not only its files."""
+    """`are_hosts_read`: whether zkprov has seen what starts each server, and not only its files."""
     count = f"{len(members)} of {len(members)} members"
     passed = f"ZooKeeper accepts the files of {count}"
     sources: tuple[str, ...] = ("zoo.cfg and the files that it names",)
     if are_hosts_read:
         passed = f"{count} can start again"
-        sources += ("the unit or start command, and its files",)
+        sources += ("the unit or start command, and its files", "snapshots, transaction logs and epochs")
 
     are_files_read = bool(members) and all(_has_own_files(facts) for _, facts in members)
     return gate_result(
@@ -80,7 +81,6 @@ def _result(
         passed=passed,
         sources=sources,
         required=False,
-        if_failed=manual_step("correct these lines; that needs no restart"),
         if_unknown=() if are_files_read else manual_step("give zkprov read access to zoo.cfg of every member"),
     )
 
@@ -88,14 +88,6 @@ def _result(
 def _has_own_files(facts: ServerFacts | None) -> bool:
     """Whether the files were read on which the server runs."""
     return facts is not None and facts.disk.value is not None and not facts.disk.value.server_elsewhere
-
-
-def surveyed_start(topology: Topology, name: str) -> StartVerdict:
-    """The verdict on what would start on the host `name`; empty if the survey has not asked for that."""
-    facts = topology.survey.by_name(name)
-    if facts is None or facts.start.outcome is FactOutcome.NOT_ASKED:
-        return StartVerdict()
-    return judge_start(topology, name, facts.start)
 
 
 def why_next_start_fails(topology: Topology, name: str, release: Release | None = None) -> tuple[str, ...]:

@@ -27,7 +27,7 @@ RISKS = {
     "older-data": "acknowledged writes may be lost",
     "other-history": "the backup belongs to another ensemble",
     "digest-md5": "the release rejects clients that log in with DIGEST-MD5",
-    "next-start": "a server might not start again",
+    "next-start": "a server might not start again, or not join the others",
     "unknown-release": "zkprov does not know the release",
 }
 """Word for `--accept` → what the operator accepts with it."""
@@ -35,7 +35,7 @@ RISKS = {
 
 OVERRIDE_HELP = (
     "Ignore a rule; repeatable, and needs --reason.\n"
-    "R4: the other voters are a quorum.\n"
+    "R4: the other voters are a quorum, and can carry on.\n"
     "R13: Kafka brokers know two members.\n"
     "R14: the data fits.\n"
     "R15: a new leader is ready within initLimit."

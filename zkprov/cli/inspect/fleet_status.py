@@ -13,7 +13,10 @@ from zkprov.cli.common.target_options import TargetOptions
 
 
 def show_fleet_status(target: TargetOptions, selection: FleetSelection, output: str, *, strict: bool) -> NoReturn:
-    """Survey all selected ensembles, and end the command. `strict`: a degraded ensemble counts as a failure."""
+    """Survey all selected ensembles, and end the command.
+
+    `strict`: as `check` does it. Latent faults are measured too, and a degraded ensemble counts as a failure.
+    """
     from zkprov.live.line import working
     from zkprov.operations.fleet.status import survey_fleet
     from zkprov.reports.documents import status_document
@@ -22,7 +25,7 @@ def show_fleet_status(target: TargetOptions, selection: FleetSelection, output: 
     fleet = selected_fleet(target, selection)
     began = time.monotonic()
     with working("asking the servers"):
-        answers = list(survey_fleet(fleet.ensembles, target.timeout_s))
+        answers = list(survey_fleet(fleet.ensembles, target.timeout_s, readiness=strict))
 
     rows = []
     for answer in answers:

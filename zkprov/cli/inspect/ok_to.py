@@ -42,18 +42,19 @@ class OkToStopArguments(NamedTuple):
 def ok_to_stop(args: OkToStopArguments) -> None:
     """Check whether servers can be stopped together. Nothing is changed.
 
-    SERVER is a host name or an id. The other servers must be a quorum and in sync, and each server that is stopped
-    must be able to start again. Exit codes: 0 yes, 3 no, with the reason.
+    SERVER is a host name or an id. The other servers must be a quorum that is in sync, keeps pace and can elect a
+    leader. Each server that is stopped must be able to start and to join them again. Exit codes: 0 yes, 3 no, with the reason.
     """
     from zkprov.checks.changes import stop_or_remove
+    from zkprov.checks.readiness.answers import complete_stop
     from zkprov.ensemble.surveys.watch import Watcher
 
-    watcher = Watcher(ensemble_of(args.target), clients=False, starts=not args.accepted)
+    watcher = Watcher(ensemble_of(args.target), clients=False, readiness=True)
     with watcher, working("checking the ensemble"):
         health = watcher.watch_until_clear()
         names = stop_or_remove.names_in_survey(health, args.servers)
         answer = stop_or_remove.ok_to_stop(health, names)
-        answer = stop_or_remove.with_next_starts(answer, health.topology)
+        answer = complete_stop(answer, health, args.accepted)
     _print_and_exit(health, "stop", answer, args.output)
 
 
@@ -73,15 +74,16 @@ def ok_to_remove(args: OkToRemoveArguments) -> None:
     failures as before, or at least one. Exit codes: 0 yes, 3 no, with the reason.
     """
     from zkprov.checks.changes import stop_or_remove
+    from zkprov.checks.readiness.answers import complete_removal
     from zkprov.ensemble.surveys.brokers import check_removal
     from zkprov.ensemble.surveys.watch import Watcher
 
     ensemble = ensemble_of(args.target)
-    with Watcher(ensemble, clients=False, starts=False) as watcher, working("checking the ensemble"):
+    with Watcher(ensemble, clients=False, readiness=True) as watcher, working("checking the ensemble"):
         health = watcher.watch_until_clear()
         names = stop_or_remove.names_in_survey(health, args.servers)
         answer = stop_or_remove.ok_to_remove(health, names)
-        answer = check_removal(ensemble, health, answer)
+        answer = check_removal(ensemble, health, complete_removal(answer, health))
     _print_and_exit(health, "remove", answer, args.output)
 
 

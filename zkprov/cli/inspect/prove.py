@@ -128,10 +128,11 @@ def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
     from zkprov.checks.cluster.electorate import servers_of
     from zkprov.checks.cluster.topology import topology_of
     from zkprov.checks.gates.next_start import next_start
-    from zkprov.checks.verdict import Purpose
+    from zkprov.checks.verdict import Verdict
 
     topology = topology_of(survey)
-    notes = tuple(map(str, next_start(topology, Purpose.LOOK).warnings))
+    starts = next_start(topology)
+    notes = tuple(map(str, starts.evidence)) if starts.verdict is Verdict.FAIL else ()
     return _document(survey.ensemble, _search(servers_of(topology), search_s), notes)
 
 

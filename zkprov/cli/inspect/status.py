@@ -232,7 +232,7 @@ def _compare_trees(watcher: Watcher, health: Health, root: str, max_znodes: int 
 def _watcher(target: TargetOptions) -> Watcher:
     from zkprov.ensemble.surveys.watch import Watcher
 
-    return Watcher(ensemble_of(target), starts=True)
+    return Watcher(ensemble_of(target), readiness=True)
 
 
 def _print(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 
 from zkprov.ensemble.parts.ensemble_hosts import EnsembleHosts
@@ -37,6 +37,11 @@ class ServerProbes:
         srvr = facts.srvr.value
         return srvr.zxid if srvr else None
 
+    def metrics(self, servers: Iterable[ServerFacts]) -> tuple[ServerFacts, ...]:
+        """`mntr` of servers that a survey has found."""
+        targets = [Target(facts.name, facts.client) for facts in servers]
+        return self._ask_srvr(targets, words=("mntr",)) if targets else ()
+
     def opens_session(self, at: HostPort) -> bool | None:
         """Whether the server opens a session within the time of a survey; None if anything else goes wrong."""
         return self._servers.opens_session(at, self._timeout_s)
@@ -50,6 +55,6 @@ class ServerProbes:
     def _located(self, name: str) -> InventoryHost:
         return self._hosts.located(self._hosts.named(name))
 
-    def _ask_srvr(self, targets: Sequence[Target]) -> tuple[ServerFacts, ...]:
-        questions = Questions(targets, self._hosts.inventory.ensemble, want_sessions=False, words=(), discover=False)
+    def _ask_srvr(self, targets: Sequence[Target], words: Sequence[str] = ()) -> tuple[ServerFacts, ...]:
+        questions = Questions(targets, self._hosts.inventory.ensemble, want_sessions=False, words=words, discover=False)
         return self._servers.survey(questions, self._timeout_s).servers

@@ -8,13 +8,11 @@ from functools import partial
 from zkprov.connect.tunnels import Tunnels
 from zkprov.ensemble.machines import DiskReader, Machines
 from zkprov.ensemble.parts.ensemble_hosts import EnsembleHosts
-from zkprov.ensemble.parts.recent_starts import RecentStarts
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.facts import BEYOND_REPLICAS, MARKED_ABSENT
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.target import Target
-from zkprov.system.clock import Clock
 
 REACH_PODS = (
     "check the nodes of the pods: zkprov needs exec and port-forward, which go from the API server to each kubelet"
@@ -22,13 +20,10 @@ REACH_PODS = (
 
 
 class SurveyTargets:
-    def __init__(self, hosts: EnsembleHosts, machines: Machines, tunnels: Tunnels, clock: Clock) -> None:
-        self.reads_next_starts = False
-        """Whether surveys also read what would start on each host. A run reads that only before a stop."""
+    def __init__(self, hosts: EnsembleHosts, machines: Machines, tunnels: Tunnels) -> None:
         self._hosts = hosts
         self._machines = machines
         self._tunnels = tunnels
-        self._recent_starts = RecentStarts(hosts.read_next_start, clock.monotonic)
 
     @property
     def ensemble_name(self) -> str:
@@ -69,7 +64,6 @@ class SurveyTargets:
             is_isolated=host.is_pod,
             admin_access=AdminAccess.of(host.effective),
             disk_here=host.is_local,
-            start=partial(self._recent_starts.of, host.name) if self.reads_next_starts else None,
         )
 
 

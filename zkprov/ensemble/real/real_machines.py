@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from zkprov.model.host.disk_facts import Disk
     from zkprov.model.host.installed import Installed
     from zkprov.model.host.jvm import Jvm
+    from zkprov.model.host.links import LinkReport, LinkTest
     from zkprov.model.host.server_failure import ServerFailure
     from zkprov.model.host.start_facts import StartChange, StartFacts
     from zkprov.model.inventory.hosts import Inventory, InventoryHost
@@ -206,6 +207,11 @@ class RealMachines:
         from zkprov.observe.host.reachability import read_reachability
 
         return read_reachability(self.connections, asked, names)
+
+    def try_links(self, tests: Sequence[LinkTest]) -> dict[str, LinkReport]:
+        from zkprov.observe.host.links import run_link_tests
+
+        return run_link_tests(tests, lambda: self.connections)
 
     # -- the machine on which zkprov runs
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import Leader, deposed_limit_s
@@ -17,6 +18,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.dependents import watch_brokers
 from zkprov.ensemble.surveys.logged_gates import log_gates
 from zkprov.ensemble.surveys.next_digest import trigger_new_digest
+from zkprov.ensemble.surveys.recent_readiness import RecentReadiness
 from zkprov.model.survey.facts import Mode, Survey
 from zkprov.model.survey.znode_stats import Compared, Scope
 from zkprov.system.clock import Clock, sleep
@@ -40,9 +42,9 @@ class _Unchanged(NamedTuple):
 class Watcher:
     """Repeated surveys over the same sessions. Use it with `with`."""
 
-    def __init__(self, ensemble: Ensemble, *, clients: bool = True, starts: bool = False) -> None:
-        """`clients`: whether to ask for each server's clients. `starts`: whether to read what would start on each host."""
-        ensemble.surveys.targets.reads_next_starts = starts
+    def __init__(self, ensemble: Ensemble, *, clients: bool = True, readiness: bool = False) -> None:
+        """`clients`: whether to ask for each server's clients. `readiness`: whether to measure the latent faults too."""
+        self._readiness = RecentReadiness(ensemble) if readiness else None
         self._ensemble = ensemble
         self._clients = clients
         self._last: Survey | None = None
@@ -84,6 +86,11 @@ class Watcher:
 
         return with_broker_gate(self._ensemble, health)
 
+    def with_readiness(self, health: Health) -> Health:
+        """The same survey, judged again with the latent faults."""
+        self._readiness = RecentReadiness(self._ensemble)
+        return self.judge(health.topology.survey)
+
     def judge(self, survey: Survey, trees: Compared | None = None) -> Health:
         """Judge a survey that was just taken, and remember for how long there are several leaders."""
         now = self.clock.monotonic()
@@ -100,6 +107,7 @@ class Watcher:
             trees=trees,
             shut_s=0.0 if self._shut_since is None else now - self._shut_since,
             credentials=self._ensemble.credentials.are_configured,
+            readiness=self._readiness.of(topology_of(survey)) if self._readiness else None,
         )
         log_gates(health)
         self._before = earlier

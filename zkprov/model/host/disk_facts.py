@@ -128,6 +128,12 @@ class ProcessFacts(msgspec.Struct, frozen=True):
     id: str
     bytes_read: int | None = None
 
+    @property
+    def pid(self) -> int:
+        """0 if `id` has no number."""
+        number = self.id.partition("@")[0]
+        return int(number) if number.isdecimal() else 0
+
 
 class RemovalObstacle(msgspec.Struct, frozen=True):
     """Why a server could not be stopped for good, or its folders could not be moved aside."""

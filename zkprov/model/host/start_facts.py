@@ -24,6 +24,9 @@ class StartPart(StrEnum):
     RELEASE = "release"
     PORT = "port"
     DATA = "data"
+    """The server cannot read or write its files."""
+    HISTORY = "history"
+    """ZooKeeper would refuse the snapshots, logs or epochs, or load other data than the server has now."""
 
 
 class Obstacle(msgspec.Struct, frozen=True):

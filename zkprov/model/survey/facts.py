@@ -15,7 +15,6 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, ServerAddress
 from zkprov.model.cluster.server_ids import session_byte
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.model.text.durations import utc
@@ -259,7 +258,6 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     `session`: its id, taken from the id of a session that it opened. For clients, nothing else
         identifies a member of a static ensemble
     `new_mismatches`: by how much a new transaction has raised `MISMATCHES`; asked only if that is not 0
-    `start`: what would start on its host now; only read in surveys that are shown to the operator
     `is_recreated`: whether its container may be created again at any time. Only its disk tells what it then starts with
     `how_to_reach`: what to do if zkprov cannot ask it; empty if it is asked at an address that the operator can name
     """
@@ -285,7 +283,6 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     disk: Fact[Disk] = Fact("disk")
     dependents: Fact[tuple[DependentState, ...]] = Fact("dependents")
     new_mismatches: Fact[int] = Fact("mismatches")
-    start: Fact[StartFacts] = Fact("next start")
     is_recreated: bool = False
     how_to_reach: str = ""
 

@@ -14,12 +14,9 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model.errors import UnreachableError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Reach
+from zkprov.observe.host.links import CONNECT_S, MARGIN_S
 from zkprov.resources import program
 from zkprov.system.tasks import THREADS, at_once
-
-CONNECT_S = 2.0
-"""Enough for a connection: a lost packet is sent again after one second."""
-MARGIN_S = 8.0
 
 
 class _Name(msgspec.Struct):

@@ -29,6 +29,7 @@ from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, promoted_recently, record_newcomer
+from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import agreement_text, check_one_quorum, live_of, send_reconfig
 from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_follower, start_server
 from zkprov.engine.steps.undo import planned_server_in_config
@@ -219,10 +220,15 @@ def _await_clearance_for_reconfig(run: ActiveRun, step: Step, wanted: Server) ->
     healthy_checks = run.plan.options.samples if is_promotion else 1
     deadline = time_limit(run).deadline
     may_cause_digest = is_promotion
+    readiness = ReadinessGate(run, step)
+
+    def own_gates(health: Health) -> GateResult | None:
+        return _failed_joiner_gate(step, health) or (readiness(health) if is_promotion else None)
+
     while True:
         # Only a promotion needs the time. It is read before the survey, so a newcomer can seem too young, but never too old.
         now_ms = run.ledger.now_ms() if is_promotion else 0
-        health = run.gates.wait_until_passed(samples=healthy_checks, also=partial(_failed_joiner_gate, step))
+        health = run.gates.wait_until_passed(samples=healthy_checks, also=own_gates)
         live = live_of(health)
 
         present = planned_server_in_config(run.plan, live, step.server)

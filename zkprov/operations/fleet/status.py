@@ -18,10 +18,13 @@ from zkprov.inventory.fleet import FleetEnsemble
 from zkprov.model.errors import BadInput, ZkprovError
 from zkprov.observe.sessions import Loop
 from zkprov.observe.survey import SurveyRequest, take_surveys
+from zkprov.system.tasks import THREADS, at_once
 from zkprov.system.waiting import Deadline
 
 SOCKETS_EACH = 4
 """Sockets for one server: a session, a connection to its AdminServer, and two questions."""
+MEASURED_AT_ONCE = 8
+"""Ensembles whose latent faults are measured at the same time. Each needs several threads for each server."""
 
 
 class JudgedEnsemble(msgspec.Struct, frozen=True):
@@ -41,6 +44,10 @@ class _WatchedEnsemble:
         self._deadline: Deadline | None = None
         """Until then, a second leader may not have noticed yet that it was deposed."""
 
+    def add_readiness(self) -> None:
+        if self.health is not None:
+            self.health = self.watcher.with_readiness(self.health)
+
     def is_settled(self, health: Health) -> bool:
         """Whether another survey would show nothing new."""
         if self._deadline is None:
@@ -48,12 +55,17 @@ class _WatchedEnsemble:
         return not self.watcher.doubts(health) or self._deadline.is_over
 
 
-def survey_fleet(ensembles: Sequence[FleetEnsemble], timeout_s: float = 3.0) -> tuple[JudgedEnsemble, ...]:
-    """Survey all ensembles: at once, or in groups if this machine's limit on open files requires that."""
+def survey_fleet(
+    ensembles: Sequence[FleetEnsemble], timeout_s: float = 3.0, *, readiness: bool = False
+) -> tuple[JudgedEnsemble, ...]:
+    """Survey all ensembles: at once, or in groups if this machine's limit on open files requires that.
+
+    `readiness`: whether to measure the latent faults too
+    """
     sockets = sockets_at_once(MAX_SOCKETS + SOCKETS_EACH * _count_servers(ensembles))
     judged: list[JudgedEnsemble] = []
     for wave in waves(ensembles, sockets):
-        judged += _survey_together(wave, timeout_s)
+        judged += _survey_together(wave, timeout_s, readiness=readiness)
     return tuple(judged)
 
 
@@ -72,7 +84,9 @@ def _count_servers(ensembles: Sequence[FleetEnsemble]) -> int:
     return sum(len(ensemble.inventory.hosts) for ensemble in ensembles if ensemble.inventory)
 
 
-def _survey_together(ensembles: Sequence[FleetEnsemble], timeout_s: float) -> tuple[JudgedEnsemble, ...]:
+def _survey_together(
+    ensembles: Sequence[FleetEnsemble], timeout_s: float, *, readiness: bool
+) -> tuple[JudgedEnsemble, ...]:
     """Survey and judge the ensembles. A survey is repeated as long as it is unclear whether there is a second leader.
 
     An ensemble that cannot be surveyed, for example because of its certificates, has its error in the result.
@@ -96,6 +110,8 @@ def _survey_together(ensembles: Sequence[FleetEnsemble], timeout_s: float) -> tu
         pending = list(by_name.values())
         while pending:
             pending = _survey_once(pending, loop, timeout_s, errors)
+        if readiness:
+            at_once(THREADS, _WatchedEnsemble.add_readiness, list(by_name.values()), most=MEASURED_AT_ONCE)
     finally:
         gc.enable()
         loop.close(_end_sessions(list(by_name.values())))
@@ -115,11 +131,11 @@ def _survey_once(
     Judging begins after all have answered, because it would delay the answers.
     """
     surveys = take_surveys([_request(watched.ensemble) for watched in pending], loop, timeout_s=timeout_s)
-    at_once: list[_WatchedEnsemble] = []
+    now: list[_WatchedEnsemble] = []
     later: list[_WatchedEnsemble] = []
     for watched, survey in zip(pending, surveys, strict=True):
         if not watched.ensemble.surveys.accept(survey):
-            at_once.append(watched)
+            now.append(watched)
             continue
         try:
             watched.health = watched.watcher.judge(survey)
@@ -128,9 +144,9 @@ def _survey_once(
             continue
         if not watched.is_settled(watched.health):
             later.append(watched)
-    if later and not at_once:
+    if later and not now:
         time.sleep(AGAIN_S)
-    return at_once + later
+    return now + later
 
 
 async def _end_sessions(ensembles: Sequence[_WatchedEnsemble]) -> None:

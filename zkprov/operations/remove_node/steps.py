@@ -24,6 +24,7 @@ from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
+from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of, send_reconfig
 from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.hosts.host import Host
@@ -88,7 +89,7 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
     samples = run.plan.options.samples
     tries = 0
     while True:
-        health = run.gates.wait_until_passed(samples=samples)
+        health = run.gates.wait_until_passed(samples=samples, also=ReadinessGate(run, step))
         samples = 1
         live = live_of(health)
         present = _line_to_change(run, step, live)

@@ -28,6 +28,7 @@ from zkprov.engine.run.texts import member_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
+from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import await_serving, log_advice, start_server
 from zkprov.engine.steps.undo import planned_server_in_config
@@ -213,7 +214,7 @@ class _Restart:
         while True:
             # this comes first, because the survey must be fresh at the stop
             start_facts = run.ensemble.hosts.read_next_start(step.host, start.change)
-            health = run.gates.wait_until_passed(samples=samples, expect=step.after)
+            health = run.gates.wait_until_passed(samples=samples, expect=step.after, also=ReadinessGate(run, step))
             if run.gates.failure is not None:
                 # the gates have waited, and the host may have changed meanwhile
                 start_facts = run.ensemble.hosts.read_next_start(step.host, start.change)

@@ -3,12 +3,12 @@
 Arguments: `names`, `connect` ([host, port] pairs), `timeout_s`.
 """
 
-import errno
 import json
-import os
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
+
+from ..links.connect import connect
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -28,17 +28,7 @@ def try_connections(pairs: "list[tuple[str, int]]", timeout_s: float) -> "dict[s
     """`host port` → result. All connections are tried at the same time."""
 
     def attempt(pair: "tuple[str, int]") -> "tuple[str, str]":
-        host, port = pair
-        key = "%s %d" % (host, port)
-        try:
-            family, kind, proto, _, address = socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)[0]
-            with socket.socket(family, kind, proto) as probe:
-                probe.settimeout(timeout_s)
-                code = probe.connect_ex(address)
-        except (OSError, UnicodeError) as error:
-            return key, str(getattr(error, "strerror", None) or error)[:200]
-        results = {0: "open", errno.ECONNREFUSED: "refused", errno.EAGAIN: "no answer"}
-        return key, results.get(code) or os.strerror(code).lower()
+        return "%s %d" % pair, connect(*pair, timeout_s)
 
     with ThreadPoolExecutor(len(pairs) or 1) as pool:
         return dict(pool.map(attempt, map(tuple, pairs)))

@@ -2,6 +2,7 @@
 
 import os
 
+from ..links.greeting import MARK
 from ..process.tcp_peers import INODE, LISTENS, LOCAL, STATE, UID, readable, split_endpoint
 
 TYPE_CHECKING = False
@@ -31,7 +32,7 @@ def listeners_beside(pid: int, opened: "Optional[Set[str]]") -> "List[Dict[str, 
 
     `opened`: from `open_by`. Without it, the sockets of the server's user count as its own.
     """
-    rows = listening_rows("/proc/%d/net/tcp" % pid) + listening_rows("/proc/%d/net/tcp6" % pid)
+    rows = lasting_rows(pid)
     user = os.stat("/proc/%d" % pid).st_uid
     of_user = {row[INODE] for row in rows if int(row[UID]) == user}
     if opened is None:
@@ -47,6 +48,19 @@ def listeners_beside(pid: int, opened: "Optional[Set[str]]") -> "List[Dict[str, 
         address, port = split_endpoint(row[LOCAL])
         listeners.append({"address": readable(address), "port": port, "own": row[INODE] in own})
     return listeners
+
+
+def lasting_rows(pid: int) -> "List[List[str]]":
+    """The listening sockets, without those with which a zkprov tests links at this moment."""
+
+    def read_rows() -> "List[List[str]]":
+        return listening_rows("/proc/%d/net/tcp" % pid) + listening_rows("/proc/%d/net/tcp6" % pid)
+
+    # if a listener of zkprov is there before and after, its mark is there in between
+    earlier = {row[INODE] for row in read_rows()}
+    with open("/proc/%d/net/unix" % pid, errors="replace") as table:
+        names = {line.rpartition("@")[2].strip() for line in table}
+    return [row for row in read_rows() if row[INODE] in earlier and MARK % split_endpoint(row[LOCAL])[1] not in names]
 
 
 def listening_rows(table: str) -> "List[List[str]]":

@@ -1,0 +1,100 @@
+"""Completes the answers of `ok-to-stop` and `ok-to-remove` with all that a change checks besides the quorum."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence, Set
+
+import msgspec
+
+from zkprov.checks.changes.stop_or_remove import MOST_EVIDENCE, Leave, Reason, in_removal_order
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.start_obstacles import StartVerdict
+from zkprov.checks.health import Health, check_health
+from zkprov.checks.readiness.risks import (
+    NEXT_START,
+    NOT_FATAL,
+    Readiness,
+    Risk,
+    risks_of_leaving,
+    risks_of_stop,
+    unmeasured_lines,
+)
+from zkprov.checks.verdict import GateResult, Purpose, Verdict
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import suggestion_lines
+
+ABOUT_HOSTS = (Gate.SAME_CONFIG, Gate.NEXT_START, Gate.VOTING, Gate.CERTIFICATES, Gate.SASL, Gate.DISK_SPACE)
+"""The gates of a change that compare what the members have in memory and on their disks."""
+
+
+def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ()) -> Leave:
+    """`answer`: of `ok_to_stop`. `accepted`: the words for `--accept`."""
+    stopped = [leaver for leaver in answer.leavers if leaver.is_member and leaver.up]
+    readiness = health.readiness or Readiness()
+    risks = risks_of_stop(health.topology, readiness, {leaver.id for leaver in stopped if leaver.id is not None})
+    gates = _gates_about_hosts(health) if stopped else []
+
+    notes = []
+    for leaver in answer.leavers:
+        start = readiness.starts.get(leaver.name, StartVerdict())
+        fatal = start.without(*NOT_FATAL).lines if leaver.up else ()
+        notes += [f"{leaver.name} {line}" for line in start.lines if line not in fatal]
+        notes += [f"cannot determine whether {leaver.name} would start again: {why}" for why in start.unknown]
+    answer = msgspec.structs.replace(answer, notes=(*answer.notes, *notes))
+    return _completed(answer, health, gates, risks, accepted)
+
+
+def complete_removal(answer: Leave, health: Health) -> Leave:
+    """`answer`: of `ok_to_remove`."""
+    members = health.topology.live
+    if members is None:
+        return answer
+    gone: set[int] = set()
+    risks = []
+    for leaver in in_removal_order(answer.leavers):
+        if leaver.is_member and leaver.id is not None:
+            gone.add(leaver.id)
+            members = members.without(leaver.id)
+            risks += risks_of_leaving(health.topology, health.readiness or Readiness(), {leaver.id}, members)
+    return _completed(answer, health, _gates_about_hosts(health, gone) if gone else [], risks, accepted=())
+
+
+def _gates_about_hosts(health: Health, excused: Set[int] = frozenset()) -> list[GateResult]:
+    """As a change judges them. A member that is down is left out, because the answer counts it as failed."""
+    topology = health.topology
+    serving = {topology.member_id(facts) for facts in topology.members if facts.serving}
+    down = {server.id for server in topology.live_servers} - serving
+    for_change = check_health(topology.survey, Purpose.CHANGE, excused=down | excused, may_change=True)
+    return [for_change.gate(gate) for gate in ABOUT_HOSTS]
+
+
+def _completed(
+    answer: Leave, health: Health, gates: Sequence[GateResult], risks: Sequence[Risk], accepted: Collection[str]
+) -> Leave:
+    """Without access to the hosts, an unknown gate is only named. With access, it stops a change, and so the answer is no."""
+    has_access = all(facts.disk.value is not None for facts in health.topology.members if facts.serving)
+    stopping = [gate for gate in gates if gate.verdict is Verdict.FAIL or (gate.stops and has_access)]
+    unknown = [gate for gate in gates if gate.verdict is Verdict.UNKNOWN and gate not in stopping]
+
+    reasons = list(answer.reasons)
+    waived = []
+    for gate in stopping:
+        (waived if NEXT_START in accepted else reasons).append(_reason_of_gate(gate))
+    for risk in risks:
+        reason = Reason(risk.rule, risk.what, risk.evidence[:MOST_EVIDENCE], suggestion_lines(risk.next))
+        (waived if risk.is_waived(accepted, overrides=()) else reasons).append(reason)
+
+    notes = [*answer.notes, *(f"accepted: {reason.what}: {reason.evidence[0]}" for reason in waived)]
+    if not reasons:
+        if unknown and not has_access:
+            notes.append("not checked without the members' files: " + ", ".join(gate.name for gate in unknown))
+        else:
+            notes += [f"{gate.name}: {gate.summary}" for gate in unknown]
+        notes += unmeasured_lines(health.topology, health.readiness or Readiness())
+    return msgspec.structs.replace(answer, reasons=tuple(reasons), notes=tuple(notes))
+
+
+def _reason_of_gate(gate: GateResult) -> Reason:
+    what = f"gate `{gate.name}` failed" if gate.verdict is Verdict.FAIL else f"gate `{gate.name}` is unknown"
+    evidence = tuple(map(str, gate.evidence[:MOST_EVIDENCE])) or (gate.summary,)
+    return Reason(Rule.ASK_EVERY_SERVER, what, evidence, suggestion_lines(gate.next))

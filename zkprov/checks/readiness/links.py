@@ -1,0 +1,192 @@
+"""Which connections the servers will need, and what the attempts at them mean.
+
+The connections that exist prove nothing: a firewall lets them pass, and they were made with the addresses of that time.
+
+- A server that starts connects to the election port of each voter. A voter with a higher id closes that connection, and
+  connects back (`QuorumCnxManager.handleConnection`).
+- Each server then connects to the quorum port of the leader, which may be any voter (`Learner.connectToLeader`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import permutations
+from typing import NamedTuple
+
+from zkprov.checks.cluster.observer_masters import has_observer_masters
+from zkprov.checks.verdict import Verdict
+from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
+from zkprov.model.host.certificates import quorum_tls, tls_settings
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerState, Outcome, PortKind, Protocol
+from zkprov.model.inventory.hosts import InventoryHost
+
+ABOUT_FILES = {
+    Outcome.WITHOUT_TLS: "{source} would start with sslQuorum, but {target} runs without TLS",
+    Outcome.TLS_ONLY: "{source} would start without sslQuorum, but {target} runs with TLS only",
+    Outcome.REJECTS_CERTIFICATE: "the running {target} rejects the certificate that {source} would start with",
+    Outcome.NOT_TRUSTED: "{source} would start with a trust store that rejects the running {target}",
+}
+"""The outcomes that concern only the next start of the source, in words."""
+
+
+class Peer(NamedTuple):
+    """A server that runs, or a joiner that will.
+
+    `server`: its line, with the role that it has or will get
+    `host`: None if zkprov cannot run programs in the server's network; `why_untried` then says why
+    `gets_files`: whether it gets the inventory's files before its next start
+    """
+
+    name: str
+    server: Server
+    host: InventoryHost | None = None
+    why_untried: str = ""
+    disk: Disk | None = None
+    runs: bool = True
+    leads: bool = False
+    gets_files: bool = False
+
+
+class Link(NamedTuple):
+    """Whether the server `source` can connect to a port of the server `target`.
+
+    `why`: for a failure, a sentence that names both; for an unknown result, the reason
+    `is_about_files`: whether only the files with which `source` would start cause the failure
+    """
+
+    source: int
+    target: int
+    port: PortKind
+    verdict: Verdict
+    why: str = ""
+    is_about_files: bool = False
+
+
+def needed_links(peers: Sequence[Peer]) -> Iterator[tuple[Peer, Peer, PortKind]]:
+    """(source, target, port) of each connection that a start or an election may need."""
+    for source, target in permutations(peers, 2):
+        calls_back = source.server.votes and source.server.id > target.server.id
+        if target.server.votes or calls_back:
+            yield source, target, PortKind.ELECTION
+        # with observer masters, an observer does not connect to the leader
+        if target.server.votes and (source.server.votes or not has_observer_masters(source.disk)):
+            yield source, target, PortKind.QUORUM
+
+
+def link_tests(peers: Sequence[Peer]) -> list[LinkTest]:
+    """What each host that zkprov can use has to try."""
+    usable = [peer for peer in peers if peer.host is not None]
+    attempts: dict[str, list[Attempt]] = {peer.name: [] for peer in usable}
+    for source, target, port in needed_links(usable):
+        attempts[source.name] += _attempts(source, target, port)
+    return [_test_of(peer, peer.host, attempts[peer.name]) for peer in usable if peer.host is not None]
+
+
+def _test_of(peer: Peer, host: InventoryHost, attempts: Sequence[Attempt]) -> LinkTest:
+    disk = peer.disk
+    listens = {}
+    # a leader has the port itself, but the attempt still shows whether its address is on its host
+    if peer.server.votes:
+        listens[PortKind.QUORUM] = _own_places(peer, host, PortKind.QUORUM)
+    if not peer.runs:
+        listens[PortKind.ELECTION] = _own_places(peer, host, PortKind.ELECTION)
+
+    keys = disk.stores.quorum_keys if disk else None
+    trust = disk.stores.quorum_trust if disk else None
+    return LinkTest(
+        host=host,
+        pid=disk.process.pid if disk and disk.process else 0,
+        listens=listens,
+        attempts=tuple(attempts),
+        key_store=keys.path if keys else "",
+        trust_store=trust.path if trust else "",
+    )
+
+
+def _places(server: Server, port: PortKind) -> list[HostPort]:
+    is_quorum = port is PortKind.QUORUM
+    return [HostPort(at.host, at.quorum_port if is_quorum else at.election_port) for at in server.addresses]
+
+
+def _line_known_to(peer: Peer, server: Server) -> Server:
+    """The line of `server` on the disk of `peer`. Static configurations may have different names for one server."""
+    acting = peer.disk.acting if peer.disk and peer.runs else None
+    return (acting.as_written.get(server.id) if acting else None) or server
+
+
+def _own_places(peer: Peer, host: InventoryHost, port: PortKind) -> tuple[tuple[str, int], ...]:
+    settings = peer.disk.effective if peer.disk and peer.runs else host.effective
+    # a joiner may get that setting from the members
+    is_everywhere = settings.get("quorumListenOnAllIPs", "false" if peer.runs else "true").strip().lower() == "true"
+    places = _places(_line_known_to(peer, peer.server), port)
+    return tuple(dict.fromkeys(("" if is_everywhere or at.host in WILDCARDS else at.host, at.port) for at in places))
+
+
+def _attempts(source: Peer, target: Peer, port: PortKind) -> list[Attempt]:
+    protocol = _protocol(source) if port is PortKind.ELECTION and target.runs else Protocol.NONE
+    line = _line_known_to(source, target.server) if target.runs else target.server
+    return [Attempt(target.name, port, at, protocol) for at in _places(line, port)]
+
+
+def _protocol(source: Peer) -> Protocol:
+    """ZooKeeper logs a warning for such an attempt. So plain text is tried only after an edit of zoo.cfg."""
+    disk = source.disk
+    if disk is None or source.host is None or not source.runs:
+        return Protocol.NONE
+    if source.gets_files and quorum_tls(disk.settings) != quorum_tls(tls_settings(source.host)):
+        return Protocol.NONE  # a plan changes the TLS mode in rounds that suit the running servers
+    if quorum_tls(disk.settings):
+        return Protocol.TLS
+    return Protocol.PLAIN if disk.written_since and not disk.written_by_server else Protocol.NONE
+
+
+def judge_links(
+    peers: Sequence[Peer], tests: Sequence[LinkTest], reports: Mapping[str, LinkReport]
+) -> tuple[Link, ...]:
+    """Each needed link. With several addresses, the best result counts."""
+    attempts_of = {test.host.name: test.attempts for test in tests}
+    links = []
+    for source, target, port in needed_links(peers):
+        untried = Link(source.server.id, target.server.id, port, Verdict.UNKNOWN)
+        if why := _why_untried(source, reports) or _why_untried(target, reports):
+            links.append(untried._replace(why=why))
+            continue
+        results = [
+            _judge_attempt(untried, source, target, attempt.at, outcome, reports[target.name])
+            for attempt, outcome in zip(attempts_of[source.name], reports[source.name].outcomes, strict=True)
+            if attempt.target == target.name and attempt.port is port
+        ]
+        links.append(min(results, key=lambda link: (link.verdict is not Verdict.PASS, link.verdict is Verdict.FAIL)))
+    return tuple(links)
+
+
+def _why_untried(peer: Peer, reports: Mapping[str, LinkReport]) -> str:
+    if peer.host is None:
+        return peer.why_untried
+    problem = reports.get(peer.name, LinkReport()).problem
+    return f"{peer.name}: {problem}" if problem else ""
+
+
+def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has seen
+    link: Link, source: Peer, target: Peer, at: HostPort, outcome: str, of_target: LinkReport
+) -> Link:
+    listener = of_target.listener
+    if target.runs and listener.state is ListenerState.NO_SUCH_ADDRESS:
+        return link._replace(verdict=Verdict.FAIL, why=f"{target.name} cannot listen at its address {listener.detail}")
+    if outcome == Outcome.OPEN:
+        return link._replace(verdict=Verdict.PASS)
+    if outcome == Outcome.CERTIFICATES_NOT_TRIED:
+        return link._replace(why="zkprov can try only certificates in PEM files without a password")
+    if outcome in ABOUT_FILES:
+        why = ABOUT_FILES[Outcome(outcome)].format(source=source.name, target=target.name)
+        return link._replace(verdict=Verdict.FAIL, why=why, is_about_files=True)
+
+    server_listens = target.runs and (link.port is PortKind.ELECTION or target.leads)
+    if outcome == Outcome.REFUSED and not server_listens and listener.state is not ListenerState.LISTENED:
+        return link._replace(why=f"zkprov could not listen on {target.name} ({listener.detail or listener.state})")
+
+    why = f"{source.name} cannot reach the {link.port} port of {target.name}, {at} ({outcome})"
+    if listener.state is ListenerState.LISTENED and loopback(listener.detail) and not loopback(at.host):
+        why = f"{target.name} would listen only at {listener.detail}, because {at.host} resolves to that on its host"
+    return link._replace(verdict=Verdict.FAIL, why=why)

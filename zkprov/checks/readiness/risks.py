@@ -1,0 +1,202 @@
+"""The one decision on latent faults: whether a member may stop, may give up its vote, or may get one and lead.
+
+`check`, `ok-to-stop`, `ok-to-remove`, each plan and each step ask these functions. `tests/real/latent_faults.py` lists
+the conditions that they cover.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Set
+from typing import NamedTuple
+
+from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.membership import serving_voters
+from zkprov.checks.gates.start_obstacles import StartVerdict
+from zkprov.checks.readiness.links import Link
+from zkprov.checks.readiness.pace import Pace
+from zkprov.checks.verdict import Verdict, listed
+from zkprov.model.cluster.members import Members
+from zkprov.model.host.links import PortKind
+from zkprov.model.host.start_facts import StartPart
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestions, manual_step
+
+NEXT_START = "next-start"
+"""The word for `--accept` with which a server is stopped or added although zkprov expects that it would not serve."""
+NOT_FATAL = (StartPart.RELEASE, StartPart.STARTER)
+"""With these obstacles a server does start: with another release, or in another way than zkprov would start it."""
+IN_ELECTIONS = frozenset({StartPart.DATA, StartPart.HISTORY, StartPart.PORT})
+"""These obstacles also strike a running server in an election: it stores the epoch, may load its data again, or listens."""
+NEVER_CHECKED = "faults that strike later, clients' firewalls, and SASL settings that the running servers have loaded"
+
+OPEN_LINKS = manual_step("correct the firewall, the route or the name between these hosts")
+MATCH_TLS = manual_step("give it the TLS settings and the stores that the running servers accept")
+CHECK_DISK = manual_step("find out why its transaction log is slow (iostat -x on its host; flushDelay)")
+
+
+class Readiness(NamedTuple):
+    """What was measured beyond a survey.
+
+    `starts`: host → the verdict on its next start
+    `why_unmeasured`: why neither links nor pace were measured; empty if they were
+    """
+
+    starts: Mapping[str, StartVerdict] = {}
+    links: tuple[Link, ...] = ()
+    pace: Pace = Pace()
+    why_unmeasured: str = ""
+
+
+class Risk(NamedTuple):
+    """A latent fault that an act would bring out.
+
+    `rule`: R4 if the ensemble might not carry on; R8 if the server itself would not serve
+    `gate`: the gate of `zkprov check` that shows the fault
+    """
+
+    rule: Rule
+    gate: Gate
+    what: str
+    evidence: tuple[str, ...]
+    next: Suggestions
+
+    def is_waived(self, accepted: Iterable[str], overrides: Iterable[str]) -> bool:
+        if self.rule is Rule.SPARE_VOTER and Rule.SPARE_VOTER in overrides:
+            return True
+        is_about_start = self.rule is Rule.ASK_EVERY_SERVER or self.gate is Gate.NEXT_START
+        return is_about_start and NEXT_START in accepted
+
+
+def risks_of_stop(
+    topology: Topology, readiness: Readiness, ids: Set[int], members: Members | None = None
+) -> list[Risk]:
+    """Why these members must not be stopped together: the ensemble might not carry on, or one would not come back.
+
+    `members`: the configuration at that time, if it is not the live one
+    """
+    members = members or topology.live
+    running = {topology.member_id(facts) for facts in topology.members if facts.serving}
+    stopped = running & ids
+    if members is None or not stopped:
+        return []
+    readiness = readiness._replace(links=_among(readiness.links, members))
+    risks = risks_of_leaving(topology, readiness, stopped, members)
+    for server_id in sorted(stopped):
+        risks += _risks_of_return(topology, readiness, server_id, is_leader_kept=_leader_of(topology) not in stopped)
+    return risks
+
+
+def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], after: Members) -> list[Risk]:
+    """Why the ensemble might not carry on without the votes of these members. `after`: its configuration then."""
+    names = topology.names_of(ids)
+    # a voter that is no member yet will have joined by then
+    joined = after.voters - {server.id for server in topology.live_servers}
+    staying = (serving_voters(topology) | joined) & after.voters - ids
+    risks = []
+
+    slow = {server_id: why for server_id, why in readiness.pace.slow.items() if server_id in staying}
+    if after.quorums.contains_quorum(staying) and not after.quorums.contains_quorum(staying - slow.keys()):
+        what = f"without {names}, each write would wait for {topology.names_of(slow)}"
+        evidence = tuple(f"{topology.name_of(server_id)} {why}" for server_id, why in sorted(slow.items()))
+        risks.append(Risk(Rule.SPARE_VOTER, Gate.PACE, what, evidence, (CHECK_DISK,)))
+
+    if _leader_of(topology) in ids:
+        # ZooKeeper chooses the next leader, so each voter must be able to lead
+        what = f"without {names}, the others might find no leader"
+        for server_id in sorted(staying):
+            risks += _risks_of_leading(topology, readiness, server_id, after.ids - ids, what)
+    return _merged(risks)
+
+
+def risks_of_joining(readiness: Readiness, server_id: int, name: str, final: Members) -> list[Risk]:
+    """Why a server must not be added or get a vote. `final`: the configuration at the end of the change."""
+
+    def is_needed(link: Link) -> bool:
+        return server_id in (link.source, link.target) and not link.is_about_files
+
+    readiness = readiness._replace(links=_among(readiness.links, final))
+    return _link_risks(readiness, is_needed, Rule.ASK_EVERY_SERVER, f"{name} and the members cannot reach each other")
+
+
+def _among(links: Iterable[Link], members: Members) -> tuple[Link, ...]:
+    return tuple(link for link in links if {link.source, link.target} <= members.ids)
+
+
+def _risks_of_leading(
+    topology: Topology, readiness: Readiness, server_id: int, followers: Set[int], what: str
+) -> Iterator[Risk]:
+    """Why the voter could not win an election, or could not lead these `followers`."""
+
+    def is_needed(link: Link) -> bool:
+        return link.target == server_id and link.source in followers and not link.is_about_files
+
+    yield from _link_risks(readiness, is_needed, Rule.SPARE_VOTER, what)
+    name = topology.name_of(server_id)
+    start = readiness.starts.get(name, StartVerdict()).without(*set(StartPart) - IN_ELECTIONS)
+    if start.obstacles:
+        evidence = tuple(f"{name}: {obstacle.text}" for obstacle in start.obstacles)
+        yield Risk(Rule.SPARE_VOTER, Gate.NEXT_START, what, evidence, start.next)
+
+
+def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *, is_leader_kept: bool) -> list[Risk]:
+    name = topology.name_of(server_id)
+    leader = _leader_of(topology)
+
+    def is_needed(link: Link) -> bool:
+        if link.source == server_id:
+            return link.port is PortKind.ELECTION or link.target == leader or not is_leader_kept
+        is_call_back = link.port is PortKind.ELECTION and link.source > server_id
+        return link.target == server_id and is_call_back and not link.is_about_files
+
+    risks = _link_risks(readiness, is_needed, Rule.ASK_EVERY_SERVER, f"{name} could not join the others again")
+    start = readiness.starts.get(name, StartVerdict()).without(*NOT_FATAL)
+    if start.obstacles:
+        evidence = tuple(obstacle.text for obstacle in start.obstacles)
+        risks.insert(
+            0, Risk(Rule.ASK_EVERY_SERVER, Gate.NEXT_START, f"{name} would not start again", evidence, start.next)
+        )
+    return risks
+
+
+def _link_risks(readiness: Readiness, is_needed: Callable[[Link], bool], rule: Rule, what: str) -> list[Risk]:
+    failed = [link for link in readiness.links if link.verdict is Verdict.FAIL and is_needed(link)]
+    remedies = [MATCH_TLS if link.is_about_files else OPEN_LINKS for link in failed]
+    return _merged(
+        [Risk(rule, Gate.LINKS, what, (link.why,), (fix,)) for link, fix in zip(failed, remedies, strict=True)]
+    )
+
+
+def _merged(risks: Iterable[Risk]) -> list[Risk]:
+    """One risk for each cause and consequence, with all its evidence."""
+    merged: dict[tuple[Gate, str], Risk] = {}
+    for risk in risks:
+        earlier = merged.setdefault((risk.gate, risk.what), risk)
+        evidence = tuple(dict.fromkeys((*earlier.evidence, *risk.evidence)))
+        remedies = tuple(dict.fromkeys((*earlier.next, *risk.next)))
+        merged[risk.gate, risk.what] = earlier._replace(evidence=evidence, next=remedies)
+    return list(merged.values())
+
+
+def _leader_of(topology: Topology) -> int | None:
+    return next((topology.member_id(facts) for facts in topology.members if leads(facts)), None)
+
+
+def unmeasured(topology: Topology, readiness: Readiness) -> dict[Gate, list[str]]:
+    """What could not be measured, in words: a line for each reason."""
+    if readiness.why_unmeasured:
+        return {gate: [f"not measured: {readiness.why_unmeasured}"] for gate in (Gate.LINKS, Gate.PACE)}
+    untried = dict.fromkeys(link.why for link in readiness.links if link.verdict is Verdict.UNKNOWN)
+    voters_by_reason: dict[str, list[str]] = {}
+    for server_id, why in sorted(readiness.pace.unknown.items()):
+        voters_by_reason.setdefault(why, []).append(topology.name_of(server_id))
+    return {
+        Gate.LINKS: [f"not all were tried: {why}" for why in untried],
+        Gate.PACE: [f"not measured on {listed(names)}: {why}" for why, names in voters_by_reason.items()],
+    }
+
+
+def unmeasured_lines(topology: Topology, readiness: Readiness) -> list[str]:
+    """`unmeasured`, with the gate before each line."""
+    return [f"{gate}: {line}" for gate, lines in unmeasured(topology, readiness).items() for line in lines]

@@ -1,0 +1,106 @@
+"""Measures what a survey does not show: the next start of each host, the links between hosts, and the pace of the voters."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+
+from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
+from zkprov.checks.readiness.links import Link, Peer, judge_links, link_tests
+from zkprov.checks.readiness.pace import LogCounters, Pace, keeping_pace, log_counters, logging_times, pace_of
+from zkprov.checks.verdict import Verdict
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.machines import is_accessible
+from zkprov.model.cluster.server import Server
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.system.clock import sleep
+from zkprov.system.tasks import at_once
+
+AGAIN_S = 0.5
+"""A link that fails is tried again after this time, because a server listens again after an election or a reconfig."""
+PACE_PAUSES_S = (0.0, 0.05, 0.1, 0.2, 0.4, 0.8, 1.5)
+"""A voter is slow only if it is so after each of these pauses. A busy disk or a pause of Java passes within that time."""
+
+
+def judge_starts(ensemble: Ensemble, topology: Topology, names: Collection[str]) -> dict[str, StartVerdict]:
+    """Host → whether its server would start as it is now."""
+
+    def judge(name: str) -> StartVerdict:
+        if ensemble.inventory.host(name) is None or topology.survey.disk(name) is None:
+            return StartVerdict(unknown=("its host was not read",))
+        return judge_start(topology, name, ensemble.hosts.read_next_start(name))
+
+    return dict(zip(names, at_once(ensemble.tasks, judge, list(names)), strict=True))
+
+
+def try_links(
+    ensemble: Ensemble, topology: Topology, joiners: Mapping[str, Server] | None = None, *, gets_files: bool = False
+) -> tuple[Link, ...]:
+    """The links between the members that serve and the `joiners`: host → the line that its server will have.
+
+    `gets_files`: whether the members get the inventory's files before they start again
+    """
+    lines = {facts.name: topology.live_server(topology.member_id(facts)) for facts in topology.members if facts.serving}
+    peers = [
+        _peer(ensemble, topology, name, server)._replace(gets_files=gets_files)
+        for name, server in {**lines, **(joiners or {})}.items()
+        if server is not None
+    ]
+    links = _try_once(ensemble, peers)
+    if any(link.verdict is Verdict.FAIL for link in links):
+        sleep(ensemble.clock, AGAIN_S)
+        second = _try_once(ensemble, peers)
+        links = tuple(
+            again if link.verdict is Verdict.FAIL else link for link, again in zip(links, second, strict=True)
+        )
+    return links
+
+
+def _peer(ensemble: Ensemble, topology: Topology, name: str, server: Server) -> Peer:
+    facts = topology.survey.by_name(name)
+    runs = facts is not None and facts.up
+    peer = Peer(name, server, disk=topology.survey.disk(name), runs=runs, leads=facts is not None and leads(facts))
+    host = ensemble.inventory.host(name)
+    if host is not None and host.has_image:
+        return peer._replace(why_untried="zkprov runs no test inside containers")
+    if host is None or not is_accessible(host) or (runs and peer.disk is None):
+        return peer._replace(why_untried="zkprov needs access to the hosts for that")
+    return peer._replace(host=host)
+
+
+def _try_once(ensemble: Ensemble, peers: Sequence[Peer]) -> tuple[Link, ...]:
+    tests = link_tests(peers)
+    reports = ensemble.machines.try_links(tests) if len(tests) > 1 else {}
+    return judge_links(peers, tests, reports)
+
+
+def measure_pace(ensemble: Ensemble, topology: Topology) -> Pace:
+    """Causes transactions that change nothing, until each voter has logged one about as fast as the quorum."""
+    live = topology.live
+    voters = {topology.member_id(facts): facts for facts in topology.members if facts.serving}
+    voters = {server_id: facts for server_id, facts in voters.items() if server_id in topology.live_voters}
+    at = next((facts.client for facts in voters.values() if not facts.accepts_no_clients), None)
+    if live is None or at is None or len(voters) < 2:
+        return Pace()
+
+    reporting = {server_id: facts for server_id, facts in voters.items() if log_counters(facts.mntr.value)}
+    began = ensemble.clock.monotonic()
+    first = last = _read_counters(ensemble, reporting)
+    suspects = set(first)
+    for pause_s in PACE_PAUSES_S:
+        if not suspects or ensemble.stop.is_set():
+            break
+        ensemble.probes.opens_session(at)
+        sleep(ensemble.clock, pause_s)
+        before, last = last, _read_counters(ensemble, reporting)
+        suspects -= keeping_pace(live, logging_times(before, last))
+
+    pace = pace_of(live, suspects, first, last, ensemble.clock.monotonic() - began)
+    silent = dict.fromkeys(voters.keys() - first.keys(), "that needs mntr with the metrics of 3.6 or later")
+    return pace._replace(unknown={**silent, **pace.unknown})
+
+
+def _read_counters(ensemble: Ensemble, voters: Mapping[int, ServerFacts]) -> dict[int, LogCounters]:
+    answers = {facts.name: log_counters(facts.mntr.value) for facts in ensemble.probes.metrics(voters.values())}
+    return {server_id: counters for server_id, facts in voters.items() if (counters := answers.get(facts.name))}

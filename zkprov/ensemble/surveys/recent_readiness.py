@@ -1,0 +1,65 @@
+"""Keeps the latent faults for a while, because measuring them costs the hosts more than a survey does."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.readiness.risks import Readiness
+from zkprov.checks.verdict import Verdict
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveys.readiness import judge_starts, measure_pace, try_links
+
+MAX_AGE_S = 300.0
+MAX_AGE_OF_FAULT_S = 30.0
+"""A fault is measured again sooner, so that a watch shows its repair."""
+
+
+class _Kept(NamedTuple):
+    state: object
+    until: float
+    readiness: Readiness
+
+
+class RecentReadiness:
+    """For repeated surveys, as in `status --watch`. A plan and a step always measure again."""
+
+    def __init__(self, ensemble: Ensemble) -> None:
+        self._ensemble = ensemble
+        self._kept: _Kept | None = None
+
+    def of(self, topology: Topology) -> Readiness:
+        """It is measured again if the members, their processes or the leader have changed."""
+        clock = self._ensemble.clock
+        why_not = _why_not_now(topology)
+        processes = [facts.disk.value.process if facts.disk.value else None for facts in topology.members]
+        roles = [(facts.serving, leads(facts)) for facts in topology.members]
+        state = (why_not, topology.live, roles, [process.id if process else "" for process in processes])
+        if self._kept is None or self._kept.state != state or clock.monotonic() >= self._kept.until:
+            readiness = self._measure(topology, why_not)
+            max_age_s = MAX_AGE_OF_FAULT_S if _has_fault(readiness) else MAX_AGE_S
+            self._kept = _Kept(state, clock.monotonic() + max_age_s, readiness)
+        return self._kept.readiness
+
+    def _measure(self, topology: Topology, why_not: str) -> Readiness:
+        ensemble = self._ensemble
+        starts = judge_starts(ensemble, topology, [facts.name for facts in topology.members])
+        if why_not:
+            return Readiness(starts, why_unmeasured=why_not)
+        return Readiness(starts, try_links(ensemble, topology), measure_pace(ensemble, topology))
+
+
+def _why_not_now(topology: Topology) -> str:
+    """The test of the links takes the quorum ports for a moment, so it must not coincide with a change of the leader."""
+    if sum(map(leads, topology.members)) != 1:
+        return "that needs one leader"
+    ledger = ledger_of(topology.survey)
+    is_changing = ledger is not None and ledger.open_run is not None and ledger.open_run.running
+    return "a run is changing the ensemble" if is_changing else ""
+
+
+def _has_fault(readiness: Readiness) -> bool:
+    has_obstacle = any(start.obstacles for start in readiness.starts.values())
+    return has_obstacle or bool(readiness.pace.slow) or any(link.verdict is Verdict.FAIL for link in readiness.links)

@@ -1,0 +1,89 @@
+"""The connections that servers need between each other: what each host tries, and what came of it."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+import msgspec
+
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.inventory.hosts import InventoryHost
+
+
+class PortKind(StrEnum):
+    ELECTION = "election"
+    QUORUM = "quorum"
+    """Only a leader listens there."""
+
+
+class Protocol(StrEnum):
+    """What an attempt says to a running server."""
+
+    NONE = ""
+    PLAIN = "plain"
+    TLS = "tls"
+
+
+class Attempt(msgspec.Struct, frozen=True):
+    """A connection to a port of the server on the host `target`."""
+
+    target: str
+    port: PortKind
+    at: HostPort
+    protocol: Protocol = Protocol.NONE
+
+
+class LinkTest(msgspec.Struct, frozen=True):
+    """What one host does.
+
+    `pid`: of its server, as whose user it acts; 0 if none runs
+    `listens`: the ports at which its server may not listen now, as (host, port); an empty host means all addresses
+    `key_store`, `trust_store`: for TLS between servers; empty without it
+    """
+
+    host: InventoryHost
+    pid: int
+    listens: dict[PortKind, tuple[tuple[str, int], ...]]
+    attempts: tuple[Attempt, ...]
+    key_store: str = ""
+    trust_store: str = ""
+
+
+class Outcome(StrEnum):
+    """The outcomes of an attempt that have their own meaning. Any other text is the reason why it failed."""
+
+    OPEN = "open"
+    REFUSED = "refused"
+    NO_ANSWER = "no answer"
+    WITHOUT_TLS = "runs without TLS"
+    TLS_ONLY = "runs with TLS only"
+    REJECTS_CERTIFICATE = "rejects the certificate"
+    NOT_TRUSTED = "its certificate is not trusted"
+    CERTIFICATES_NOT_TRIED = "certificates not tried"
+
+
+class ListenerState(StrEnum):
+    """What became of zkprov's listener on a host."""
+
+    LISTENED = "listened"
+    """It was there for all attempts."""
+    IN_USE = "in use"
+    NO_SUCH_ADDRESS = "no such address"
+    GIVEN_UP = "given up"
+    """It ended before all attempts were made."""
+    FAILED = "failed"
+
+
+class ListenerReport(msgspec.Struct, frozen=True):
+    """`detail`: the address at which it listened, or why it did not."""
+
+    state: ListenerState = ListenerState.FAILED
+    detail: str = ""
+
+
+class LinkReport(msgspec.Struct, frozen=True):
+    """What one host found. `outcomes`: one for each of its attempts, unless there is a `problem`."""
+
+    outcomes: tuple[str, ...] = ()
+    problem: str = ""
+    listener: ListenerReport = ListenerReport()

@@ -1,0 +1,125 @@
+"""Lets hosts connect to each other's election and quorum ports, while zkprov listens where no server does."""
+
+from __future__ import annotations
+
+import secrets
+import threading
+import time
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+
+from zkprov.debug_log import Exchange
+from zkprov.model.errors import ZkprovError
+from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerReport, ListenerState
+from zkprov.remote.links.connect import try_links
+from zkprov.remote.links.listen import listen
+from zkprov.resources import program
+
+if TYPE_CHECKING:
+    from zkprov.connect.ssh.connections import Connections
+
+CONNECT_S = 2.0
+"""Enough for a connection: a lost packet is sent again after one second."""
+LISTEN_S = 4.0
+"""A listener ends after this time at the latest."""
+MARGIN_S = 8.0
+
+
+def run_link_tests(tests: Sequence[LinkTest], connections: Callable[[], Connections]) -> dict[str, LinkReport]:
+    """Host → what it found. Never raises for what a host does."""
+    return _LinkRun(tests, connections).reports()
+
+
+class _LinkRun:
+    def __init__(self, tests: Sequence[LinkTest], connections: Callable[[], Connections]) -> None:
+        self._tests = {test.host.name: test for test in tests}
+        self._connections = connections
+        self._id = secrets.token_hex(8)
+        """Tells the attempts of this run from those of another zkprov."""
+
+    def reports(self) -> dict[str, LinkReport]:
+        tests = self._tests
+        with ThreadPoolExecutor(2 * len(tests) or 1) as pool:
+            began = time.monotonic()
+            listeners = self._start_listeners(pool)
+            listening = {name for name, listener in listeners.items() if not listener.done()}
+            reports = list(pool.map(lambda test: self._connect(test, listening), tests.values()))
+            was_in_time = time.monotonic() - began < LISTEN_S
+
+        result = {}
+        for name, report in zip(tests, reports, strict=True):
+            listener = listeners[name].result() if name in listeners else ListenerReport()
+            if listener.state is ListenerState.LISTENED and not was_in_time:
+                listener = ListenerReport(ListenerState.GIVEN_UP, listener.detail)
+            result[name] = msgspec.structs.replace(report, listener=listener)
+        return result
+
+    def _start_listeners(self, pool: ThreadPoolExecutor) -> Mapping[str, Future[ListenerReport]]:
+        """Returns when each listens, or has ended."""
+        ready = {name: threading.Event() for name, test in self._tests.items() if test.listens}
+        listeners = {name: pool.submit(self._listen, self._tests[name], ready[name]) for name in ready}
+        for name, listener in listeners.items():
+            listener.add_done_callback(lambda _, event=ready[name]: event.set())  # type: ignore[misc]
+        for event in ready.values():
+            event.wait()
+        return listeners
+
+    def _is_for_listener(self, attempt: Attempt) -> bool:
+        return attempt.port in self._tests[attempt.target].listens
+
+    def _listen(self, test: LinkTest, ready: threading.Event) -> ListenerReport:
+        name = test.host.name
+        attempts = [attempt for other in self._tests.values() for attempt in other.attempts]
+        arguments = {
+            "places": [place for places in test.listens.values() for place in places],
+            "test": self._id,
+            "reply": name,
+            "expected": sum(attempt.target == name and self._is_for_listener(attempt) for attempt in attempts),
+            "seconds": LISTEN_S,
+            "pid": test.pid,
+        }
+        try:
+            if test.host.is_local:
+                answer = listen(arguments, ready.set)
+            else:
+                limit_s = LISTEN_S + MARGIN_S
+                answer = self._connections().run(
+                    test.host, program("listen"), arguments, timeout_s=limit_s, ready=ready
+                )
+            return msgspec.convert(answer, ListenerReport)
+        except ZkprovError as error:
+            return ListenerReport(detail=error.problem)
+        except msgspec.ValidationError as error:
+            return ListenerReport(detail=f"invalid answer: {error}")
+
+    def _connect(self, test: LinkTest, listening: set[str]) -> LinkReport:
+        def wanted(attempt: Attempt) -> dict[str, Any]:
+            has_listener = attempt.target in listening and self._is_for_listener(attempt)
+            reply = attempt.target if has_listener else ""
+            return {"host": attempt.at.host, "port": attempt.at.port, "reply": reply, "protocol": attempt.protocol}
+
+        arguments = {
+            "attempts": list(map(wanted, test.attempts)),
+            "test": self._id,
+            "timeout_s": CONNECT_S,
+            "pid": test.pid,
+            "key_store": test.key_store,
+            "trust_store": test.trust_store,
+        }
+        try:
+            report = msgspec.convert(self._run_connect(test, arguments), LinkReport)
+        except ZkprovError as error:
+            return LinkReport(problem=error.problem)
+        except msgspec.ValidationError as error:
+            return LinkReport(problem=f"invalid answer: {error}")
+        is_complete = report.problem or len(report.outcomes) == len(test.attempts)
+        return report if is_complete else LinkReport(problem="incomplete answer")
+
+    def _run_connect(self, test: LinkTest, arguments: dict[str, Any]) -> Any:
+        if not test.host.is_local:
+            return self._connections().run(test.host, program("connect"), arguments, timeout_s=CONNECT_S + MARGIN_S)
+        with Exchange(test.host.name, "connect to the other servers"):
+            return try_links(arguments)

@@ -1,0 +1,82 @@
+"""Connects from a server's host to the ports of other servers, and prints the outcome of each attempt.
+
+Arguments: `attempts` (each with `host`, `port`, and the `reply` of zkprov's listener there or a `protocol` to try), `test`,
+`timeout_s`, `pid`, `key_store`, `trust_store`.
+"""
+
+import json
+import socket
+import struct
+from concurrent.futures import ThreadPoolExecutor
+
+from .greeting import address_of, become_user_of, error_text, greeting, has_own_network, read_greeting
+from .quorum_tls import try_plain_text, try_tls
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Callable
+
+
+def connect(host: str, port: int, timeout_s: float, talk: "Callable[[socket.socket], str] | None" = None) -> str:
+    """A value of `zkprov.model.host.links.Outcome`, or the text of an error. `talk`: gives that of an open connection."""
+    try:
+        family, address = address_of(host, port)
+    except (OSError, UnicodeError):
+        return "the name does not resolve"
+    try:
+        with socket.socket(family) as connection:
+            connection.settimeout(timeout_s)
+            if talk is None:
+                stay_unnoticed(connection)
+            connection.connect(address)
+            return talk(connection) if talk else "open"
+    except ConnectionRefusedError:
+        return "refused"
+    except socket.timeout:
+        return "no answer"
+    except OSError as error:
+        return error_text(error)
+
+
+def stay_unnoticed(connection: socket.socket) -> None:
+    """On Linux, the connection is then reset before its last packet, so that ZooKeeper neither accepts nor logs it."""
+    if hasattr(socket, "TCP_QUICKACK"):
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 0)
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+
+
+def greet(connection: socket.socket, test: str, reply: str) -> str:
+    try:
+        connection.sendall(greeting(test))
+        is_listener = read_greeting(connection) == greeting(reply)
+    except socket.timeout:
+        return "it connects, but large packets are lost"
+    except OSError:
+        is_listener = False
+    return "open" if is_listener else "something else answers"
+
+
+def try_links(request: "dict[str, Any]") -> "dict[str, Any]":
+    """`outcomes`: in the order of the attempts, which are made at the same time. Or `problem`: why none was made."""
+    if has_own_network(request["pid"]):
+        return {"problem": "its server has a network of its own"}
+
+    def attempt(wanted: "dict[str, Any]") -> str:
+        def connect_and(talk: "Callable[[socket.socket], str] | None") -> str:
+            return connect(wanted["host"], wanted["port"], request["timeout_s"], talk)
+
+        if wanted["reply"]:
+            return connect_and(lambda connection: greet(connection, request["test"], wanted["reply"]))
+        if wanted["protocol"] == "tls":
+            return try_tls(connect_and, request["key_store"], request["trust_store"])
+        return connect_and(try_plain_text if wanted["protocol"] == "plain" else None)
+
+    with ThreadPoolExecutor(len(request["attempts"]) or 1) as pool:
+        return {"outcomes": list(pool.map(attempt, request["attempts"]))}
+
+
+if "ARGUMENTS" in globals():
+    if globals()["ARGUMENTS"]["key_store"]:
+        import ssl  # noqa: F401 - the server's user may be unable to read Python's library
+    become_user_of(globals()["ARGUMENTS"]["pid"])
+    print(json.dumps(try_links(globals()["ARGUMENTS"])))

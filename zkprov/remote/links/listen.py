@@ -1,0 +1,107 @@
+"""Listens for a moment where a server would listen, because a closed port and a firewall can both refuse a connection.
+
+It ends when all `expected` greetings have come, or after `seconds`, also if zkprov has died. It gives the ports up at once if
+anything else arrives, which may be a follower of the server that has just been elected. It sends nothing to such a caller.
+
+Arguments: `places` ([host, port] pairs), `test` (what this test's greetings say), `reply`, `expected`, `seconds`, `pid`.
+"""
+
+import contextlib
+import errno
+import json
+import select
+import socket
+import threading
+import time
+
+from .greeting import (
+    GREETING_BYTES,
+    MAGIC,
+    MARK,
+    address_of,
+    become_user_of,
+    error_text,
+    greeting,
+    has_own_network,
+    read_greeting,
+)
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Callable
+
+
+TICK_S = 0.005
+EVERYWHERE = ""
+STATES = {errno.EADDRINUSE: "in use", errno.EADDRNOTAVAIL: "no such address"}
+
+
+class Listener:
+    def __init__(self, request: "dict[str, Any]") -> None:
+        self.request = request
+        self.greeted = []  # type: list[None]
+        self.is_wanted_by_server = False
+
+    def serve(self, sockets: "list[socket.socket]") -> str:
+        deadline = time.monotonic() + self.request["seconds"]
+        while len(self.greeted) < self.request["expected"] and time.monotonic() < deadline:
+            if self.is_wanted_by_server:
+                return "given up"
+            for ready in select.select(sockets, [], [], TICK_S)[0]:
+                with contextlib.suppress(OSError):
+                    threading.Thread(target=self.answer, args=(ready.accept()[0],), daemon=True).start()
+        return "listened"
+
+    def answer(self, connection: socket.socket) -> None:
+        with connection, contextlib.suppress(OSError):
+            connection.settimeout(self.request["seconds"])
+            received = read_greeting(connection)
+            if not MAGIC.startswith(received[: len(MAGIC)]):
+                self.is_wanted_by_server = True
+            elif len(received) == GREETING_BYTES:
+                connection.sendall(greeting(self.request["reply"]))
+                # the caller closes first, so that this port keeps no socket in TIME_WAIT
+                connection.recv(1)
+                if received == greeting(self.request["test"]):
+                    self.greeted.append(None)
+
+
+def open_port(host: str, port: int, opened: contextlib.ExitStack) -> socket.socket:
+    """Raises OSError and UnicodeError."""
+    with contextlib.suppress(OSError):
+        opened.enter_context(socket.socket(socket.AF_UNIX)).bind("\0" + MARK % port)
+    if host == EVERYWHERE:
+        with contextlib.suppress(OSError), socket.socket(socket.AF_INET6):
+            host = "::"
+    family, address = address_of(host or "0.0.0.0", port)  # noqa: S104 - as the server does
+    listening = opened.enter_context(socket.socket(family))
+    listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    if family == socket.AF_INET6:
+        listening.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+    listening.bind(address)
+    listening.listen(socket.SOMAXCONN)
+    listening.setblocking(False)
+    return listening
+
+
+def listen(request: "dict[str, Any]", say_ready: "Callable[[], None]") -> "dict[str, Any]":
+    """`state`: a value of `zkprov.model.host.links.ListenerState`. `detail`: the address, or the error."""
+    if has_own_network(request["pid"]):
+        return {"state": "failed", "detail": "its server has a network of its own"}
+    with contextlib.ExitStack() as opened:
+        sockets = []
+        for host, port in request["places"]:
+            try:
+                sockets.append(open_port(host, port, opened))
+            except socket.gaierror as error:
+                return {"state": "no such address", "detail": f"{host}: {error_text(error)}"}
+            except (OSError, UnicodeError) as error:
+                state = STATES.get(getattr(error, "errno", 0), "failed")
+                return {"state": state, "detail": f"{host or '*'}:{port}: {error_text(error)}"}
+        say_ready()
+        return {"state": Listener(request).serve(sockets), "detail": sockets[0].getsockname()[0]}
+
+
+if "ARGUMENTS" in globals():
+    become_user_of(globals()["ARGUMENTS"]["pid"])
+    print(json.dumps(listen(globals()["ARGUMENTS"], lambda: print(flush=True))))

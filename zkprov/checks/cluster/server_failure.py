@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
@@ -121,14 +122,23 @@ def _is_transaction_log(path: str, host: InventoryHost) -> bool:
 
 def _replace_data(host: InventoryHost, *, has_quorum: bool) -> Suggestions:
     folders = [f"{folder}/version-2" for folder in _data_folders(host)]
-    move_aside = " && ".join(shell_command("mv {} {}.damaged", folder, folder) for folder in folders)
     if not has_quorum:
         return (
-            Suggestion(move_aside, f"on {host.name}, if another member has the data; otherwise restore a backup"),
+            Suggestion(
+                _move_aside(folders), f"on {host.name}, if another member has the data; otherwise restore a backup"
+            ),
             Suggestion("zkprov status", "then shows the way to a quorum"),
         )
-    return (
-        ABORT,
-        Suggestion(move_aside, f"on {host.name}: its data is damaged"),
-        Suggestion(f"zkprov replace-node {host.name} --same-host", "starts it with the data of the others"),
-    )
+    return (ABORT, *suggest_new_data(host.name, folders))
+
+
+def suggest_new_data(name: str, folders: Sequence[str]) -> Suggestions:
+    """How a stopped member gets the data of the others. `folders`: its folders `version-2`, if it still has any."""
+    replace = Suggestion(f"zkprov replace-node {name} --same-host", "starts it with the data of the others")
+    if not folders:
+        return (replace,)
+    return (Suggestion(_move_aside(folders), f"on {name}: its data is damaged"), replace)
+
+
+def _move_aside(folders: Sequence[str]) -> str:
+    return " && ".join(shell_command("mv {} {}.damaged", folder, folder) for folder in folders)

@@ -10,6 +10,7 @@ import msgspec
 
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.start_data import judge_data
 from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import Listener, Obstacle, StartFacts, StartPart
@@ -28,7 +29,7 @@ REMEDIES = {
     StartPart.JARS: manual_step("install the jars again, or correct the classpath or the link `current`"),
     StartPart.RELEASE: manual_step("undo the change of the unit, the classpath or the link `current`"),
     StartPart.PORT: manual_step("stop that program; on the host, ss -ltnp shows its name"),
-    StartPart.DATA: manual_step("correct the owner and the mode of these files"),
+    StartPart.DATA: manual_step("correct the owner and the mode of these files, or their file system"),
 }
 REPAIRED_BY_ADOPT = frozenset({StartPart.JAVA, StartPart.FILES, StartPart.JARS, StartPart.RELEASE})
 ADOPT = NarrowSuggestion("zkprov adopt", "writes its drop-in for the unit again")
@@ -39,6 +40,7 @@ class StartVerdict(msgspec.Struct, frozen=True):
 
     `unknown`: what could not be determined, each with its reason
     `starting`, `expected`: the releases that may start, and those that should; empty if unknown
+    `for_history`: what to do about an obstacle of `StartPart.HISTORY`, in order
     """
 
     obstacles: tuple[Obstacle, ...] = ()
@@ -46,6 +48,7 @@ class StartVerdict(msgspec.Struct, frozen=True):
     outdated_drop_in: bool = False
     starting: frozenset[Release] = frozenset()
     expected: frozenset[Release] = frozenset()
+    for_history: Suggestions = ()
 
     def without(self, *parts: StartPart) -> StartVerdict:
         others = tuple(obstacle for obstacle in self.obstacles if obstacle.part not in parts)
@@ -58,9 +61,11 @@ class StartVerdict(msgspec.Struct, frozen=True):
 
     @property
     def next(self) -> Suggestions:
-        """What to do: one suggestion for each kind of obstacle."""
+        """What to do: one suggestion for each kind of obstacle, and last the steps that repair the data."""
         parts = dict.fromkeys(obstacle.part for obstacle in self.obstacles)
-        suggestions = tuple(REMEDIES[part] for part in parts)
+        suggestions = tuple(REMEDIES[part] for part in parts if part is not StartPart.HISTORY)
+        if StartPart.HISTORY in parts:
+            suggestions += self.for_history
         if self.outdated_drop_in and not REPAIRED_BY_ADOPT.isdisjoint(parts):
             return (ADOPT, *suggestions)
         return suggestions
@@ -72,6 +77,8 @@ def sentence_of(obstacle: Obstacle) -> str:
             return f"would start another release: {obstacle.text}"
         case StartPart.STARTER | StartPart.DEFINITION:
             return f"cannot be restarted by zkprov: {obstacle.text}"
+        case StartPart.HISTORY:
+            return f"would not start again with its data: {obstacle.text}"
         case _:
             return f"would not start again: {obstacle.text}"
 
@@ -115,9 +122,12 @@ def judge_start(
         obstacles += _taken_ports(disk, on_host.listeners)
     elif facts is not None and facts.serving and not on_host.has_own_network:
         unknown.append("the sockets of the server's process cannot be seen")
+
+    data = judge_data(topology, name, on_host, newest)
     return StartVerdict(
-        obstacles=tuple(obstacles),
-        unknown=tuple(unknown),
+        obstacles=(*obstacles, *data.obstacles),
+        unknown=(*unknown, *data.unknown),
+        for_history=data.next,
         outdated_drop_in=on_host.outdated_drop_in,
         starting=frozenset(starting),
         expected=frozenset(expected),

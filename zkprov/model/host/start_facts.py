@@ -49,6 +49,43 @@ class Listener(msgspec.Struct, frozen=True):
     own: bool = False
 
 
+class DataFaultKind(StrEnum):
+    DAMAGED = "damaged"
+    """A snapshot, a log or an epoch that every release refuses."""
+    GAP = "gap"
+    """Transactions are missing. Most releases then start with wrong data."""
+    NO_SNAPSHOT = "no-snapshot"
+    EMPTY_LOG = "empty-log"
+    """The newest log has no bytes, and the server does not have it open."""
+    EMPTY = "empty"
+    """A server runs, and has neither a snapshot nor a log."""
+    LOST = "lost"
+    """A folder of the running server, or the log that it writes, is gone."""
+    MISPLACED = "misplaced"
+    """The files are not in the folders that zoo.cfg names for them."""
+
+
+class DataFault(msgspec.Struct, frozen=True):
+    kind: DataFaultKind
+    text: str
+
+
+class DataFacts(msgspec.Struct, frozen=True):
+    """What a start would find in the folders `version-2`.
+
+    `faults`: in the order in which a start meets them. Some releases accept some kinds
+    `folders`: those that exist
+    `jumps`: the zxids before and after each change of the epoch in the logs that a start replays
+    `accepted`, `current`: the epochs; None if they were not read
+    """
+
+    faults: tuple[DataFault, ...] = ()
+    folders: tuple[str, ...] = ()
+    jumps: tuple[tuple[int, int], ...] = ()
+    accepted: int | None = None
+    current: int | None = None
+
+
 class StartFacts(msgspec.Struct, frozen=True):
     """The next start of one server, as read from its unit or start command.
 
@@ -73,6 +110,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     outdated_drop_in: bool = False
     has_own_network: bool = False
     recreation: Recreation | None = None
+    data: DataFacts = DataFacts()
 
 
 class StartChange(msgspec.Struct, frozen=True):

@@ -2,12 +2,13 @@
 
 import os
 import struct
+import zlib
 
 from .safe_files import list_folder, open_file, status_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any
+    from typing import Any, BinaryIO, Iterator
 
 
 MOST_FILES = 200
@@ -18,6 +19,13 @@ LOG_HEADER_BYTES = 16
 CHECKSUM_AND_LENGTH = 12
 RECORD = struct.Struct(">qiqiqqi")
 SNAPSHOT_END = b"\0\0\0\1/"
+LOG_MAGIC = b"ZKLG"
+LARGEST_RECORD = 2 * 1024 * 1024
+"""With the default jute.maxbuffer, ZooKeeper fails at a longer record, even if that is incomplete."""
+
+
+class DamagedRecord(ValueError):
+    """A record of a log at which ZooKeeper's start fails. Its argument: the position in bytes."""
 
 
 class DatedFile:
@@ -93,10 +101,10 @@ def newest_snapshot_bytes(paths: "list[bytes]") -> "int | None":
 
 
 def epoch_in(path: str) -> "bytes | None":
-    """The text of the file; None if it is missing or cannot be read."""
+    """The first line of the file, which is all that ZooKeeper reads; None if it is missing or cannot be read."""
     try:
         with open_file(path) as file:
-            return file.read(64).strip()
+            return b"".join(file.read(64).splitlines()[:1])
     except (OSError, ValueError):
         return None
 
@@ -117,29 +125,45 @@ def list_data_files(folder: str, prefix: bytes) -> "list[DatedFile]":
     return sorted(files, key=lambda file: (file.zxid, file.path))
 
 
+def has_log_header(path: "str | bytes") -> bool:
+    with open_file(path) as file:
+        start = file.read(LOG_HEADER_BYTES)
+    return len(start) == LOG_HEADER_BYTES and start.startswith(LOG_MAGIC)
+
+
+def records_in(log: "BinaryIO", checked: bool = False) -> "Iterator[int]":
+    """The zxid of each transaction. As for ZooKeeper, a log ends at preallocated space or at an incomplete record.
+
+    `checked`: raise `DamagedRecord` where ZooKeeper would fail
+    """
+    at = log.seek(LOG_HEADER_BYTES)
+    while True:
+        head = log.read(RECORD.size)
+        if len(head) < RECORD.size:
+            return
+        checksum, length, _, _, zxid, _, _ = RECORD.unpack(head)
+        rest_bytes = CHECKSUM_AND_LENGTH + length + 1 - RECORD.size
+        rest = log.read(rest_bytes) if 0 < rest_bytes <= MOST_BYTES else b""
+        if len(rest) != rest_bytes or not rest.endswith(b"B"):
+            if checked and not 0 <= length <= LARGEST_RECORD:
+                raise DamagedRecord(at)
+            return
+        if checked and zlib.adler32(head[CHECKSUM_AND_LENGTH:] + rest[:-1]) != checksum:
+            raise DamagedRecord(at)
+        yield zxid
+        at += RECORD.size + rest_bytes
+
+
 def last_zxid(path: bytes) -> "int | None":
     """The zxid of a log's last complete transaction; None if it has none, or is larger than `MOST_BYTES`."""
     last = None
     try:
-        with open_file(path) as file:
-            if file.read(4) != b"ZKLG":
-                return None
-            at = LOG_HEADER_BYTES
-            while at < MOST_BYTES:
-                file.seek(at)
-                piece = file.read(RECORD.size)
-                if len(piece) < RECORD.size:
-                    return last
-                _, length, _, _, zxid, _, _ = RECORD.unpack(piece)
-                # preallocated, and not written yet
-                if length <= 0:
-                    return last
-                end = at + CHECKSUM_AND_LENGTH + length
-                file.seek(end)
-                if file.read(1) != b"B":
-                    return last
-                last = zxid
-                at = end + 1
+        if has_log_header(path):
+            with open_file(path) as file:
+                for zxid in records_in(file):
+                    if file.tell() >= MOST_BYTES:
+                        return None
+                    last = zxid
     except (OSError, ValueError):
-        pass
-    return None
+        return None
+    return last

@@ -4,6 +4,7 @@ import os
 import re
 from typing import List, Tuple
 
+from ..files.history import LOG_HEADER_BYTES, has_log_header
 from ..files.safe_files import list_folder, open_file
 
 FAILURE_KINDS = [
@@ -26,8 +27,6 @@ FAILURE_KINDS = [
 """Kind → its words in an entry with the stack trace. The first that matches counts."""
 EXHAUSTED = ("threads", "memory", "disk-space", "open-files")
 """Kinds that cause all kinds of other errors after them."""
-LOG_MAGIC = b"ZKLG"
-LOG_HEADER_BYTES = 16
 LOG_CHUNK_BYTES = 1024 * 1024
 
 
@@ -50,12 +49,6 @@ def logs_without_header(folder: str) -> Tuple[List[str], bool]:
         return bad, are_newest and all(is_blank_log(path) for path in bad)
     except OSError:
         return [], False
-
-
-def has_log_header(path: str) -> bool:
-    with open_file(path) as file:
-        start = file.read(LOG_HEADER_BYTES)
-    return len(start) == LOG_HEADER_BYTES and start.startswith(LOG_MAGIC)
 
 
 def is_blank_log(path: str) -> bool:

@@ -1,13 +1,15 @@
 """Whether the server's user can open the files that a start reads, and write into its data folders."""
 
+import fcntl
 import grp
 import os
 import pwd
+import re
 import stat
+import sys
 
 from ..files.history import list_data_files
-from ..files.safe_files import Refused, allows, open_file, user_groups
-from ..files.zoo_cfg import settings_in
+from ..files.safe_files import OPEN_FILE, Place, Refused, allows, open_file, user_groups
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -20,6 +22,9 @@ if TYPE_CHECKING:
 MAY_READ = os.R_OK
 MAY_ENTER = os.X_OK
 MAY_CHANGE = os.W_OK
+EPOCH_FILES = ("currentEpoch", "acceptedEpoch")
+FS_IOC_GETFLAGS = 0x80086601
+IMMUTABLE_OR_APPEND_ONLY = 0x10 | 0x20
 
 
 def account_of_process(pid: int) -> "Account":
@@ -50,15 +55,22 @@ def gid_of(group: str) -> int:
     return int(group) if group.isdigit() else grp.getgrnam(group).gr_gid
 
 
-def needed_files(zoo_cfg: str) -> "List[Tuple[str, int]]":
-    """The paths that a start uses, each with the access that it needs."""
-    settings = settings_in(zoo_cfg)
-    if not settings.get("dataDir", "").startswith("/"):
+def data_folders_in(settings: "Dict[str, str]") -> "Optional[Tuple[str, str]]":
+    """The folders `version-2` for snapshots and for logs; None unless zoo.cfg has absolute paths."""
+    data = settings.get("dataDir", "")
+    logs = settings.get("dataLogDir") or data
+    if not data.startswith("/") or not logs.startswith("/"):
+        return None
+    return re.sub("/+", "/", data + "/version-2"), re.sub("/+", "/", logs + "/version-2")
+
+
+def needed_files(zoo_cfg: str, folders: "Optional[Tuple[str, str]]") -> "List[Tuple[str, int]]":
+    """The paths that a start uses, each with the access that it needs. `folders`: from `data_folders_in`."""
+    if folders is None:
         return [(zoo_cfg, MAY_READ)]
-    snapshots = settings["dataDir"] + "/version-2"
-    logs = os.path.join(settings["dataDir"], settings.get("dataLogDir", ""), "version-2")
+    snapshots, logs = folders
     needed = [(zoo_cfg, MAY_READ), (snapshots, MAY_CHANGE), (logs, MAY_CHANGE)]
-    needed += [(os.path.join(snapshots, name), MAY_READ) for name in ("currentEpoch", "acceptedEpoch")]
+    needed += [(os.path.join(snapshots, name), MAY_READ) for name in EPOCH_FILES]
     for folder, prefix in ((snapshots, b"snapshot."), (logs, b"log.")):
         files = list_data_files(folder, prefix)
         if files:
@@ -81,10 +93,34 @@ def why_closed(path: str, access: int, account: "Account") -> str:
         pass
     except OSError as error:
         return "%s cannot be opened: %s" % (path, error.strerror) if os.path.lexists(path) else ""
+    if access == MAY_CHANGE or os.path.basename(path) in EPOCH_FILES:
+        why = why_no_user_writes(path, is_folder=access == MAY_CHANGE)
+        if why:
+            return why
     if is_allowed(path, access, account):
         return ""
     verb = "write into" if access == MAY_CHANGE else "read"
     return "the server's user cannot %s %s" % (verb, path)
+
+
+def why_no_user_writes(path: str, is_folder: bool) -> str:
+    """Why no file can be made in a folder, or a file cannot be replaced, whatever the modes are; empty if it can."""
+    try:
+        disk = os.statvfs(path)
+        if is_folder and disk.f_flag & os.ST_RDONLY:
+            return "%s is on a read-only file system" % path
+        if is_folder and disk.f_files and not disk.f_favail:
+            return "the file system of %s has no free inodes" % path
+        with Place(path) as (folder, name):
+            opened = os.open(name, OPEN_FILE, dir_fd=folder)
+        try:
+            flags = int.from_bytes(fcntl.ioctl(opened, FS_IOC_GETFLAGS, bytes(8))[:4], sys.byteorder)
+        finally:
+            os.close(opened)
+    except OSError:
+        # many file systems have no such flags
+        return ""
+    return "%s is immutable or append-only (lsattr -d)" % path if flags & IMMUTABLE_OR_APPEND_ONLY else ""
 
 
 def is_allowed(path: str, access: int, account: "Account") -> bool:

@@ -9,7 +9,7 @@ import shlex
 import subprocess
 
 from ..files.start_paths import links_unit_path, start_folder
-from ..files.zoo_cfg import zoo_cfg_in_use
+from ..files.zoo_cfg import settings_in, zoo_cfg_in_use
 from ..problem import Problem
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
@@ -21,7 +21,8 @@ from ..software.releases import folder_of, starts_current
 from ..software.start_software import is_server_jar, jars_of_entry, java_major_of, release_of_jar, server_jars_of
 from ..software.unit_command import JavaStart, start_of_command, start_of_unit, unit_variables
 from ..software.unit_files import fragment_of, service_name, unit_settings
-from .access import account_of_process, account_of_unit, needed_files, why_closed
+from .access import account_of_process, account_of_unit, data_folders_in, needed_files, why_closed
+from .data import read_data
 from .ports import listeners_beside, open_by
 
 TYPE_CHECKING = False
@@ -47,10 +48,11 @@ class StartSurvey:
         self.facts["obstacles"].append({"part": part, "text": text})
 
     def add_unknown(self, text: str) -> None:
-        self.facts["unknown"].append(text)
+        if text not in self.facts["unknown"]:
+            self.facts["unknown"].append(text)
 
     def read(self) -> "Dict[str, Any]":
-        for read_part in (self.read_software, self.read_ports, self.read_data):
+        for read_part in (self.read_software, self.read_ports, self.read_access, self.read_history):
             try:
                 read_part()
             except OSError as error:
@@ -199,7 +201,16 @@ class StartSurvey:
         if self.pid:
             self.facts["listeners"] = listeners_beside(self.pid, self.opened)
 
-    def read_data(self) -> None:
+    def read_history(self) -> None:
+        folders = data_folders_in(settings_in(self.zoo_cfg))
+        if folders is None:
+            self.add_unknown("its data is not checked, because zoo.cfg has no absolute dataDir and dataLogDir")
+            return
+        self.facts["data"], unknown = read_data(folders[0], folders[1], self.pid)
+        for text in unknown:
+            self.add_unknown(text)
+
+    def read_access(self) -> None:
         try:
             account = account_of_unit(self.settings)
             if account is None and self.pid:
@@ -213,7 +224,8 @@ class StartSurvey:
         uid, _ = account
         if os.geteuid() not in (0, uid):
             self.add_unknown("only root can determine whether the server's user can read its data")
-        closed = [why_closed(path, access, account) for path, access in needed_files(self.zoo_cfg)]
+        needed = needed_files(self.zoo_cfg, data_folders_in(settings_in(self.zoo_cfg)))
+        closed = [why_closed(path, access, account) for path, access in needed]
         prepares = " ".join(self.settings.get("ExecStartPre", []))
         for why in filter(None, closed):
             if "chown" in prepares or "chmod" in prepares:

@@ -1,0 +1,100 @@
+"""Which faults of the data are obstacles depends on the release, and on the other members."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+import pytest
+
+from tests.support.surveys import FakeSurvey
+from tests.unit.checks.gates.test_start_obstacles import ensemble
+from zkprov.checks.cluster.server_reports import epoch_of
+from zkprov.checks.gates.next_start import surveyed_start
+from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
+from zkprov.model.host.disk_facts import History
+from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, StartPart
+
+FOLDERS = ("/d/version-2", "/l/version-2")
+
+
+def with_fault(kind: DataFaultKind, release: str = "3.8.6") -> FakeSurvey:
+    return ensemble(release, data=DataFacts((DataFault(kind, "why"),), FOLDERS))
+
+
+def with_disk(made: FakeSurvey, number: int, **fields: Any) -> FakeSurvey:
+    disk = made.survey.by_name(f"zk{number}").disk.value
+    return made.having(number, disk=msgspec.structs.replace(disk, **fields))
+
+
+def verdict(made: FakeSurvey) -> StartVerdict:
+    return surveyed_start(made.topology, "zk2")
+
+
+@pytest.mark.parametrize(
+    ("kind", "refuses", "accepts"),
+    [
+        (DataFaultKind.NO_SNAPSHOT, "3.5.10", "3.4.14"),
+        (DataFaultKind.EMPTY, "3.5.10", "3.4.14"),
+        (DataFaultKind.EMPTY_LOG, "3.9.2", "3.9.3"),
+    ],
+)
+def test_some_releases_accept_a_fault(kind: DataFaultKind, refuses: str, accepts: str) -> None:
+    assert verdict(with_fault(kind, refuses)).lines == ("would not start again with its data: why",)
+    assert verdict(with_fault(kind, accepts)).obstacles == ()
+
+
+def test_trust_in_an_empty_snapshot_does_not_excuse_a_gap() -> None:
+    trusts = {"snapshot.trust.empty": "true"}
+    assert verdict(with_disk(with_fault(DataFaultKind.NO_SNAPSHOT), 2, settings=trusts)).obstacles == ()
+    faults = (DataFault(DataFaultKind.NO_SNAPSHOT, "none"), DataFault(DataFaultKind.GAP, "gap"))
+    made = with_disk(ensemble(data=DataFacts(faults)), 2, settings=trusts)
+    assert [obstacle.text for obstacle in verdict(made).obstacles] == ["gap"]
+
+
+def test_a_running_member_is_stopped_and_gets_new_data() -> None:
+    damaged = verdict(with_disk(with_fault(DataFaultKind.DAMAGED), 2, unit="zookeeper.service"))
+    assert [suggestion.command for suggestion in damaged.next] == [
+        "systemctl stop zookeeper.service",
+        "mv /d/version-2 /d/version-2.damaged && mv /l/version-2 /l/version-2.damaged",
+        "zkprov replace-node zk2 --same-host",
+    ]
+    assert damaged.without(StartPart.HISTORY).next == ()
+
+
+def test_misplaced_data_is_kept() -> None:
+    (suggestion,) = verdict(with_fault(DataFaultKind.MISPLACED)).next
+    assert "dataLogDir" in suggestion.purpose
+
+
+@pytest.mark.parametrize(("kind", "count"), [(DataFaultKind.GAP, 1), (DataFaultKind.DAMAGED, 0)])
+def test_only_a_gap_keeps_a_stopped_member_down(kind: DataFaultKind, count: int) -> None:
+    made = with_fault(kind)
+    start = made.survey.by_name("zk2").start
+    assert len(judge_start(made.down(2, disk=True).topology, "zk2", start).obstacles) == count
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "log", "count"), [(0, 0x200000001, 1), (0, 0x300000001, 0), (0x300000005, 0x200000001, 0)]
+)
+def test_another_members_log_shows_a_lost_epoch(snapshot: int, log: int, count: int) -> None:
+    made = ensemble(data=DataFacts(jumps=((0x100000009, 0x300000001),)))
+    made = with_disk(made, 1, history=History(snapshots=(snapshot,), logs=(log,)))
+    assert len(verdict(made).obstacles) == count
+
+
+@pytest.mark.parametrize(
+    ("surveyed", "accepted", "current", "obstacles", "unknown"),
+    [(0, 0, 0, 0, 0), (1, 1, 0, 1, 0), (9, 9, 9, 1, 0), (0, 1, 0, 0, 1), (1, 1, 1, 0, 1)],
+)
+def test_a_later_accepted_epoch_is_an_obstacle_unless_an_election_explains_it(
+    surveyed: int, accepted: int, current: int, obstacles: int, unknown: int
+) -> None:
+    epoch = epoch_of(ensemble().survey.by_name("zk1"))
+    made = ensemble(data=DataFacts(accepted=epoch + accepted, current=epoch + current))
+    judged = verdict(with_disk(made, 2, history=History(accepted=epoch + surveyed)))
+    assert (len(judged.obstacles), len(judged.unknown)) == (obstacles, unknown)
+
+
+def test_the_data_of_a_container_is_named_as_unchecked() -> None:
+    assert verdict(ensemble(has_own_network=True)).unknown == ("the data of a container is not checked",)

@@ -1,0 +1,101 @@
+"""Judges the data that a start would load, by its release and by what the other members have."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from zkprov.checks.cluster.server_failure import suggest_new_data
+from zkprov.checks.cluster.server_reports import epoch_of, leads
+from zkprov.checks.cluster.topology import Topology
+from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, Obstacle, StartFacts, StartPart
+from zkprov.model.release.release import Release
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.text.shell import shell_command
+
+DELETES_EMPTY_LOG = Release(3, 9, 3)
+"""From this release on, a start deletes the newest log if that is empty."""
+
+
+class DataVerdict(NamedTuple):
+    obstacles: tuple[Obstacle, ...] = ()
+    unknown: tuple[str, ...] = ()
+    next: Suggestions = ()
+
+
+def judge_data(topology: Topology, name: str, on_host: StartFacts, release: Release | None) -> DataVerdict:
+    """The first fault that keeps `release` from starting with the data of the server `name`."""
+    facts = topology.survey.by_name(name)
+    if facts is None:
+        return DataVerdict()
+    if on_host.has_own_network or on_host.recreation is not None:
+        return DataVerdict(unknown=("the data of a container is not checked",))
+
+    data = on_host.data
+    for fault in (*data.faults, *_skipped_epochs(topology, data)):
+        if _is_obstacle(fault.kind, facts, release):
+            return _verdict_for(fault, facts, data)
+    return _judge_accepted_epoch(topology, facts, data)
+
+
+def _is_obstacle(kind: DataFaultKind, facts: ServerFacts, release: Release | None) -> bool:
+    if not facts.up:
+        # an attempt to start it costs nothing, and shows every other fault
+        return kind is DataFaultKind.GAP
+    needs_snapshot = release is None or release.needs_snapshot
+    match kind:
+        case DataFaultKind.NO_SNAPSHOT:
+            settings = facts.disk.value.effective if facts.disk.value else {}
+            return needs_snapshot and settings.get("snapshot.trust.empty", "").lower() != "true"
+        case DataFaultKind.EMPTY:
+            return needs_snapshot and facts.serving
+        case DataFaultKind.EMPTY_LOG:
+            return release is None or release < DELETES_EMPTY_LOG
+        case _:
+            return True
+
+
+def _skipped_epochs(topology: Topology, data: DataFacts) -> Iterator[DataFault]:
+    """A lost log that reached to the end of an epoch leaves no gap in the zxids. Only another member's logs show it."""
+    for other in topology.members:
+        if not other.serving or other.disk.value is None:
+            continue
+        history = other.disk.value.history
+        # a log from before its newest snapshot may begin with a transaction that was never committed
+        committed = [zxid for zxid in history.logs if history.snapshots and zxid > history.snapshots[-1]]
+        for zxid in committed:
+            if any(before < zxid < after for before, after in data.jumps):
+                yield DataFault(DataFaultKind.GAP, f"its logs lack the transaction {zxid:#x}, which {other.name} has")
+
+
+def _judge_accepted_epoch(topology: Topology, facts: ServerFacts, data: DataFacts) -> DataVerdict:
+    """A server follows no leader whose epoch is below its acceptedEpoch. One that serves has read that file earlier."""
+    epochs = [epoch_of(member) for member in topology.members if leads(member)]
+    epoch = max(filter(None, epochs), default=None)
+    if not facts.serving or epoch is None or data.accepted is None or data.accepted <= epoch:
+        return DataVerdict()
+    surveyed = facts.disk.value.history.accepted if facts.disk.value else None
+    if surveyed != data.accepted or data.accepted == data.current == epoch + 1:
+        return DataVerdict(unknown=(f"its acceptedEpoch is {data.accepted}, and the leader had epoch {epoch} before",))
+    text = f"its acceptedEpoch is {data.accepted}, but the leader has epoch {epoch}"
+    return _verdict_for(DataFault(DataFaultKind.DAMAGED, text), facts, data)
+
+
+def _verdict_for(fault: DataFault, facts: ServerFacts, data: DataFacts) -> DataVerdict:
+    obstacles = (Obstacle(StartPart.HISTORY, fault.text),)
+    name = facts.name
+    if fault.kind is DataFaultKind.MISPLACED:
+        correct = manual_step(f"correct dataDir and dataLogDir in zoo.cfg of {name}, or move the stray file away")
+        return DataVerdict(obstacles, next=(correct,))
+    if fault.kind is DataFaultKind.EMPTY_LOG:
+        return DataVerdict(obstacles, next=(manual_step(f"remove that empty file on {name}"),))
+
+    steps = suggest_new_data(name, data.folders)
+    if not facts.up:
+        return DataVerdict(obstacles, next=steps)
+    stop = manual_step(f"stop {name} manually, but only while the other voters are a quorum")
+    if facts.disk.value and facts.disk.value.unit:
+        command = shell_command("systemctl stop {}", facts.disk.value.unit)
+        stop = Suggestion(command, f"on {name}, but only while the other voters are a quorum")
+    return DataVerdict(obstacles, next=(stop, *steps))

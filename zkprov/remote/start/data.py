@@ -1,0 +1,230 @@
+"""Whether ZooKeeper would load a server's data completely, by the rules of `FileTxnSnapLog` and `QuorumPeer.loadDataBase`.
+
+A running server never reads these files again, so it does not show that they are damaged. It may write them meanwhile.
+`zkprov.model.host.start_facts.DataFacts` describes the answer.
+"""
+
+import gzip
+import os
+import re
+import struct
+import time
+import zlib
+
+from ..files.history import SNAPSHOT_END, DamagedRecord, has_log_header, list_data_files, read_epochs, records_in
+from ..files.safe_files import entries, is_folder, is_there, open_file, status_of
+from .ports import open_by
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional, Tuple
+
+    from ..files.history import DatedFile
+
+
+READING_S = 2.0
+SNAPSHOTS_S = 1.0
+"""The part of `READING_S` that the snapshots may take."""
+PAUSE_S = 0.2
+"""Between two readings: time for the server to finish a write."""
+MOST_READINGS = 3
+CHUNK_BYTES = 1024 * 1024
+SEAL_BYTES = 8 + len(SNAPSHOT_END)
+OPEN_LOG = re.compile(r"(.*/log\.([0-9a-f]{9,16}))( \(deleted\))?")
+UNFINISHED_EPOCH = ("currentEpoch.tmp", "updatingEpoch")
+"""With one of these files, a start corrects currentEpoch."""
+
+
+class Fault(Exception):
+    """The start ends here. Its arguments: a `DataFaultKind`, and a sentence."""
+
+
+class DataReading:
+    """One pass over the two folders `version-2`. `pid`: the running server; 0 if there is none."""
+
+    def __init__(self, snapshots: str, logs: str, pid: int) -> None:
+        self.snapshots = snapshots
+        self.logs = logs
+        self.pid = pid
+        self.began = time.monotonic()
+        self.faults = []  # type: List[Tuple[str, str]]
+        self.unknown = []  # type: List[str]
+        self.jumps = []  # type: List[Tuple[int, int]]
+        self.epochs = {}  # type: Dict[str, Any]
+        self.open_log = None  # type: Optional[int]
+        self.is_complete = False
+        try:
+            self.check_open_log()
+            self.check_folders()
+            self.check_epochs(self.replay(self.choose_snapshot()))
+            self.is_complete = True
+        except Fault as fault:
+            self.faults.append(fault.args)
+        except OSError as error:
+            self.unknown.append("{} cannot be read: {}".format(error.filename or "its data", error.strerror))
+
+    def check_open_log(self) -> None:
+        """The log that the server writes must be the newest in the folder. A leader may also read older ones."""
+        opened = open_by(self.pid) if self.pid else set()
+        if opened is None:
+            self.unknown.append("the files that the server has open cannot be seen")
+        matches = [match for match in map(OPEN_LOG.fullmatch, opened or ()) if match]
+        # raises if the folder cannot be listed
+        entries(self.logs)
+        if not matches:
+            return
+        path, zxid, deleted = max(matches, key=lambda match: int(match.group(2), 16)).groups()
+        self.open_log = int(zxid, 16)
+        newest = max((log.zxid for log in list_data_files(self.logs, b"log.")), default=-1)
+        if deleted and self.open_log >= newest:
+            raise Fault("lost", "the log that it writes was deleted: " + path)
+        if self.open_log > newest:
+            kind = "misplaced" if os.path.dirname(path).endswith("/version-2") else "lost"
+            raise Fault(kind, "it writes {}, but would read its logs from {}".format(path, self.logs))
+
+    def check_folders(self) -> None:
+        for folder, foreign, setting in ((self.snapshots, "log.", "dataDir"), (self.logs, "snapshot.", "dataLogDir")):
+            if self.pid and not is_folder(folder):
+                raise Fault("lost", folder + " does not exist")
+            misplaced = sorted(name for name in entries(folder) if name.startswith(foreign))
+            if misplaced and self.snapshots != self.logs:
+                raise Fault("misplaced", "ZooKeeper refuses {}/{} in its {}".format(folder, misplaced[0], setting))
+
+    def choose_snapshot(self) -> int:
+        """The zxid of the newest snapshot that can be loaded; 0 if the start would begin without one."""
+        deadline = self.began + SNAPSHOTS_S
+        paths = [(file.zxid, os.fsdecode(file.path)) for file in list_data_files(self.snapshots, b"snapshot.")]
+        candidates = [(zxid, path) for zxid, path in reversed(paths) if looks_complete(path)]
+        for zxid, path in candidates:
+            if path.endswith(".snappy"):
+                self.unknown.append("snapshots that are compressed with snappy are not checked")
+                return zxid
+            is_intact = has_right_seal(path, deadline)
+            if is_intact is None:
+                self.unknown.append("its snapshot is too large to be checked in {:g} s".format(SNAPSHOTS_S))
+            if is_intact is not False:
+                return zxid
+        if candidates:
+            raise Fault("damaged", "no snapshot in {} has a correct checksum".format(self.snapshots))
+        if list_data_files(self.logs, b"log."):
+            text = "it has transaction logs, but {} has no complete snapshot".format(self.snapshots)
+            self.faults.append(("no-snapshot", text))
+        elif self.pid:
+            self.faults.append(("empty", self.snapshots + " has no complete snapshot, and it has no transaction log"))
+        return 0
+
+    def replay(self, last: int) -> int:
+        """Follows the logs from the snapshot with the zxid `last`. Returns the last zxid that was seen."""
+        deadline = self.began + READING_S
+        logs = list_data_files(self.logs, b"log.")
+        # ZooKeeper also reads the whole log in which the snapshot was begun
+        replayed = [log for log in logs if log.zxid <= last][-1:] + [log for log in logs if log.zxid > last]
+        for log in replayed:
+            path = os.fsdecode(log.path)
+            if not has_log_header(path):
+                self.note_no_header(log, is_newest=log is logs[-1])
+                break
+            try:
+                with open_file(path) as file:
+                    for zxid in records_in(file, checked=True):
+                        if zxid > last + 1:
+                            self.note_jump(last, zxid)
+                        last = zxid if zxid > last else last
+                        if time.monotonic() > deadline:
+                            self.unknown.append("its logs are too large to be checked in {:g} s".format(READING_S))
+                            return max(last, logs[-1].zxid)
+            except DamagedRecord as damage:
+                raise Fault("damaged", "{} has a damaged transaction at byte {}".format(path, damage)) from None
+        return last
+
+    def note_no_header(self, log: "DatedFile", is_newest: bool) -> None:
+        path = os.fsdecode(log.path)
+        if status_of(path).st_size:
+            raise Fault("damaged", path + " has no valid header")
+        if not is_newest or log.zxid == self.open_log:
+            raise Fault("damaged", path + " is empty")
+        self.faults.append(("empty-log", path + " is empty"))
+
+    def note_jump(self, last: int, zxid: int) -> None:
+        """Only the first transaction of a later epoch may follow a zxid other than the one before it."""
+        if zxid & 0xFFFFFFFF != 1 or zxid >> 32 == last >> 32:
+            raise Fault("gap", "{} lacks the transactions between {:#x} and {:#x}".format(self.logs, last, zxid))
+        self.jumps.append((last, zxid))
+
+    def check_epochs(self, last: int) -> None:
+        """`last` must have been read before, because the epochs only rise."""
+        self.epochs = read_epochs(self.snapshots)
+        for name in self.epochs.get("damaged", ()):
+            raise Fault("damaged", "{}/{} does not contain a number".format(self.snapshots, name))
+        if self.epochs.get("started_empty"):
+            return
+        for key in ("current", "accepted"):
+            path = "{}/{}Epoch".format(self.snapshots, key)
+            if key not in self.epochs and is_there(path):
+                self.unknown.append(path + " cannot be read")
+                return
+        # a start writes a missing file with the epoch of the data
+        of_data = last >> 32
+        current = self.epochs.get("current", of_data)
+        accepted = self.epochs.get("accepted", of_data)
+        if current < of_data and not any(name in UNFINISHED_EPOCH for name in entries(self.snapshots)):
+            text = "{}/currentEpoch is {}, but its data has epoch {}".format(self.snapshots, current, of_data)
+            raise Fault("damaged", text)
+        if accepted < current:
+            state = "is {}".format(accepted) if "accepted" in self.epochs else "is missing"
+            raise Fault("damaged", "{}/acceptedEpoch {}, but currentEpoch is {}".format(self.snapshots, state, current))
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether nothing was seen that a write, a purge or an election during the reading could explain."""
+        return self.is_complete and not self.faults and self.epochs.get("accepted") == self.epochs.get("current")
+
+
+def looks_complete(path: str) -> bool:
+    """`SnapStream.isValidSnapshot`: ZooKeeper ignores other snapshots, such as the one that it is writing."""
+    with open_file(path) as file:
+        if path.endswith((".gz", ".snappy")):
+            return file.read(8).startswith((b"\x1f\x8b", b"\x82SNAPPY\0"))
+        file.seek(max(0, os.fstat(file.fileno()).st_size - len(SNAPSHOT_END)))
+        return file.read(len(SNAPSHOT_END)) == SNAPSHOT_END
+
+
+def has_right_seal(path: str, deadline: float) -> "Optional[bool]":
+    """Whether a snapshot ends with the Adler-32 of all earlier bytes; None if the time is over."""
+    checksum = zlib.adler32(b"")
+    tail = b""
+    with open_file(path) as file:
+        read = gzip.GzipFile(fileobj=file).read if path.endswith(".gz") else file.read
+        try:
+            for chunk in iter(lambda: read(CHUNK_BYTES), b""):
+                if time.monotonic() > deadline:
+                    return None
+                content = tail + chunk
+                checksum = zlib.adler32(content[:-SEAL_BYTES], checksum)
+                tail = content[-SEAL_BYTES:]
+        except (EOFError, zlib.error, OSError):
+            return False
+    return tail == struct.pack(">q", checksum) + SNAPSHOT_END
+
+
+def read_data(snapshots: str, logs: str, pid: int) -> "Tuple[Dict[str, Any], List[str]]":
+    """The fields of `DataFacts`, and what is unknown. A fault counts only if two readings in a row find it."""
+    reading = DataReading(snapshots, logs, pid)
+    for _ in range(MOST_READINGS - 1):
+        if reading.is_plain:
+            break
+        time.sleep(PAUSE_S)
+        earlier, reading = reading, DataReading(snapshots, logs, pid)
+        if (earlier.faults, earlier.epochs) == (reading.faults, reading.epochs):
+            break
+    else:
+        if not reading.is_plain:
+            return {}, ["its data changed while it was read"]
+    facts = {
+        "faults": [{"kind": kind, "text": text} for kind, text in reading.faults],
+        "folders": [folder for folder in dict.fromkeys((snapshots, logs)) if os.path.lexists(folder)],
+        "jumps": reading.jumps,
+        "accepted": reading.epochs.get("accepted"),
+        "current": reading.epochs.get("current"),
+    }
+    return facts, reading.unknown

@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from tests.cases.cases import read
+from tests.simulation.explore.agreement import check_agreement, states
 from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.checked_play import VIOLATED
 from tests.simulation.explore.every_point import scenarios_of
@@ -61,6 +62,11 @@ def test_a_random_pair_of_inventories_ends_in_sync_or_in_a_refusal(draw):
     findings = play_pairs(draw(range(1 << 32), 12), kills=1)
     assert not findings.counts, findings.as_scenarios()
     assert any(ending.startswith("killed") and ending.endswith(IN_SYNC) for ending in findings.endings)
+
+
+def test_all_commands_agree_on_each_stop(draw):
+    for state in [("healthy 3", "close quorum port zk1"), ("healthy 3", "overwrite zk1"), *draw(list(states()), 2)]:
+        check_agreement(state)
 
 
 def counterexample_in_file(rule):

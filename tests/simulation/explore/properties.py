@@ -44,6 +44,7 @@ class Promise(StrEnum):
     TRUE_RESULT = "wrong result"
     NO_DEAD_END = "dead end"
     IN_SYNC = "not in sync"
+    AGREEMENT = "two commands disagree"
     NO_CRASH = "zkprov has crashed"
 
 

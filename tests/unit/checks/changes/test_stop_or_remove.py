@@ -203,4 +203,4 @@ def test_the_kind_of_a_reason_does_not_depend_on_its_text_and_is_not_in_document
     reason = last_voter("zk1")
     assert reason.is_last_voter and not reason.is_danger
     assert not Reason(reason.rule, reason.what).is_last_voter
-    assert msgspec.json.encode(reason) == b'{"rule":"R4","what":"zk1 is the last voter","evidence":[]}'
+    assert msgspec.json.encode(reason) == b'{"rule":"R4","what":"zk1 is the last voter","evidence":[],"next":[]}'

@@ -1,4 +1,4 @@
-"""A member that runs, but would not start again: a warning in a status, and a refusal of every change."""
+"""A member that runs, but would not start again: a weakness in a status, and a refusal of every stop."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
 from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.health import Condition, check_health
+from zkprov.checks.readiness.answers import complete_stop
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.cli.inspect.prove import prove_survey
 from zkprov.model.config.starting import StartProblem
@@ -25,21 +26,21 @@ def having(made: FakeSurvey, server_id: int, *problems: StartProblem) -> FakeSur
     return made.having(server_id, disk=disk_of(server_id, members([1, 2, 3]), start_problems=problems))
 
 
-def test_to_look_it_is_a_warning() -> None:
+def test_the_ensemble_is_degraded() -> None:
     health = having(healthy(3), 2, EVERYWHERE).health()
     gate = health.gate("next start")
-    assert health.condition is Condition.SAFE
-    assert gate.verdict is Verdict.PASS
+    assert health.condition is Condition.DEGRADED
+    assert gate.verdict is Verdict.FAIL
     told = "zk2: would not start again: zoo.cfg:6: tickTime must not be 0"
-    assert [str(w) for w in gate.warnings] == [told]
+    assert [str(w) for w in gate.evidence] == [told]
     assert prove_survey(health.topology.survey).notes == (told,)
 
 
-def test_it_is_said_before_somebody_stops_the_member() -> None:
+def test_ok_to_stop_says_no_unless_the_risk_is_accepted() -> None:
     health = having(healthy(3), 2, EVERYWHERE).health()
-    told = "zk2 would not start again: zoo.cfg:6: tickTime must not be 0"
-    assert told in ok_to_stop(health, ["zk2"]).notes
-    assert told not in ok_to_stop(health, ["zk3"]).notes
+    (reason,) = complete_stop(ok_to_stop(health, ["zk2"]), health).reasons
+    assert reason.evidence == ("zk2: would not start again: zoo.cfg:6: tickTime must not be 0",)
+    assert complete_stop(ok_to_stop(health, ["zk2"]), health, ["next-start"]).ok
 
 
 def test_no_change_is_made_while_a_member_would_not_start_again() -> None:
@@ -60,7 +61,7 @@ def test_a_member_that_is_down_is_not_started_in_vain() -> None:
 @pytest.mark.parametrize(("problems", "planned"), [((), True), ((IN_39,), False)])
 def test_no_upgrade_to_a_release_that_refuses_the_files(problems: tuple[StartProblem, ...], planned: bool) -> None:
     made = having(on(healthy(3), "3.8.6", 1, 2, 3), 2, *problems)
-    assert made.health().gate("next start").warnings == ()
+    assert made.health().gate("next start").verdict is Verdict.PASS
     plan = upgrade(made, "3.9.5")
     assert isinstance(plan, Plan) is planned
     if isinstance(plan, Refusal):

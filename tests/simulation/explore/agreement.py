@@ -1,0 +1,68 @@
+"""The promise that no two commands disagree on whether a member may stop, or may be removed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import product
+
+from tests.simulation.explore.properties import Promise, Violation
+from tests.simulation.scene import Scene
+
+SETUPS = (("healthy 3",), ("healthy 5",), ("healthy 3 observers 1",), ("static 3",))
+FAULTS = (
+    "close quorum port",
+    "overwrite",
+    "crash",
+    "freeze",
+    "partition",
+    "diverge",
+    "renumber",
+    "new port",
+    "wipe",
+    "no digests",
+)
+MEMBERS = ("zk1", "zk2", "zk3")
+"""Two followers and, in an ensemble of three, the leader."""
+CHANGES_OF_ALL = (("restart",), ("zkprov upgrade --to 3.9.5",), ("edit all settings.maxClientCnxns=500", "sync"))
+QUESTIONS = {"ok-to-stop": "restart --only", "ok-to-remove": "remove"}
+"""The command that asks → the change that does it."""
+
+
+def states() -> Iterator[tuple[str, ...]]:
+    """Each ensemble without a fault, and with each fault on each member."""
+    for setup in SETUPS:
+        yield (*setup, "release 3.8.6")
+        for fault, member in product(FAULTS, MEMBERS):
+            yield (*setup, "release 3.8.6", f"{fault} {member}", "wait 30s")
+
+
+def check_agreement(state: Sequence[str]) -> None:
+    """Plays each command on its own copy of the ensemble. Raises `Violation`."""
+    looked_at = Scene(*state)
+    serving = [server.name for server in looked_at.world.servers if server.serves and not server.frozen]
+    is_safe = looked_at.play("zkprov check").exit_code == 0
+    # a change also needs an answer from each member (R8), which a stop by another tool does not
+    is_complete = not any(gate.gate == "members answer" and gate.evidence for gate in looked_at.last.status.gates)
+
+    may_stop = {}
+    for (question, change), member in product(QUESTIONS.items(), set(MEMBERS) & set(serving)):
+        is_allowed = looked_at.play(f"zkprov {question} {member}").exit_code == 0
+        changed = Scene(*state)
+        outcome = changed.play(f"{change} {member}")
+        if question == "ok-to-stop":
+            may_stop[member] = is_allowed
+            _require(is_allowed or not is_safe, f"check passes, but {looked_at.last}")
+        _require(is_allowed or not changed.acts, f"{outcome}\nacts, but {looked_at.last}")
+        _require(not (is_allowed and is_complete) or outcome.exit_code == 0, f"{outcome}\nfails, but {looked_at.last}")
+
+    forbidden = [member for member, is_allowed in may_stop.items() if not is_allowed]
+    for lines in CHANGES_OF_ALL if forbidden and is_complete else ():
+        changed = Scene(*state)
+        outcome = changed.play(*lines)
+        stopped = {act.split()[1] for act in changed.acts} & set(forbidden)
+        _require(not stopped, f"{outcome}\nstops {stopped}, which ok-to-stop forbids")
+
+
+def _require(holds: bool, otherwise: str) -> None:
+    if not holds:
+        raise Violation(Promise.AGREEMENT, otherwise)

@@ -31,7 +31,15 @@ from zkprov.plan.step import FORMER, Step, StepKind
 
 OTHER_RELEASE = "other-release"
 """The word for `--accept` with which a restart may start another release."""
-READ_FROM_HOST = (StartPart.FILES, StartPart.JAVA, StartPart.JARS, StartPart.PORT, StartPart.DATA, StartPart.HISTORY)
+READ_FROM_HOST = (
+    StartPart.FILES,
+    StartPart.JAVA,
+    StartPart.JARS,
+    StartPart.PORT,
+    StartPart.SETTINGS,
+    StartPart.DATA,
+    StartPart.HISTORY,
+)
 """The obstacles that `--accept next-start` overrides."""
 
 

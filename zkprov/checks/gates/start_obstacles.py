@@ -11,6 +11,7 @@ import msgspec
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_data import judge_data
+from zkprov.checks.gates.start_settings import settings_obstacles
 from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import Listener, Obstacle, StartFacts, StartPart
@@ -29,6 +30,7 @@ REMEDIES = {
     StartPart.JARS: manual_step("install the jars again, or correct the classpath or the link `current`"),
     StartPart.RELEASE: manual_step("undo the change of the unit, the classpath or the link `current`"),
     StartPart.PORT: manual_step("stop that program; on the host, ss -ltnp shows its name"),
+    StartPart.SETTINGS: manual_step("correct that setting (zoo.cfg, jvm_flags, java.env or the unit)"),
     StartPart.DATA: manual_step("correct the owner and the mode of these files, or their file system"),
 }
 REPAIRED_BY_ADOPT = frozenset({StartPart.JAVA, StartPart.FILES, StartPart.JARS, StartPart.RELEASE})
@@ -105,6 +107,7 @@ def judge_start(
     expected = {own} if own else set(filter(None, map(reported_release, topology.members)))
     starting = _starting_releases(on_host, running)
     obstacles = [*on_host.obstacles, *_other_release(on_host, starting, expected)]
+    obstacles += [Obstacle(StartPart.SETTINGS, text) for text in settings_obstacles(topology, facts, on_host)]
     unknown = list(on_host.unknown)
     if on_host.jars and not starting:
         unknown.append(f"the name of {on_host.jars[0].path} has no release")
@@ -187,6 +190,12 @@ def _sockets_of(disk: Disk) -> Iterator[_Socket]:
     for key in ("clientPort", "secureClientPort"):
         if settings.get(key, "").isdecimal():
             yield _Socket("client", settings.get(f"{key}Address") or everywhere, int(settings[key]))
+    metrics_port = settings.get("metricsProvider.httpPort", "7000")
+    if (
+        settings.get("metricsProvider.className", "").endswith(".PrometheusMetricsProvider")
+        and metrics_port.isdecimal()
+    ):
+        yield _Socket("metrics", settings.get("metricsProvider.httpHost") or everywhere, int(metrics_port))
 
 
 def _is_address(host: str) -> bool:

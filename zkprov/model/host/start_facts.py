@@ -23,6 +23,8 @@ class StartPart(StrEnum):
     JARS = "jars"
     RELEASE = "release"
     PORT = "port"
+    SETTINGS = "settings"
+    """An option of Java, or a setting of zoo.cfg, that the running server does not have."""
     DATA = "data"
     """The server cannot read or write its files."""
     HISTORY = "history"
@@ -86,6 +88,14 @@ class DataFacts(msgspec.Struct, frozen=True):
     current: int | None = None
 
 
+class JavaLimits(msgspec.Struct, frozen=True):
+    """The options that decide the heap and `jute.maxbuffer`. `running`: None if unknown. `memory_kb`: 0 if unknown."""
+
+    next: tuple[str, ...]
+    running: tuple[str, ...] | None
+    memory_kb: int = 0
+
+
 class StartFacts(msgspec.Struct, frozen=True):
     """The next start of one server, as read from its unit or start command.
 
@@ -98,6 +108,8 @@ class StartFacts(msgspec.Struct, frozen=True):
     `outdated_drop_in`: whether the drop-in of `zkprov adopt` has a command line, or no longer suits the unit
     `has_own_network`: whether it starts in a new network namespace, in which no other program has its ports
     `recreation`: as in `Disk`, and also for a host without any files; None if it was not read, or there is no container
+    `limits`: None unless they differ from those of a running server
+    `sync_limit_ms`: tickTime × syncLimit in zoo.cfg; 0 if it was not read
     """
 
     obstacles: tuple[Obstacle, ...] = ()
@@ -111,6 +123,8 @@ class StartFacts(msgspec.Struct, frozen=True):
     has_own_network: bool = False
     recreation: Recreation | None = None
     data: DataFacts = DataFacts()
+    limits: JavaLimits | None = None
+    sync_limit_ms: int = 0
 
 
 class StartChange(msgspec.Struct, frozen=True):
@@ -120,12 +134,15 @@ class StartChange(msgspec.Struct, frozen=True):
     `new_unit`: whether it writes zkprov's own unit
     `new_flags`: whether it writes the file with the JVM's flags
     `as_before_adoption`: whether it removes or replaces the drop-in of `zkprov adopt`
+    `new_zoo_cfg`, `new_logins`: whether it writes zoo.cfg, and the JAAS file
     """
 
     release: str = ""
     new_unit: bool = False
     new_flags: bool = False
     as_before_adoption: bool = False
+    new_zoo_cfg: bool = False
+    new_logins: bool = False
 
 
 UNCHANGED = StartChange()

@@ -7,12 +7,14 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from zkprov.model.config import jaas
 from zkprov.model.errors import ZkprovError
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.programs import HostProgram
 from zkprov.remote.shell.trace import SERVER_CLASS
+from zkprov.remote.shell.words import file_test
 from zkprov.remote.start.next_start import next_start_facts
 
 if TYPE_CHECKING:
@@ -50,6 +52,14 @@ def _arguments(
     by_unit = host.has_unit
     if by_unit and change.new_unit:
         software = ReleaseSource(host.classpath or f"{host.install_dir}/current/lib/*", host.java)
+    flags_file = f"{host.config_dir}/jvm_flags"
+    new_options = change.new_flags or (by_unit and change.new_unit)
+    flags: tuple[str, ...] = ()
+    if host.is_local and not new_options:
+        flags = (f"@{flags_file}",) if file_test("-e", flags_file) else host.flags
+    written = [flags_file] if change.new_flags else []
+    if change.new_logins:
+        written.append(f"{host.config_dir}/{jaas.NAME}")
     return {
         "zoo_cfg": host.zoo_cfg,
         "config_dir": host.config_dir,
@@ -58,9 +68,11 @@ def _arguments(
         "install_dir": host.install_dir,
         "unit": host.unit if by_unit else "",
         "start_command": host.start_command,
-        "java_command": [software.java, "-cp", software.classpath, SERVER_CLASS] if software else [],
+        "java_command": [software.java, *flags, "-cp", software.classpath, SERVER_CLASS] if software else [],
         "unknown_start": "your own playbook starts the server" if own_playbook else "",
         "release": "" if change.as_before_adoption else change.release,
         "as_before_adoption": change.as_before_adoption,
-        "written": [f"{host.config_dir}/jvm_flags"] if change.new_flags else [],
+        "written": written,
+        "new_options": new_options,
+        "new_zoo_cfg": change.new_zoo_cfg,
     }

@@ -19,7 +19,8 @@ SYSTEMD_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 UNIT_WORD = re.compile(r"""(?:"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|\\.|\S)+""")
 UNIT_QUOTE = re.compile(r""""((?:\\.|[^"\\])*)"|'((?:\\.|[^'\\])*)'|\\.""")
 UNIT_ESCAPES = {"n": "\n", "t": "\t", "s": " "}
-NAMES_FILE = re.compile(r"(?:@|-javaagent:|-agentpath:)(/[^=]*)")
+NAMES_FILE = re.compile(r"(?:@|-javaagent:|-agentpath:|-Djava\.security\.auth\.login\.config==?)(/[^=]*)")
+CREATED_FOLDERS = ("RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory")
 CLASSPATH_FLAGS = ("-cp", "-classpath", "--class-path")
 
 
@@ -31,6 +32,7 @@ class JavaStart:
     `classpath`: the known entries, absolute, links not resolved, all jars of a folder as `DIR/*`
     `complete`: whether the classpath has no other entries
     `needs`: files without which the start fails, such as the unit's program and Java's agents
+    `options`: those of Java, with `UNKNOWN` for what cannot be determined
     """
 
     def __init__(
@@ -41,6 +43,7 @@ class JavaStart:
         self.classpath = list(classpath)
         self.complete = complete
         self.needs = []  # type: List[str]
+        self.options = [UNKNOWN]
 
 
 def classpath_of_unit(unit: str, without: "Sequence[str]" = ()) -> "List[str]":
@@ -64,7 +67,9 @@ def start_of_unit(
 
     programs = [command[0] for command in commands if command[0] != start.java]
     variables = [with_specifiers(path, unit) for path in settings.get("EnvironmentFile", []) if "*" not in path]
-    start.needs += [path for path in programs + variables if path.startswith("/")]
+    creates_folders = any(settings.get(key) for key in CREATED_FOLDERS)
+    folders = [] if creates_folders else [with_specifiers(path, unit) for path in settings.get("WorkingDirectory", [])]
+    start.needs += [path for path in programs + variables + folders[-1:] if path.startswith("/")]
     if settings.get("ExecStartPre"):
         # such a command may write the files of variables and flags
         start.needs = [path for path in start.needs if path in programs or path.endswith(".jar")]
@@ -90,6 +95,8 @@ def common_start(calls: "List[Tuple[List[str], Dict[str, str]]]") -> JavaStart:
     if any(other.classpath != first.classpath for other in starts):
         first.classpath = []
         first.complete = False
+    if any(other.options != first.options for other in starts):
+        first.options = [UNKNOWN]
     first.needs = [path for path in first.needs if all(path in other.needs for other in starts)]
     return first
 
@@ -108,8 +115,14 @@ def start_of_call(words: "List[str]", environment: "Dict[str, str]") -> JavaStar
     if java_path != UNKNOWN:
         start.java = words[0]
         start.java_path = java_path
-    start.needs = [match.group(1) for match in map(NAMES_FILE.match, options) if match]
+    start.needs = files_named_by(options)
+    start.options = environment.get("JAVA_TOOL_OPTIONS", "").split() + options
     return start
+
+
+def files_named_by(options: "List[str]") -> "List[str]":
+    """The files without which Java or ZooKeeper does not start with these options."""
+    return [match.group(1) for match in map(NAMES_FILE.match, options) if match]
 
 
 def classpath_of_call(options: "List[str]", environment: "Dict[str, str]") -> str:

@@ -5,32 +5,52 @@
 
 import json
 import os
+import re
 import shlex
 import subprocess
 
 from ..files.start_paths import links_unit_path, start_folder
 from ..files.zoo_cfg import settings_in, zoo_cfg_in_use
 from ..problem import Problem
+from ..process.java import memory_kb
+from ..process.java_command import expanded
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
 from ..process.shared_unit import why_not_stopped
 from ..process.systemd import systemctl
-from ..shell.words import file_test
+from ..shell.words import UNKNOWN, file_test
 from ..software.jar_places import RELEASE_DROP_IN
 from ..software.releases import folder_of, starts_current
-from ..software.start_software import is_server_jar, jars_of_entry, java_major_of, release_of_jar, server_jars_of
-from ..software.unit_command import JavaStart, start_of_command, start_of_unit, unit_variables
+from ..software.start_software import (
+    has_class,
+    is_damaged_jar,
+    is_server_jar,
+    jars_of_entry,
+    java_major_of,
+    release_of_jar,
+    server_jars_of,
+)
+from ..software.unit_command import JavaStart, files_named_by, start_of_command, start_of_unit, unit_variables
 from ..software.unit_files import fragment_of, service_name, unit_settings
-from .access import account_of_process, account_of_unit, data_folders_in, needed_files, why_closed
+from .access import MAY_READ, account_of_process, account_of_unit, data_folders_in, needed_files, why_closed
 from .data import read_data
+from .options import limiting_options, running_options, runs_program, testable, why_refused
 from .ports import listeners_beside, open_by
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Set
 
+    from .access import Account
+
 
 MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
+UNKNOWN_OPTION = re.compile(r"(?:-|-D|-X(?!log)[^=]*|@.*|-Djute\.maxbuffer=.*)?" + UNKNOWN)
+CLASS_SETTINGS = {
+    "metricsProvider.className": "org.apache.zookeeper.metrics.MetricsProvider",
+    "serverCnxnFactory": "org.apache.zookeeper.server.ServerCnxnFactory",
+}
+"""Setting of zoo.cfg that names a class → a class of each release that reads the setting."""
 
 
 class StartSurvey:
@@ -39,7 +59,12 @@ class StartSurvey:
     def __init__(self, wanted: "Dict[str, Any]") -> None:
         self.wanted = wanted
         self.zoo_cfg = zoo_cfg_in_use(wanted)
-        self.pid = pid_of_server(self.zoo_cfg, wanted["user"], wanted["data_folders"])
+        users = server_users(self.zoo_cfg, wanted["user"], wanted["data_folders"])
+        self.server = next(servers_on(self.zoo_cfg, users), None)
+        self.pid = self.server.pid if self.server else 0
+        self.start = JavaStart()
+        self.account: "Optional[Account]" = None
+        self.java_files = []  # type: List[str]
         self.opened = open_by(self.pid) if self.pid else None
         self.settings = {}  # type: Dict[str, List[str]]
         self.facts = {"obstacles": [], "unknown": []}  # type: Dict[str, Any]
@@ -52,7 +77,10 @@ class StartSurvey:
             self.facts["unknown"].append(text)
 
     def read(self) -> "Dict[str, Any]":
-        for read_part in (self.read_software, self.read_ports, self.read_access, self.read_history):
+        parts = [self.read_software, self.read_ports, self.read_access, self.read_history]
+        if self.server:
+            parts += [self.read_options, self.read_settings]
+        for read_part in parts:
             try:
                 read_part()
             except OSError as error:
@@ -65,7 +93,10 @@ class StartSurvey:
         start = self.start_of_host()
         if start is None:
             return
-        needed = [path for path in start.needs if path not in self.wanted["written"]]
+        self.start = start
+        if not self.wanted["new_options"] and not self.settings.get("ExecStartPre"):
+            self.java_files = files_named_by([option for word in start.options for option in expanded(word)])
+        needed = [path for path in dict.fromkeys(start.needs + self.java_files) if path not in self.wanted["written"]]
         missing = [path for path in needed if file_test("-e", path) is False]
         for path in missing:
             self.add_obstacle("files", path + " does not exist")
@@ -178,6 +209,11 @@ class StartSurvey:
         named = [jar for entry in start.classpath for jar in jars_of_entry(entry)]
         if had_jute and self.facts["same_jar"] and not any("/zookeeper-jute" in jar for jar in beside + named):
             self.add_obstacle("jars", "zookeeper-jute is missing in " + os.path.dirname(jars[0]))
+        in_use = {path.replace(" (deleted)", "") for path in self.opened or ()}
+        for jar in sorted(in_use.intersection(map(os.path.realpath, named))):
+            self.java_files.append(jar)
+            if is_damaged_jar(jar):
+                self.add_obstacle("jars", jar + " is damaged")
 
     def note_no_jar(self, start: "JavaStart") -> None:
         link = self.wanted["install_dir"] + "/current"
@@ -196,6 +232,45 @@ class StartSurvey:
             likely = [place for place in places if os.path.exists(os.path.dirname(place))] or places
             searched = ":".join(likely[:3]) or "its classpath"
             self.add_obstacle("jars", "ZooKeeper's jar is not in " + searched)
+
+    def read_options(self) -> None:
+        """Judges only what differs from the running server, which proves that its own options work."""
+        start = self.start
+        if self.wanted["new_options"] or not self.server or not self.account or "java" not in self.facts:
+            return
+        files = [word[1:] for word in start.options if word.startswith("@")]
+        if any(map(UNKNOWN_OPTION.match, start.options)) or not all(os.access(file, os.R_OK) for file in files):
+            self.add_unknown("the start command does not show all options of Java")
+            return
+        options = [option for word in start.options for option in expanded(word)]
+        running = running_options(self.server)
+        if running is None:
+            self.add_unknown("its running jute.maxbuffer is unknown, because its file of flags has changed")
+        former = None if running is None else limiting_options(running)
+        if former != limiting_options(options):
+            self.facts["limits"] = {"next": limiting_options(options), "running": former, "memory_kb": memory_kb()}
+
+        if running is None or testable(running) != testable(options) or not runs_program(self.pid, start.java_path):
+            why = why_refused(start.java_path, testable(options), self.account)
+            if why is None:
+                self.add_unknown("Java cannot be asked whether it accepts its options")
+            elif why:
+                self.add_obstacle("settings", "{} refuses its options: {}".format(start.java_path, why))
+
+    def read_settings(self) -> None:
+        if self.wanted["new_zoo_cfg"]:
+            return
+        settings = settings_in(self.zoo_cfg)
+        tick, limit = settings.get("tickTime", "3000"), settings.get("syncLimit", "")
+        if re.fullmatch(r"[0-9]{1,9} [0-9]{1,9}", tick + " " + limit):
+            self.facts["sync_limit_ms"] = int(tick) * int(limit)
+        for key, base in CLASS_SETTINGS.items():
+            name = settings.get(key, "")
+            found = has_class(self.start.classpath, name) if name and "jars" in self.facts else True
+            if found is None or (not found and not self.start.complete):
+                self.add_unknown("the class of {} in zoo.cfg was not found".format(key))
+            elif not found and has_class(self.start.classpath, base):
+                self.add_obstacle("settings", "no jar of its classpath has the class of {} in zoo.cfg".format(key))
 
     def read_ports(self) -> None:
         if self.pid:
@@ -221,23 +296,19 @@ class StartSurvey:
         if account is None:
             return
 
+        self.account = account
         uid, _ = account
         if os.geteuid() not in (0, uid):
             self.add_unknown("only root can determine whether the server's user can read its data")
         needed = needed_files(self.zoo_cfg, data_folders_in(settings_in(self.zoo_cfg)))
-        closed = [why_closed(path, access, account) for path, access in needed]
+        closed = [("data", why_closed(path, access, account)) for path, access in needed]
+        closed += [("files", why_closed(path, MAY_READ, account)) for path in self.java_files if UNKNOWN not in path]
         prepares = " ".join(self.settings.get("ExecStartPre", []))
-        for why in filter(None, closed):
-            if "chown" in prepares or "chmod" in prepares:
+        for part, why in closed:
+            if why and ("chown" in prepares or "chmod" in prepares):
                 self.add_unknown(why + ", unless ExecStartPre corrects that")
-            else:
-                self.add_obstacle("data", why)
-
-
-def pid_of_server(zoo_cfg: str, user: str, folders: "List[str]") -> int:
-    """0 if no server is seen on this zoo.cfg."""
-    server = next(servers_on(zoo_cfg, server_users(zoo_cfg, user, folders)), None)
-    return server.pid if server else 0
+            elif why:
+                self.add_obstacle(part, why)
 
 
 def missing_parts_of_drop_in(unit: str, settings: "Dict[str, List[str]]") -> "List[str]":

@@ -7,6 +7,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import zipfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -16,7 +17,7 @@ import pytest
 from tests.unit.remote.read.test_host_facts import Here
 from tests.unit.remote.software.test_unit_command import MAIN, Host, host
 from zkprov.model.host.start_facts import StartChange, StartFacts
-from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.observe.host import next_start as reader
 from zkprov.remote.software.start_software import java_major_of, release_of_jar
 from zkprov.remote.start import next_start
@@ -31,6 +32,10 @@ import socket, sys
 jar, server = open(sys.argv[1]), socket.create_server(("127.0.0.1", 0))
 print(server.getsockname()[1], flush=True)
 sys.stdin.read()
+"""
+FAKE_JAVA = """#!/bin/sh
+echo "$*" >> ROOT/asked
+case "$*" in *Removed*) echo "Unrecognized VM option 'Removed'"; exit 1;; esac
 """
 
 
@@ -50,6 +55,13 @@ def files(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     for release in ("3.8.6", "3.9.5"):
         host.write(f"opt/apache-zookeeper-{release}-bin/lib/zookeeper-{release}.jar")
     (host.root / "opt/current").symlink_to("apache-zookeeper-3.8.6-bin")
+    host.write("path/java", FAKE_JAVA)
+    write_jar(host, "zookeeper-3.8.6.jar", "org/apache/zookeeper/metrics/MetricsProvider.class")
+
+
+def write_jar(host: Host, name: str, member: str, content: str = "") -> None:
+    with zipfile.ZipFile(host.root / "zk/lib" / name, "w") as jar:
+        jar.writestr(member, content)
 
 
 @pytest.fixture
@@ -102,6 +114,12 @@ def test_the_program_as_it_is_sent_follows_a_start_command(host: Host) -> None:
         (BY_CURRENT, "opt/current", "jars: ROOT/opt/current does not lead to ZooKeeper's jars"),
         (BY_CURRENT.replace("-cp", "-javaagent:ROOT/a.jar=1 -cp"), "a.jar", "files: ROOT/a.jar does not exist"),
         (BY_SCRIPT + "\nEnvironmentFile=ROOT/env", "env", "files: ROOT/env does not exist"),
+        (
+            BY_CURRENT.replace("-cp", "-Djava.security.auth.login.config=ROOT/env -cp"),
+            "env",
+            "files: ROOT/env does not exist",
+        ),
+        (BY_SCRIPT + "\nWorkingDirectory=ROOT/env", "env", "files: ROOT/env does not exist"),
     ],
 )
 def test_finds_what_was_removed(host: Host, unit: str, removed: str, expected: str) -> None:
@@ -149,6 +167,81 @@ def test_only_the_newest_data_files_must_open(host: Host, name: str, matters: bo
     path.symlink_to("gone")
     expected = f"data: ROOT/data/version-2/{name} cannot be opened: No such file or directory"
     assert obstacles(host, read(host, BY_SCRIPT)) == [expected] * matters
+
+
+def with_options(options: str) -> str:
+    return f"ExecStart=ROOT/path/java {options} -cp ROOT/zk/lib/* {MAIN} ROOT/zk/conf/zoo.cfg"
+
+
+@pytest.mark.usefixtures("server_port")
+def test_java_is_asked_about_options_without_their_effects(host: Host) -> None:
+    options = "-Xmx1g -XX:+AlwaysPreTouch -Xlog:gc:gc.log -XX:OnError=reboot -agentlib:jdwp -Dsecret=1"
+    facts = read(host, with_options(options + " -XX:+UnlockExperimentalVMOptions"))
+    assert (facts.obstacles, facts.unknown, facts.limits.next, facts.limits.running) == ((), (), ("-Xmx1g",), ())
+    asked = "-Xmx1g -XX:-AlwaysPreTouch -XX:+UnlockExperimentalVMOptions -Xms8m -XX:-UsePerfData"
+    assert (host.root / "asked").read_text().startswith(asked)
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_refused_option_counts_unless_the_step_replaces_it(host: Host) -> None:
+    host.write("zk/conf/jvm_flags", "-XX:+Removed\n-javaagent:ROOT/gone.jar\n")
+    assert obstacles(host, read(host, with_options("@ROOT/zk/conf/jvm_flags"))) == [
+        "files: ROOT/gone.jar does not exist",
+        "settings: ROOT/path/java refuses its options: Unrecognized VM option 'Removed'",
+    ]
+    assert read(host, new_flags=True).obstacles == ()
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_local_server_gets_the_flags_of_its_file_or_of_the_inventory(host: Host) -> None:
+    root = host.root
+    local = InventoryHost("zk1", "zk1", connection="local", config_dir=f"{root}/zk/conf", jvm_flags=("-XX:+Removed",))
+    software = ReleaseSource(f"{root}/zk/lib/*", f"{root}/path/java")
+    assert len(reader.read_next_start(local, Here, StartChange(), software=software).value.obstacles) == 1
+    host.write("zk/conf/jvm_flags", "-Xmx1g")
+    assert reader.read_next_start(local, Here, StartChange(), software=software).value.obstacles == ()
+
+
+@pytest.mark.usefixtures("server_port")
+@pytest.mark.parametrize(("option", "count"), [("$(cat /x)", 1), ("@/$(id -u)", 1), ("-javaagent:/$(id -u)", 0)])
+def test_options_that_a_program_gives_are_unknown(host: Host, option: str, count: int) -> None:
+    host.write("start", f"#!/bin/sh\nexec ROOT/path/java {option} -cp 'ROOT/zk/lib/*' {MAIN} zoo.cfg")
+    facts = read(host, "ExecStart=ROOT/start")
+    assert (facts.obstacles, len(facts.unknown)) == ((), count)
+
+
+@pytest.mark.usefixtures("server_port")
+def test_java_is_not_asked_about_the_running_command(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(next_start, "runs_program", lambda *_: True)
+    assert read(host, BY_SCRIPT).limits is None and not (host.root / "asked").exists()
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_java_that_always_fails_says_nothing_about_options(host: Host) -> None:
+    host.write("path/java", "#!/bin/sh\nexit 1")
+    facts = read(host, with_options("-Xmx1g"))
+    assert (facts.obstacles, facts.unknown) == ((), ("Java cannot be asked whether it accepts its options",))
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_truncated_jar_of_the_running_server_is_an_obstacle(host: Host) -> None:
+    host.write("zk/lib/never-loaded.jar", "junk")
+    assert read(host, BY_SCRIPT).obstacles == ()
+    os.truncate(host.root / "zk/lib/zookeeper-3.8.6.jar", 40)
+    assert obstacles(host, read(host)) == ["jars: ROOT/zk/lib/zookeeper-3.8.6.jar is damaged"]
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_class_of_zoo_cfg_must_be_in_a_jar(host: Host) -> None:
+    host.write("zk/conf/zoo.cfg", "dataDir=ROOT/data\nmetricsProvider.className=a.B\ntickTime=2\nsyncLimit=5")
+    facts = read(host, BY_SCRIPT)
+    missing = "settings: no jar of its classpath has the class of metricsProvider.className in zoo.cfg"
+    assert (obstacles(host, facts), facts.sync_limit_ms) == ([missing], 10)
+    assert read(host, new_zoo_cfg=True).obstacles == ()
+    write_jar(host, "other.jar", "META-INF/MANIFEST.MF", "Manifest-Version: 1.0\nClass-Path: /more.jar\n")
+    assert (read(host).obstacles, len(read(host).unknown)) == ((), 1)
+    write_jar(host, "other.jar", "a/B.class")
+    assert (read(host).obstacles, read(host).unknown) == ((), ())
 
 
 def test_a_file_is_opened_as_the_servers_user(host: Host) -> None:

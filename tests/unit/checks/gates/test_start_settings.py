@@ -1,0 +1,43 @@
+"""Which settings of the next start are obstacles."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.unit.checks.gates.test_start_data import verdict, with_disk
+from tests.unit.checks.gates.test_start_obstacles import OWN, ensemble
+from zkprov.model.host.start_facts import JavaLimits, Listener
+
+
+@pytest.mark.parametrize(
+    ("running", "following", "expected"),
+    [
+        ("-Xmx2g", "-Xmx1g -Xms1g", ""),
+        ("-Xmx2g", "-Xmx64m", "its heap would be"),
+        (None, "-Xmx64m", "its heap would be"),
+        ("-Xmx2g", "-Xmx256m", ""),
+        ("-Xmx2g", "-Xms2g -Xmx1g", "above its -Xmx"),
+        ("-Xmx2g", "-Xmx64g", ""),
+        ("-Xmx2g", "-Xms64g -Xmx64g", "above the memory of its host"),
+        ("-Djute.maxbuffer=0x400000", "", "jute.maxbuffer would be 1048575 instead of 4194304"),
+        ("", "-Djute.maxbuffer=4194304", ""),
+    ],
+)
+def test_heap_and_max_buffer(running: str | None, following: str, expected: str) -> None:
+    limits = JavaLimits(tuple(following.split()), None if running is None else tuple(running.split()), 8 << 20)
+    lines = verdict(ensemble(limits=limits).holding(1_000_000, zk_approximate_data_size="100000000")).lines
+    assert [expected in line for line in lines] == [True] * bool(expected)
+
+
+@pytest.mark.parametrize(("limit_ms", "count"), [(10, 1), (1500, 0), (0, 0)])
+def test_a_follower_must_wait_for_the_leaders_ping(limit_ms: int, count: int) -> None:
+    assert len(verdict(ensemble(sync_limit_ms=limit_ms)).obstacles) == count
+
+
+@pytest.mark.parametrize("own", [False, True])
+def test_the_port_for_prometheus_must_be_free(own: bool) -> None:
+    made = ensemble(listeners=(OWN, Listener("::", 7000, own=own)))
+    assert verdict(made).obstacles == ()
+    settings = {"metricsProvider.className": "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider"}
+    expected = () if own else ("would not start again: another program listens at its metrics port 7000",)
+    assert verdict(with_disk(made, 2, settings=settings)).lines == expected

@@ -11,7 +11,9 @@ from typing import Any
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.checks.health import Health, check_health
+from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import ClientAddress, HostPort, Role, Server, ServerAddress
@@ -138,11 +140,12 @@ def serving(
 
 
 class FakeSurvey(msgspec.Struct, frozen=True):
-    """What a look saw. `began` in seconds since 1970."""
+    """What a look saw. `began` in seconds since 1970. `starts`: what would start on each host, if that was read."""
 
     servers: tuple[ServerFacts, ...]
     live: Members
     began: float = NOW_MS / 1000
+    starts: dict[str, Fact[Any]] = {}
 
     # -- one server changed
 
@@ -152,6 +155,9 @@ class FakeSurvey(msgspec.Struct, frozen=True):
         assert any(s.name == name for s in self.servers), name
         made = {k: Fact(k) if v is None else found(k, v) for k, v in values.items()}
         return self._with(tuple(msgspec.structs.replace(s, **made) if s.name == name else s for s in self.servers))
+
+    def starting(self, server_id: int, start: Any) -> FakeSurvey:
+        return msgspec.structs.replace(self, starts={**self.starts, f"zk{server_id}": found("next start", start)})
 
     def down(self, *ids: int, disk: bool = False) -> FakeSurvey:
         """Nothing listens there. `disk`: its files can still be read."""
@@ -279,7 +285,12 @@ class FakeSurvey(msgspec.Struct, frozen=True):
         return topology_of(self.survey)
 
     def health(self, purpose: Purpose = Purpose.LOOK, **more: Any) -> Health:
+        if self.starts and purpose is Purpose.LOOK:
+            more["readiness"] = Readiness({name: self.start_of(name) for name in self.starts})
         return check_health(self.survey, purpose, **more)
+
+    def start_of(self, name: str) -> StartVerdict:
+        return judge_start(self.topology, name, self.starts[name])
 
     def _with(self, servers: tuple[ServerFacts, ...]) -> FakeSurvey:
         return msgspec.structs.replace(self, servers=servers)

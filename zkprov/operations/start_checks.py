@@ -33,7 +33,7 @@ def check_start(run: PlanRun, topology: Topology, start: PlannedStart, facts: Fa
     if verdict.obstacles:
         evidence = tuple(Evidence(start.host, line) for line in verdict.lines)
         summary = f"{start.host} {verdict.lines[0]}"
-        raise GateFailed(failed_gate(Gate.NEXT_START, summary, evidence=evidence, remedy=verdict.next[0]))
+        raise GateFailed(failed_gate(Gate.NEXT_START, summary, evidence=evidence, remedy=verdict.next))
     if verdict.unknown:
         summary = f"cannot determine whether {start.host} would start again: {verdict.unknown[0]}"
         run.events.emit(GateBlocking(gate=Gate.NEXT_START, verdict=str(Verdict.UNKNOWN), summary=summary))

@@ -10,6 +10,7 @@ import msgspec
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.checks.readiness.risks import NEXT_START
+from zkprov.model.config import jaas
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, Obstacle, StartChange, StartFacts, StartPart
 from zkprov.model.release.release import Release
@@ -62,6 +63,8 @@ def start_of_step(plan: Plan, step: Step) -> PlannedStart:
         release=step.release,
         new_unit="unit" in step.files,
         new_flags="jvm_flags" in step.files,
+        new_zoo_cfg="zoo.cfg" in step.files,
+        new_logins=jaas.NAME in step.files,
         as_before_adoption=bool(step.layout),
     )
     former = releases_before(plan, step.number).get(step.server, "")

@@ -312,7 +312,9 @@ def _check_no_false_alarm(outcome: CommandOutcome) -> None:
     has_paused = "--until" in outcome.words and outcome.exit_code == 7
     if outcome.result is not None and outcome.exit_code and not has_paused:
         raise Violation(Promise.NO_FALSE_ALARM, f"a change without a fault ends with {outcome.exit_code}")
-    if outcome.exit_code in (3, 4) and not (outcome.refusal and outcome.refusal.rule):
+    # `agreement.py` judges the answers of these commands
+    is_answer = outcome.name in ("ok-to-stop", "ok-to-remove")
+    if outcome.exit_code in (3, 4) and not is_answer and not (outcome.refusal and outcome.refusal.rule):
         raise Violation(Promise.NO_FALSE_ALARM, "a change of a healthy ensemble is refused without a rule")
 
 

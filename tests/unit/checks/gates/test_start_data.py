@@ -10,7 +10,6 @@ import pytest
 from tests.support.surveys import FakeSurvey
 from tests.unit.checks.gates.test_start_obstacles import ensemble
 from zkprov.checks.cluster.server_reports import epoch_of
-from zkprov.checks.gates.next_start import surveyed_start
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.model.host.disk_facts import History
 from zkprov.model.host.start_facts import DataFacts, DataFault, DataFaultKind, StartPart
@@ -28,7 +27,7 @@ def with_disk(made: FakeSurvey, number: int, **fields: Any) -> FakeSurvey:
 
 
 def verdict(made: FakeSurvey) -> StartVerdict:
-    return surveyed_start(made.topology, "zk2")
+    return made.start_of("zk2")
 
 
 @pytest.mark.parametrize(
@@ -70,7 +69,7 @@ def test_misplaced_data_is_kept() -> None:
 @pytest.mark.parametrize(("kind", "count"), [(DataFaultKind.GAP, 1), (DataFaultKind.DAMAGED, 0)])
 def test_only_a_gap_keeps_a_stopped_member_down(kind: DataFaultKind, count: int) -> None:
     made = with_fault(kind)
-    start = made.survey.by_name("zk2").start
+    start = made.starts["zk2"]
     assert len(judge_start(made.down(2, disk=True).topology, "zk2", start).obstacles) == count
 
 

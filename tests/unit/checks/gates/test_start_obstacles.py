@@ -10,10 +10,10 @@ import pytest
 from tests.support.surveys import FakeSurvey, healthy, server
 from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
-from zkprov.checks.changes.stop_or_remove import ok_to_stop, with_next_starts
-from zkprov.checks.gates.next_start import surveyed_start
+from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.gates.start_obstacles import ADOPT
 from zkprov.checks.health import Condition
+from zkprov.checks.readiness.answers import complete_stop
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.host.start_facts import Listener, Obstacle, ServerJar, StartFacts, StartPart
 from zkprov.model.survey.facts import FactOutcome
@@ -34,21 +34,19 @@ def ensemble(release: str = "3.8.6", **of_zk2: Any) -> FakeSurvey:
     sound = msgspec.structs.replace(SOUND, jars=(ServerJar("/a.jar", release),))
     own_sockets = [Listener(server(n).address.host, server(n).address.election_port, own=True) for n in (1, 3)]
     for number, listener in zip((1, 3), own_sockets, strict=True):
-        made = made.having(number, start=msgspec.structs.replace(sound, listeners=(listener,)))
-    return made.having(2, start=msgspec.structs.replace(sound, **of_zk2))
+        made = made.starting(number, msgspec.structs.replace(sound, listeners=(listener,)))
+    return made.starting(2, msgspec.structs.replace(sound, **of_zk2))
 
 
 def checked(made: FakeSurvey, plan: Plan | Refusal) -> Plan | Refusal:
     assert isinstance(plan, Plan), plan
     topology = made.health().topology
     starts = planned_starts(plan)
-    return with_start_checks(
-        plan, {s: judge_planned(topology, s, topology.survey.by_name(s.host).start) for s in starts}
-    )
+    return with_start_checks(plan, {s: judge_planned(topology, s, made.starts[s.host]) for s in starts})
 
 
 def parts_of(made: FakeSurvey) -> list[StartPart]:
-    return [x.part for x in surveyed_start(made.health().topology, "zk2").obstacles]
+    return [x.part for x in made.start_of("zk2").obstacles]
 
 
 def test_only_hosts_that_were_read_can_start_again() -> None:
@@ -62,7 +60,7 @@ def test_only_hosts_that_were_read_can_start_again() -> None:
         ensemble(unknown=("no Java is named",)),
         ensemble(listeners=()),
         ensemble(jars=(ServerJar("/zookeeper.jar"),)),
-        ensemble().having(2, start=FactOutcome.TIMEOUT),
+        ensemble().starting(2, FactOutcome.TIMEOUT),
     ],
 )
 def test_what_is_unknown_is_said_and_stops_nothing(made: FakeSurvey) -> None:
@@ -74,8 +72,8 @@ def test_what_is_unknown_is_said_and_stops_nothing(made: FakeSurvey) -> None:
 def test_an_obstacle_blocks_only_the_stop_of_its_server() -> None:
     made = ensemble(obstacles=NO_JAVA, outdated_drop_in=True)
     gate = made.health().gate("next start")
-    assert [str(w) for w in gate.warnings] == ["zk2: would not start again: /jdk/bin/java does not exist"]
-    assert gate.next == (ADOPT,) and not made.health(Purpose.CHANGE).gate("next start").stops
+    assert [str(w) for w in gate.evidence] == ["zk2: would not start again: /jdk/bin/java does not exist"]
+    assert gate.stops and gate.next[0] == ADOPT and not made.health(Purpose.CHANGE).gate("next start").stops
     assert isinstance(checked(made, restart(made, 1)), Plan)
     refusal = checked(made, restart(made, 1, 2))
     assert (refusal.headline, refusal.exit_code) == ("zk2 would not start again.", 4)
@@ -85,7 +83,7 @@ def test_an_obstacle_blocks_only_the_stop_of_its_server() -> None:
 @pytest.mark.parametrize(("changed", "ok"), [({}, True), ({"obstacles": NO_JAVA}, False), ({"jars": NEWER}, True)])
 def test_ok_to_stop_says_no_only_if_the_start_would_fail(changed: dict[str, Any], ok: bool) -> None:
     health = ensemble(**changed).health()
-    answer = with_next_starts(ok_to_stop(health, ["zk2"]), health.topology)
+    answer = complete_stop(ok_to_stop(health, ["zk2"]), health)
     assert answer.ok is ok
     assert any("another release" in note for note in answer.notes) is ("jars" in changed)
 
@@ -100,9 +98,9 @@ def test_another_release_must_be_accepted() -> None:
 
 
 def test_a_member_that_is_down_must_start_the_release_of_the_others() -> None:
-    assert parts_of(ensemble(jars=NEWER, listeners=()).down(2, disk=True).having(2, start=SOUND)) == []
+    assert parts_of(ensemble(jars=NEWER, listeners=()).down(2, disk=True).starting(2, SOUND)) == []
     other = msgspec.structs.replace(SOUND, jars=NEWER)
-    assert parts_of(ensemble().down(2, disk=True).having(2, start=other)) == [StartPart.RELEASE]
+    assert parts_of(ensemble().down(2, disk=True).starting(2, other)) == [StartPart.RELEASE]
 
 
 def test_the_name_of_the_jar_that_runs_does_not_count() -> None:

@@ -41,8 +41,9 @@ def check_agreement(state: Sequence[str]) -> None:
     looked_at = Scene(*state)
     serving = [server.name for server in looked_at.world.servers if server.serves and not server.frozen]
     is_safe = looked_at.play("zkprov check").exit_code == 0
-    # a change also needs an answer from each member (R8), which a stop by another tool does not
-    is_complete = not any(gate.gate == "members answer" and gate.evidence for gate in looked_at.last.status.gates)
+    # a change also needs the answer and the files of each member (R8), which a stop by another tool does not
+    verdicts = {gate.gate: gate.verdict for gate in looked_at.last.status.gates}
+    is_complete = verdicts["members answer"] == "pass" and verdicts["same config"] != "unknown"
 
     may_stop = {}
     for (question, change), member in product(QUESTIONS.items(), set(MEMBERS) & set(serving)):

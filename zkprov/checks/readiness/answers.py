@@ -71,14 +71,13 @@ def _gates_about_hosts(health: Health, excused: Set[int] = frozenset()) -> list[
 def _completed(
     answer: Leave, health: Health, gates: Sequence[GateResult], risks: Sequence[Risk], accepted: Collection[str]
 ) -> Leave:
-    """Without access to the hosts, an unknown gate is only named. With access, it stops a change, and so the answer is no."""
+    """As in `zkprov check`, what is unknown is named and forbids nothing, because the user may have no access to the hosts."""
     has_access = all(facts.disk.value is not None for facts in health.topology.members if facts.serving)
-    stopping = [gate for gate in gates if gate.verdict is Verdict.FAIL or (gate.stops and has_access)]
-    unknown = [gate for gate in gates if gate.verdict is Verdict.UNKNOWN and gate not in stopping]
+    unknown = [gate for gate in gates if gate.verdict is Verdict.UNKNOWN]
 
     reasons = list(answer.reasons)
     waived = []
-    for gate in stopping:
+    for gate in (gate for gate in gates if gate.verdict is Verdict.FAIL):
         (waived if NEXT_START in accepted else reasons).append(_reason_of_gate(gate))
     for risk in risks:
         reason = Reason(risk.rule, risk.what, risk.evidence[:MOST_EVIDENCE], suggestion_lines(risk.next))
@@ -89,12 +88,11 @@ def _completed(
         if unknown and not has_access:
             notes.append("not checked without the members' files: " + ", ".join(gate.name for gate in unknown))
         else:
-            notes += [f"{gate.name}: {gate.summary}" for gate in unknown]
+            notes += [f"{gate.name} is unknown: {gate.summary}" for gate in unknown]
         notes += unmeasured_lines(health.topology, health.readiness or Readiness())
     return msgspec.structs.replace(answer, reasons=tuple(reasons), notes=tuple(notes))
 
 
 def _reason_of_gate(gate: GateResult) -> Reason:
-    what = f"gate `{gate.name}` failed" if gate.verdict is Verdict.FAIL else f"gate `{gate.name}` is unknown"
     evidence = tuple(map(str, gate.evidence[:MOST_EVIDENCE])) or (gate.summary,)
-    return Reason(Rule.ASK_EVERY_SERVER, what, evidence, suggestion_lines(gate.next))
+    return Reason(Rule.ASK_EVERY_SERVER, f"gate `{gate.name}` failed", evidence, suggestion_lines(gate.next))

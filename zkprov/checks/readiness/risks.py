@@ -29,7 +29,10 @@ NOT_FATAL = (StartPart.RELEASE, StartPart.STARTER)
 """With these obstacles a server does start: with another release, or in another way than zkprov would start it."""
 IN_ELECTIONS = frozenset({StartPart.DATA, StartPart.HISTORY, StartPart.PORT})
 """These obstacles also strike a running server in an election: it stores the epoch, may load its data again, or listens."""
-NEVER_CHECKED = "faults that strike later, clients' firewalls, and SASL settings that the running servers have loaded"
+NEVER_CHECKED = (
+    "never checked: loaded SASL logins, the sandbox and limits of units, the bandwidth for a sync, "
+    "and the clients' route to each server"
+)
 
 OPEN_LINKS = manual_step("correct the firewall, the route or the name between these hosts")
 MATCH_TLS = manual_step("give it the TLS settings and the stores that the running servers accept")

@@ -1,0 +1,316 @@
+"""Each condition outside the process on which a start, an election, a sync or the first commit fails or stalls.
+
+A serving ensemble shows none of them. `FAULTS` has those that zkprov measures, and how to plant each. `UNCHECKED` has the
+others, with the words by which each plan names them. `tests/real/test_latent_faults.py` plants the faults in a lab, and
+`tests/hosts/test_latent_faults.py` on systemd hosts.
+
+The commands run on the host of the server `on`, with the variables of `Ground.shell`.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Sequence
+from enum import StrEnum
+from typing import NamedTuple
+
+from tests.real.driver import Load, Zkprov, mode, wait_for
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.suggestion import parse_suggestion
+
+
+class Who(StrEnum):
+    LEADER = "leader"
+    FOLLOWER = "follower"
+    OTHER_FOLLOWER = "other follower"
+    JOINER = "joiner"
+
+
+class Where(StrEnum):
+    LAB = "lab"
+    TLS_LAB = "lab with TLS between servers"
+    HOSTS = "hosts"
+
+
+NEW_DATA = ""
+"""As a repair: stop the server, and type the commands that zkprov suggests."""
+
+
+class Fault(NamedTuple):
+    """`source`: where ZooKeeper fails. `said`: names the cause. `stopped`: the member whose stop would bring the fault out.
+
+    `stopped` is None for a fault of the joiner. `restarts`: whether `plant` and `repair` need a restart to take effect.
+    """
+
+    source: str
+    plant: str
+    repair: str
+    said: str
+    where: Where = Where.LAB
+    on: Who = Who.FOLLOWER
+    stopped: Who | None = Who.FOLLOWER
+    restarts: bool = False
+
+
+def _edit(file: str, command: str) -> tuple[str, str]:
+    """Changes a file, and undoes that."""
+    return f'cp -p {file} "$KEPT" && {command}', f'cp -p "$KEPT" {file}'
+
+
+def _append(file: str, *lines: str) -> tuple[str, str]:
+    return _edit(file, f"printf '%s\\n' {shlex.join(lines)} >>{file}")
+
+
+def _firewall(rule: str, hook: str = "input") -> tuple[str, str]:
+    """Connections that exist are kept, as in any firewall."""
+    chain = f"chain rules {{ type filter hook {hook} priority 0; ct state established accept; {rule}; }}"
+    return f'nft "table inet latent {{ {chain}; }}"', "nft delete table inet latent"
+
+
+def _overwrite(files: str, at: int) -> str:
+    return f"for file in {files}; do printf junk | dd of=$file bs=1 seek={at} conv=notrunc status=none; done"
+
+
+ZOO_CFG = "$CONF/zoo.cfg"
+FLAGS = "$CONF/jvm_flags"
+STATIC_LIST = (
+    f"sed -i /^dynamicConfigFile=/d {ZOO_CFG} && grep -h ^server $CONF/zoo.cfg.dynamic.* | sort -u >>{ZOO_CFG}"
+)
+NEW_AUTHORITY = "cp -r $TLS $KEPT && $PYTHON -c 'import sys, pathlib, zkprov.lab.certificates as c; c.make(pathlib.Path(sys.argv[1]))' $TLS"
+SLOW_LOG = ("flushDelay=700", "maxWriteQueuePollTime=700")
+LISTEN = (
+    "$PYTHON -c 'import socket, sys, time; s = socket.create_server((sys.argv[1], int(sys.argv[2]))); time.sleep(900)'"
+)
+
+FAULTS = {
+    # -- the start: the program
+    "Java is gone": Fault(
+        "the unit", "mv /usr/bin/java $KEPT", "mv $KEPT /usr/bin/java", "/usr/bin/java does not exist", Where.HOSTS
+    ),
+    "Java refuses an option": Fault("the JVM", *_append(FLAGS, "-XX:+UseConcMarkSweepGC"), "refuses its options"),
+    "the unit has a mistyped heap": Fault(
+        "the JVM", *_edit("$UNIT", "sed -i s/-Xmx128m/-Xmx128mb/ $UNIT"), "refuses its options", Where.HOSTS
+    ),
+    "an agent is gone": Fault("the JVM", *_append(FLAGS, "-javaagent:/gone/jmx.jar"), "/gone/jmx.jar does not exist"),
+    # -- the start: the configuration
+    "zoo.cfg cannot be parsed": Fault("QuorumPeerConfig.parse", *_append(ZOO_CFG, "tickTime=soon"), "tickTime"),
+    "zoo.cfg was overwritten": Fault("QuorumPeerConfig.parse", *_edit(ZOO_CFG, STATIC_LIST), "dynamicConfigFile"),
+    "myid is another": Fault("QuorumPeer.start", *_edit("$DATA/myid", "echo 77 >$DATA/myid"), "its myid is 77"),
+    "a class is missing": Fault(
+        "QuorumPeerMain.runFromConfig", *_append(ZOO_CFG, "metricsProvider.className=a.Gone"), "has the class"
+    ),
+    "dataLogDir was removed": Fault("FileTxnSnapLog", *_edit(ZOO_CFG, f"sed -i /^dataLogDir=/d {ZOO_CFG}"), "/datalog"),
+    # -- the start: the data
+    "the snapshots were deleted": Fault(
+        "FileTxnSnapLog.restore", "rm $DATA/version-2/snapshot.*", NEW_DATA, "no complete snapshot"
+    ),
+    "the snapshots are damaged": Fault(
+        "FileSnap.deserialize", _overwrite("$DATA/version-2/snapshot.*", 40), NEW_DATA, "correct checksum"
+    ),
+    "a transaction is damaged": Fault(
+        "FileTxnLog.next", _overwrite("$LOGS/version-2/log.*", 40), NEW_DATA, "damaged transaction"
+    ),
+    "the logs were deleted": Fault("FileTxnLog.append", "rm $LOGS/version-2/log.*", NEW_DATA, "was deleted"),
+    "a snapshot is among the logs": Fault(
+        "FileTxnSnapLog.checkLogDir",
+        "touch $LOGS/version-2/snapshot.0",
+        "rm $LOGS/version-2/snapshot.0",
+        "ZooKeeper refuses",
+    ),
+    "currentEpoch is empty": Fault(
+        "QuorumPeer.loadDataBase", ": >$DATA/version-2/currentEpoch", NEW_DATA, "does not contain a number"
+    ),
+    # -- the election
+    "a firewall drops the election port": Fault(
+        "QuorumCnxManager.connectOne", *_firewall("tcp dport 3888 drop"), "election port", Where.HOSTS, Who.LEADER
+    ),
+    "a name resolves to another host": Fault(
+        "QuorumCnxManager.connectOne",
+        *_edit("/etc/hosts", 'sed -i "s/^.* $LEADER$/$SPARE_ADDRESS $LEADER/" /etc/hosts'),
+        "cannot reach the election port",
+        Where.HOSTS,
+    ),
+    "a name no longer resolves": Fault(
+        "QuorumCnxManager.connectOne",
+        *_edit("/etc/hosts", 'sed -i "/ $LEADER$/d" /etc/hosts'),
+        "the name does not resolve",
+        Where.HOSTS,
+    ),
+    "TLS was switched on in the files": Fault(
+        "QuorumCnxManager.initiateConnection",
+        "for conf in $ALL_CONFS; do cp -p $conf/zoo.cfg $conf/kept; cat $TLS_LINES >>$conf/zoo.cfg; done",
+        "for conf in $ALL_CONFS; do mv $conf/kept $conf/zoo.cfg; done",
+        "runs without TLS",
+    ),
+    "TLS was switched off in the files": Fault(
+        "UnifiedServerSocket",
+        "for conf in $ALL_CONFS; do sed -i.kept /^ssl/d $conf/zoo.cfg; done",
+        "for conf in $ALL_CONFS; do mv $conf/zoo.cfg.kept $conf/zoo.cfg; done",
+        "runs with TLS only",
+        Where.TLS_LAB,
+    ),
+    "all certificates were replaced": Fault(
+        "X509Util", NEW_AUTHORITY, "cp $KEPT/* $TLS", "rejects the running", Where.TLS_LAB
+    ),
+    # -- a new leader
+    "a firewall drops the quorum port": Fault(
+        "Learner.connectToLeader", *_firewall("tcp dport 2888 drop"), "quorum port", Where.HOSTS, stopped=Who.LEADER
+    ),
+    "a firewall rejects the quorum port": Fault(
+        "Learner.connectToLeader",
+        *_firewall("tcp dport 2888 reject with tcp reset"),
+        "(refused)",
+        Where.HOSTS,
+        stopped=Who.LEADER,
+    ),
+    "a firewall rejects the joiner's quorum port": Fault(
+        "Learner.connectToLeader", *_firewall("tcp dport 2888 reject"), "quorum port", Where.HOSTS, Who.JOINER, None
+    ),
+    "its own name resolves to loopback": Fault(
+        "Leader.createServerSocket",
+        *_edit("/etc/hosts", 'sed -i "s/^.* $NAME$/127.0.1.1 $NAME/" /etc/hosts'),
+        "127.0.1.1",
+        Where.HOSTS,
+    ),
+    "a program has the quorum port": Fault(
+        "Leader.createServerSocket",
+        f"{LISTEN} $ADDRESS $QUORUM_PORT >/dev/null 2>&1 & echo $! >$KEPT; sleep 1",
+        "kill $(cat $KEPT)",
+        "another program listens",
+        stopped=Who.LEADER,
+    ),
+    "the data folder is read-only": Fault(
+        "QuorumPeer.setAcceptedEpoch",
+        "mount --bind -o ro $DATA/version-2 $DATA/version-2",
+        "umount $DATA/version-2",
+        "read-only file system",
+        Where.HOSTS,
+        stopped=Who.LEADER,
+    ),
+    # -- the sync
+    "the leader takes no new followers": Fault(
+        "Learner.connectToLeader", *_firewall("tcp dport 2888 drop"), "quorum port", Where.HOSTS, Who.LEADER
+    ),
+    "the server's user may not connect": Fault(
+        "Learner.connectToLeader",
+        *_firewall("meta skuid zookeeper tcp dport 2888 reject", hook="output"),
+        "quorum port",
+        Where.HOSTS,
+    ),
+    "large packets are lost": Fault(
+        "LearnerHandler.syncFollower",
+        "nft 'table inet latent { chain rules { type filter hook input priority 0; tcp dport 2888 meta length > 1200 drop; }; }'",
+        "nft delete table inet latent",
+        "large packets",
+        Where.HOSTS,
+        stopped=Who.LEADER,
+    ),
+    "acceptedEpoch is above the leader's": Fault(
+        "Learner.registerWithLeader", "printf 99 >$DATA/version-2/acceptedEpoch", NEW_DATA, "acceptedEpoch is 99"
+    ),
+    "its ticks are too short": Fault("Learner.readPacket", *_append(ZOO_CFG, "tickTime=2"), "the leader pings every"),
+    # -- the first commit
+    "a voter logs slowly": Fault(
+        "SyncRequestProcessor.flush",
+        *_append(ZOO_CFG, *SLOW_LOG),
+        "to log a write",
+        stopped=Who.OTHER_FOLLOWER,
+        restarts=True,
+    ),
+}
+
+UNCHECKED = {
+    "QuorumAuthServer: the logins that the running servers have loaded": "loaded SASL logins",
+    "the unit: its sandbox, and the limits of its control group": "the sandbox and limits of units",
+    "ServerCnxnFactory: firewalls and proxies before the client port": "the clients' route to each server",
+    "LearnerHandler.syncFollower: a link that is too slow for a snapshot within initLimit": "the bandwidth for a sync",
+}
+"""Condition → its words in each plan. A full disk, a heap for the data and `initLimit` have their own rules and tests."""
+
+
+class Ground:
+    """A serving ensemble of `members`, and a host for a `joiner`. `run`: runs a shell command on a host. `stop`: stops its server."""
+
+    def __init__(
+        self,
+        zkprov: Zkprov,
+        members: Sequence[InventoryHost],
+        joiner: InventoryHost,
+        run: Callable[[InventoryHost, str], object],
+        stop: Callable[[InventoryHost], object],
+        variables: dict[str, str],
+    ) -> None:
+        self.zkprov = zkprov
+        self.members = members
+        self.stop = stop
+        self._run = run
+        self._variables = variables
+        leader = wait_for(lambda: next((host for host in members if mode(host) == "leader"), None))
+        follower, other = (host for host in members if host is not leader)
+        self.hosts = {Who.LEADER: leader, Who.FOLLOWER: follower, Who.OTHER_FOLLOWER: other, Who.JOINER: joiner}
+
+    def shell(self, who: Who, command: str) -> None:
+        host = self.hosts[who]
+        variables = {
+            "NAME": host.name,
+            "ADDRESS": host.address,
+            "QUORUM_PORT": str(host.quorum_port),
+            "CONF": host.config_dir,
+            "DATA": host.data_dir,
+            "LOGS": host.data_log_dir,
+            "ALL_CONFS": " ".join(member.config_dir for member in self.members),
+            "LEADER": self.hosts[Who.LEADER].name,
+            "SPARE_ADDRESS": self.hosts[Who.JOINER].address,
+            **self._variables,
+        }
+        settings = " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items())
+        self._run(host, f"set -e; {settings}; {command}")
+
+    def all_serve(self) -> bool:
+        return all(mode(host) for host in self.members)
+
+
+def try_fault(ground: Ground, fault: Fault, quick: Sequence[str]) -> None:
+    """Each command refuses before it acts and names the cause, or ends with all members serving. After the repair, it succeeds."""
+    zkprov = ground.zkprov
+    faulty = ground.hosts[fault.on]
+    stopped = ground.hosts[fault.stopped or Who.FOLLOWER].name
+    commands = {
+        "check": ("check", "--timeout", "20"),
+        "ok-to-stop": ("ok-to-stop", stopped, "--timeout", "20"),
+        "restart": ("restart", "--only", stopped, *quick),
+        "add-node": ("add-node", ground.hosts[Who.JOINER].name, *quick),
+    }
+
+    def change(command: str) -> None:
+        ground.shell(fault.on, command)
+        if fault.restarts:
+            zkprov("restart", "--only", faulty.name, *quick).expect(0)
+
+    with Load(ground.members, per_s=20) as load:
+        change(fault.plant)
+        assert ground.all_serve()
+        answers = {name: zkprov(*words, timeout_s=300) for name, words in commands.items()}
+        refused = {name for name, done in answers.items() if done.code}
+        assert refused >= ({"check", "ok-to-stop", "restart"} if fault.stopped else {"add-node"}), answers
+        for name in refused:
+            assert answers[name].code in (3, 4) and fault.said in answers[name].said, answers[name]
+            assert name in ("check", "ok-to-stop") or "Refused" in answers[name].said, answers[name]
+        assert ground.all_serve()
+
+        if fault.repair == NEW_DATA:
+            _type_suggestions(ground, fault.on, quick)
+        else:
+            change(fault.repair)
+        for name in (name for name in commands if name in refused):
+            zkprov(*commands[name], timeout_s=300).expect(0)
+    assert ground.all_serve() and mode(ground.hosts[Who.JOINER]) in ("follower", "leader")
+    assert load.acknowledged and not any(load.missing(host) for host in ground.members)
+
+
+def _type_suggestions(ground: Ground, who: Who, quick: Sequence[str]) -> None:
+    (reason,) = ground.zkprov("ok-to-stop", ground.hosts[who].name, "--timeout", "20", "-o", "json").json["reasons"]
+    _stop, move, replace = (parse_suggestion(line).command for line in reason["next"])
+    ground.stop(ground.hosts[who])
+    ground.shell(who, move)
+    ground.zkprov(*replace.split()[1:], *quick, timeout_s=300).expect(0)

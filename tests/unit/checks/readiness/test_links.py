@@ -1,0 +1,106 @@
+"""Which links are tried, and what each outcome means."""
+
+from __future__ import annotations
+
+import msgspec
+import pytest
+
+from tests.support.surveys import SETTINGS, disk_of, host, members, server
+from zkprov.checks.readiness.links import Peer, judge_links, link_tests, needed_links
+from zkprov.checks.verdict import Verdict
+from zkprov.model.cluster.server import Role, ServerAddress
+from zkprov.model.host.links import LinkReport, ListenerReport, ListenerState, Outcome, PortKind, Protocol
+
+LIVE = members([1, 2, 3])
+LISTENED = ListenerReport(ListenerState.LISTENED, "10.0.0.2")
+
+
+def peer(number, role=Role.PARTICIPANT, settings=None, **disk):
+    files = disk_of(number, LIVE, settings=SETTINGS | (settings or {}), **disk)
+    return Peer(f"zk{number}", server(number, role), host(number), disk=files)
+
+
+def judged(source, target, port, outcome, listener=LISTENED):
+    """The link from `source` to `port` of `target`, if its first address has this outcome and all else works."""
+    peers = [source, target]
+    tests = link_tests(peers)
+    reports = {
+        test.host.name: LinkReport(
+            tuple(
+                outcome if (at.target, at.port, at.at.host) == (target.name, port, "10.0.0.2") else Outcome.OPEN
+                for at in test.attempts
+            ),
+            listener=listener if test.host.name == target.name else LISTENED,
+        )
+        for test in tests
+    }
+    (link,) = (link for link in judge_links(peers, tests, reports) if link.target == 2 and link.port is port)
+    return link
+
+
+def test_observers_need_the_voters_and_only_a_higher_id_calls_them_back():
+    peers = [peer(1), peer(2, Role.OBSERVER), peer(3), peer(4, Role.OBSERVER, {"observerMasterPort": "2191"})]
+    needed = {(source.server.id, target.server.id, port) for source, target, port in needed_links(peers)}
+    assert {link for link in needed if link[1] in (2, 4)} == {(3, 2, "election")}
+    assert {link[1:] for link in needed if link[0] == 4} == {(1, "election"), (3, "election")}
+    assert (2, 1, "quorum") in needed
+
+
+@pytest.mark.parametrize(
+    ("outcome", "state", "leads", "verdict"),
+    [
+        (Outcome.OPEN, ListenerState.LISTENED, False, Verdict.PASS),
+        (Outcome.REFUSED, ListenerState.LISTENED, False, Verdict.FAIL),
+        (Outcome.REFUSED, ListenerState.GIVEN_UP, False, Verdict.UNKNOWN),
+        (Outcome.REFUSED, ListenerState.IN_USE, False, Verdict.UNKNOWN),
+        (Outcome.REFUSED, ListenerState.IN_USE, True, Verdict.FAIL),
+        (Outcome.NO_ANSWER, ListenerState.FAILED, False, Verdict.FAIL),
+        (Outcome.OPEN, ListenerState.NO_SUCH_ADDRESS, True, Verdict.FAIL),
+    ],
+)
+def test_a_refusal_counts_only_if_something_listened(outcome, state, leads, verdict):
+    target = peer(2)._replace(leads=leads)
+    assert judged(peer(1), target, PortKind.QUORUM, outcome, ListenerReport(state, "10.0.0.2")).verdict is verdict
+
+
+def test_a_name_that_means_loopback_on_its_own_host_is_named():
+    link = judged(
+        peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED, ListenerReport(ListenerState.LISTENED, "127.0.1.1")
+    )
+    assert link.why == "zk2 would listen only at 127.0.1.1, because 10.0.0.2 resolves to that on its host"
+
+
+def test_one_of_several_addresses_is_enough():
+    addresses = (ServerAddress("10.0.0.2", 2888, 3888), ServerAddress("10.1.0.2", 2888, 3888))
+    target = Peer("zk2", msgspec.structs.replace(server(2), addresses=addresses), host(2), runs=False)
+    assert judged(peer(1), target, PortKind.ELECTION, Outcome.NO_ANSWER).verdict is Verdict.PASS
+
+
+def test_a_host_that_cannot_be_used_leaves_its_links_unknown():
+    peers = [peer(1), peer(2)._replace(host=None, why_untried="no access")]
+    assert {(link.verdict, link.why) for link in judge_links(peers, link_tests(peers), {})} == {
+        ("unknown", "no access")
+    }
+
+
+def test_a_joiner_listens_at_both_ports_and_a_member_as_its_files_say():
+    everywhere = peer(2, settings={"quorumListenOnAllIPs": "true"})
+    first, second, joiner = link_tests([peer(1), everywhere, Peer("zk4", server(4), host(4), runs=False)])
+    assert first.listens == {"quorum": (("10.0.0.1", 2888),)}
+    assert second.listens == {"quorum": (("", 2888),)}
+    assert set(joiner.listens) == {"quorum", "election"}
+
+
+@pytest.mark.parametrize(
+    ("source", "protocol"),
+    [
+        (peer(1), Protocol.NONE),
+        (peer(1, written_since=True, written_by_server=True), Protocol.NONE),
+        (peer(1, written_since=True), Protocol.PLAIN),
+        (peer(1, settings={"sslQuorum": "true"}), Protocol.TLS),
+        (peer(1, settings={"sslQuorum": "true"})._replace(gets_files=True), Protocol.NONE),
+    ],
+)
+def test_the_protocol_is_that_of_the_next_start(source, protocol):
+    test, _ = link_tests([source, peer(2)])
+    assert {attempt.port: attempt.protocol for attempt in test.attempts} == {"election": protocol, "quorum": ""}

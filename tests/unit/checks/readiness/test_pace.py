@@ -1,0 +1,42 @@
+"""A voter is slow only in comparison with the quorum."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.surveys import members
+from zkprov.checks.readiness.pace import LOGGED, LOGGED_MS, QUEUED, LogCounters, keeping_pace, log_counters, pace_of
+
+LIVE = members([1, 2, 3])
+
+
+@pytest.mark.parametrize(
+    ("times", "fast"),
+    [
+        ({1: 0.001, 2: 0.002, 3: 0.15}, {1, 2, 3}),
+        ({1: 0.001, 2: 0.002, 3: 0.3}, {1, 2}),
+        ({1: 0.1, 2: 0.1, 3: 0.9}, {1, 2, 3}),
+        ({1: 0.001, 2: 2.0, 3: 2.0}, {1, 2, 3}),
+        ({1: 0.001, 2: 0.002}, {1, 2}),
+    ],
+)
+def test_who_keeps_pace(times, fast):
+    assert keeping_pace(LIVE, times) == fast
+
+
+def test_a_slow_a_stuck_and_an_idle_voter_are_told_apart():
+    first = dict.fromkeys(range(1, 8), LogCounters(10, 10, 50))
+    last = dict.fromkeys(range(1, 5), LogCounters(20, 20, 80))
+    last |= {5: LogCounters(20, 12, 1650), 6: LogCounters(20, 10, 50), 7: first[7]}
+    pace = pace_of(members(range(1, 8)), {5, 6, 7}, first, last, 3.0)
+    assert pace.slow == {
+        5: "needs 800 ms to log a write; the quorum needs 3 ms",
+        6: "has logged no write for 3 s; the quorum needs 3 ms",
+    }
+    assert set(pace.unknown) == {7}
+
+
+def test_counters_are_read_as_each_provider_writes_them():
+    assert log_counters({QUEUED: "3", LOGGED: "2.0", LOGGED_MS: "1.5E3"}) == (3, 2, 1500)
+    assert log_counters({QUEUED: "3", LOGGED: "NaN", LOGGED_MS: "1"}) is None
+    assert log_counters({QUEUED: "3"}) is None

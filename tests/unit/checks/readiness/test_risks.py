@@ -1,0 +1,86 @@
+"""Which act a latent fault forbids. zk3 leads an ensemble of three, and zk5 one of five."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.support.surveys import healthy, members
+from zkprov.checks.changes.stop_or_remove import ok_to_remove, ok_to_stop
+from zkprov.checks.gates.start_obstacles import StartVerdict
+from zkprov.checks.readiness.answers import complete_removal, complete_stop
+from zkprov.checks.readiness.links import Link
+from zkprov.checks.readiness.pace import Pace
+from zkprov.checks.readiness.risks import Readiness, risks_of_joining, risks_of_stop
+from zkprov.checks.verdict import Verdict
+from zkprov.model.host.links import PortKind
+from zkprov.model.host.start_facts import Obstacle, StartPart
+
+
+def closed(source, target, port, **more):
+    return Readiness(links=(Link(source, target, PortKind(port), Verdict.FAIL, "closed", **more),))
+
+
+def unstartable(part):
+    return Readiness(starts={"zk1": StartVerdict((Obstacle(part, "why"),))})
+
+
+SLOW = Readiness(pace=Pace(slow={1: "is slow"}))
+
+
+@pytest.mark.parametrize(
+    ("voters", "readiness", "forbidden"),
+    [
+        (3, Readiness(), {}),
+        (3, closed(1, 2, "quorum"), {3: "R4"}),
+        (3, closed(3, 2, "quorum"), {3: "R8"}),
+        (3, closed(1, 3, "quorum"), {1: "R8"}),
+        (3, closed(1, 3, "election"), {1: "R8"}),
+        (3, closed(2, 1, "election"), {1: "R8", 2: "R8", 3: "R4"}),
+        (3, closed(2, 1, "election", is_about_files=True), {2: "R8"}),
+        (3, unstartable(StartPart.JAVA), {1: "R8"}),
+        (3, unstartable(StartPart.HISTORY), {1: "R8", 3: "R4"}),
+        (3, unstartable(StartPart.STARTER), {}),
+        (3, SLOW, {2: "R4", 3: "R4"}),
+        (5, SLOW, {}),
+    ],
+)
+def test_check_and_ok_to_stop_object_to_the_same_stops(voters, readiness, forbidden):
+    health = healthy(voters).health(readiness=readiness)
+    answers = {number: complete_stop(ok_to_stop(health, [f"zk{number}"]), health) for number in range(1, voters + 1)}
+    assert {number: answer.reasons[0].rule for number, answer in answers.items() if not answer.ok} == forbidden
+    assert health.condition == ("degraded" if forbidden else "safe")
+
+
+def test_two_stops_can_make_a_slow_voter_necessary():
+    assert risks_of_stop(healthy(5).topology, SLOW, {2, 3})
+
+
+def test_a_server_that_cannot_lead_may_be_removed_but_the_leader_may_not():
+    health = healthy(5).health(readiness=closed(1, 2, "quorum"))
+
+    def may_remove(*names):
+        return complete_removal(ok_to_remove(health, names), health).ok
+
+    assert (may_remove("zk2"), may_remove("zk5"), may_remove("zk5", "zk2")) == (True, False, True)
+
+
+def test_a_joiner_needs_no_link_to_the_server_that_it_replaces():
+    readiness = closed(4, 2, "quorum")
+    assert risks_of_joining(readiness, 4, "zk4", members([1, 2, 3, 4]))
+    assert not risks_of_joining(readiness, 4, "zk4", members([1, 3, 4]))
+
+
+def test_accepting_a_failed_start_does_not_risk_the_quorum():
+    (of_quorum,) = risks_of_stop(healthy(3).topology, closed(1, 2, "quorum"), {3})
+    (of_return,) = risks_of_stop(healthy(3).topology, closed(1, 3, "quorum"), {1})
+    assert not of_quorum.is_waived(["next-start"], []) and of_quorum.is_waived([], ["R4"])
+    assert of_return.is_waived(["next-start"], []) and not of_return.is_waived([], ["R4"])
+
+
+def test_without_access_to_the_hosts_the_answer_names_what_is_unchecked():
+    untried = Link(1, 2, PortKind.QUORUM, Verdict.UNKNOWN, "no access")
+    health = healthy(3).telling("srvr", "mntr", "config", "identity").health(readiness=Readiness(links=(untried,)))
+    answer = complete_stop(ok_to_stop(health, ["zk1"]), health)
+    assert answer.ok and "links: not all were tried: no access" in answer.notes
+    assert any("same config, next start" in note for note in answer.notes)
+    assert health.gate("links").verdict is Verdict.UNKNOWN

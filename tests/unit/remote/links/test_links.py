@@ -1,0 +1,74 @@
+"""zkprov's listener and its connections, on the loopback address."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import socket
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from zkprov.remote.links.connect import connect, try_links
+from zkprov.remote.links.listen import listen
+from zkprov.remote.start.ports import listeners_beside
+
+HERE = "127.0.0.1"
+
+
+def request(port, **more):
+    usual = {"places": [[HERE, port]], "test": "ours", "reply": "zk2", "expected": 1, "seconds": 120, "pid": 0}
+    return usual | more
+
+
+def attempt(port, test="ours", reply="zk2"):
+    wanted = {"host": HERE, "port": port, "reply": reply, "protocol": ""}
+    return try_links({"attempts": [wanted], "test": test, "timeout_s": 60, "pid": 0})["outcomes"][0]
+
+
+@pytest.fixture
+def port():
+    """Bound, so that no other test gets it. A socket that does not listen leaves it to one that does."""
+    with socket.socket() as reserved:
+        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        reserved.bind((HERE, 0))
+        yield reserved.getsockname()[1]
+
+
+@contextlib.contextmanager
+def listening(port):
+    ready = threading.Event()
+    with ThreadPoolExecutor(1) as pool:
+        listener = pool.submit(listen, request(port), ready.set)
+        assert ready.wait(60)
+        yield listener
+
+
+def test_the_listener_answers_every_zkprov_and_ends_with_its_own(port):
+    with listening(port) as listener:
+        assert attempt(port, test="another", reply="zk3") == "something else answers"
+        assert port not in [row["port"] for row in listeners_beside(os.getpid(), None)]
+        assert attempt(port) == "open"
+        assert listener.result() == {"state": "listened", "detail": HERE}
+    assert attempt(port) == "refused"
+
+
+def test_the_listener_gives_way_to_a_follower_and_tells_it_nothing(port):
+    with listening(port) as listener, socket.create_connection((HERE, port)) as follower:
+        follower.sendall(b"\0\0\0\x0b")
+        assert follower.recv(1) == b""
+        assert listener.result()["state"] == "given up"
+
+
+def test_the_listener_ends_by_itself(port):
+    assert listen(request(port, seconds=0.01), lambda: None)["state"] == "listened"
+    assert connect(HERE, port, 60) == "refused"
+
+
+def test_a_port_in_use_is_left_alone():
+    with socket.create_server((HERE, 0)) as server:
+        port = server.getsockname()[1]
+        assert listen(request(port), lambda: pytest.fail("it listens"))["state"] == "in use"
+        assert connect(HERE, port, 60) == "open"
+        assert port in [row["port"] for row in listeners_beside(os.getpid(), None)]

@@ -57,8 +57,14 @@ def _edit(file: str, command: str) -> tuple[str, str]:
     return f'cp -p {file} "$KEPT" && {command}', f'cp -p "$KEPT" {file}'
 
 
-def _append(file: str, *lines: str) -> tuple[str, str]:
-    return _edit(file, f"printf '%s\\n' {shlex.join(lines)} >>{file}")
+def _setting(line: str, former: str = "") -> tuple[str, str]:
+    """Sets a line of zoo.cfg, and undoes that, also after ZooKeeper has written the file again."""
+    remove = f"sed -i /^{line.partition('=')[0]}=/d {ZOO_CFG}"
+    return f"{remove}; echo {line} >>{ZOO_CFG}", f"{remove}; echo {former} >>{ZOO_CFG}"
+
+
+def _flag(flag: str) -> tuple[str, str]:
+    return f"echo {flag} >$CONF/jvm_flags", "rm $CONF/jvm_flags"
 
 
 def _firewall(rule: str, hook: str = "input") -> tuple[str, str]:
@@ -72,12 +78,11 @@ def _overwrite(files: str, at: int) -> str:
 
 
 ZOO_CFG = "$CONF/zoo.cfg"
-FLAGS = "$CONF/jvm_flags"
 STATIC_LIST = (
     f"sed -i /^dynamicConfigFile=/d {ZOO_CFG} && grep -h ^server $CONF/zoo.cfg.dynamic.* | sort -u >>{ZOO_CFG}"
 )
 NEW_AUTHORITY = "cp -r $TLS $KEPT && $PYTHON -c 'import sys, pathlib, zkprov.lab.certificates as c; c.make(pathlib.Path(sys.argv[1]))' $TLS"
-SLOW_LOG = ("flushDelay=700", "maxWriteQueuePollTime=700")
+SLOW_LOG = (f"printf 'flushDelay=700\\nmaxWriteQueuePollTime=700\\n' >>{ZOO_CFG}", f"sed -i /=700$/d {ZOO_CFG}")
 LISTEN = (
     "$PYTHON -c 'import socket, sys, time; s = socket.create_server((sys.argv[1], int(sys.argv[2]))); time.sleep(900)'"
 )
@@ -87,19 +92,21 @@ FAULTS = {
     "Java is gone": Fault(
         "the unit", "mv /usr/bin/java $KEPT", "mv $KEPT /usr/bin/java", "/usr/bin/java does not exist", Where.HOSTS
     ),
-    "Java refuses an option": Fault("the JVM", *_append(FLAGS, "-XX:+UseConcMarkSweepGC"), "refuses its options"),
+    "Java refuses an option": Fault("the JVM", *_flag("-XX:+UseConcMarkSweepGC"), "refuses its options"),
     "the unit has a mistyped heap": Fault(
         "the JVM", *_edit("$UNIT", "sed -i s/-Xmx128m/-Xmx128mb/ $UNIT"), "refuses its options", Where.HOSTS
     ),
-    "an agent is gone": Fault("the JVM", *_append(FLAGS, "-javaagent:/gone/jmx.jar"), "/gone/jmx.jar does not exist"),
+    "an agent is gone": Fault("the JVM", *_flag("-javaagent:/gone/jmx.jar"), "/gone/jmx.jar does not exist"),
     # -- the start: the configuration
-    "zoo.cfg cannot be parsed": Fault("QuorumPeerConfig.parse", *_append(ZOO_CFG, "tickTime=soon"), "tickTime"),
+    "zoo.cfg cannot be parsed": Fault(
+        "QuorumPeerConfig.parse", *_setting("tickTime=soon", "tickTime=2000"), "tickTime"
+    ),
     "zoo.cfg was overwritten": Fault("QuorumPeerConfig.parse", *_edit(ZOO_CFG, STATIC_LIST), "dynamicConfigFile"),
     "myid is another": Fault("QuorumPeer.start", *_edit("$DATA/myid", "echo 77 >$DATA/myid"), "its myid is 77"),
     "a class is missing": Fault(
-        "QuorumPeerMain.runFromConfig", *_append(ZOO_CFG, "metricsProvider.className=a.Gone"), "has the class"
+        "QuorumPeerMain.runFromConfig", *_setting("metricsProvider.className=a.Gone"), "has the class"
     ),
-    "dataLogDir was removed": Fault("FileTxnSnapLog", *_edit(ZOO_CFG, f"sed -i /^dataLogDir=/d {ZOO_CFG}"), "/datalog"),
+    "dataLogDir was changed": Fault("FileTxnSnapLog", *_setting("dataLogDir=$DATA", "dataLogDir=$LOGS"), "/datalog"),
     # -- the start: the data
     "the snapshots were deleted": Fault(
         "FileTxnSnapLog.restore", "rm $DATA/version-2/snapshot.*", NEW_DATA, "no complete snapshot"
@@ -138,8 +145,8 @@ FAULTS = {
     ),
     "TLS was switched on in the files": Fault(
         "QuorumCnxManager.initiateConnection",
-        "for conf in $ALL_CONFS; do cp -p $conf/zoo.cfg $conf/kept; cat $TLS_LINES >>$conf/zoo.cfg; done",
-        "for conf in $ALL_CONFS; do mv $conf/kept $conf/zoo.cfg; done",
+        "for conf in $ALL_CONFS; do cat $TLS_LINES >>$conf/zoo.cfg; done",
+        "for conf in $ALL_CONFS; do sed -i /^ssl/d $conf/zoo.cfg; done",
         "runs without TLS",
     ),
     "TLS was switched off in the files": Fault(
@@ -208,11 +215,13 @@ FAULTS = {
     "acceptedEpoch is above the leader's": Fault(
         "Learner.registerWithLeader", "printf 99 >$DATA/version-2/acceptedEpoch", NEW_DATA, "acceptedEpoch is 99"
     ),
-    "its ticks are too short": Fault("Learner.readPacket", *_append(ZOO_CFG, "tickTime=2"), "the leader pings every"),
+    "its ticks are too short": Fault(
+        "Learner.readPacket", *_setting("tickTime=2", "tickTime=2000"), "the leader pings every"
+    ),
     # -- the first commit
     "a voter logs slowly": Fault(
         "SyncRequestProcessor.flush",
-        *_append(ZOO_CFG, *SLOW_LOG),
+        *SLOW_LOG,
         "to log a write",
         stopped=Who.OTHER_FOLLOWER,
         restarts=True,
@@ -273,6 +282,7 @@ class Ground:
 def try_fault(ground: Ground, fault: Fault, quick: Sequence[str]) -> None:
     """Each command refuses before it acts and names the cause, or ends with all members serving. After the repair, it succeeds."""
     zkprov = ground.zkprov
+    quick = (*quick, "--timeout", "20")
     faulty = ground.hosts[fault.on]
     stopped = ground.hosts[fault.stopped or Who.FOLLOWER].name
     commands = {

@@ -154,7 +154,7 @@ def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:
 
 
 def ok_to_stop(health: Health, names: Sequence[str]) -> Leave:
-    """Whether all servers in `names` may be stopped at once, by the quorum. `checks/readiness/` has the latent faults."""
+    """Whether all servers in `names` may be stopped at once, by the quorum. `ok_to.py` adds the latent faults."""
     topology = health.topology
     live = topology.live
     leavers = tuple(member_named(topology, name) for name in names)

@@ -16,7 +16,6 @@ from zkprov.checks.gates.members_to_check import (
     why_disk_unknown,
 )
 from zkprov.checks.gates.start_obstacles import StartVerdict
-from zkprov.checks.readiness.risks import NOT_FATAL
 from zkprov.checks.verdict import Evidence, GateResult, gate_result, names_in
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.release.release import Release
@@ -50,7 +49,7 @@ def next_start(
             suggestions += [CORRECT_LINES] if in_files else []
 
             on_host = (starts or {}).get(facts.name, StartVerdict())
-            fatal = on_host.without(*NOT_FATAL)
+            fatal = on_host.fatal
             failed += [Evidence(facts.name, line) for line in fatal.lines]
             warnings += [Evidence(facts.name, line) for line in on_host.lines if line not in fatal.lines]
             unknown += [Evidence(facts.name, why) for why in on_host.unknown]

@@ -57,6 +57,11 @@ class StartVerdict(msgspec.Struct, frozen=True):
         return msgspec.structs.replace(self, obstacles=others)
 
     @property
+    def fatal(self) -> StartVerdict:
+        """Without the obstacles despite which it starts: with another release, or in another way than zkprov starts it."""
+        return self.without(StartPart.RELEASE, StartPart.STARTER)
+
+    @property
     def lines(self) -> tuple[str, ...]:
         """A sentence for each obstacle, to follow the server's name."""
         return tuple(map(sentence_of, self.obstacles))

@@ -25,8 +25,6 @@ from zkprov.model.suggestion import Suggestions, manual_step
 
 NEXT_START = "next-start"
 """The word for `--accept` with which a server is stopped or added although zkprov expects that it would not serve."""
-NOT_FATAL = (StartPart.RELEASE, StartPart.STARTER)
-"""With these obstacles a server does start: with another release, or in another way than zkprov would start it."""
 IN_ELECTIONS = frozenset({StartPart.DATA, StartPart.HISTORY, StartPart.PORT})
 """These obstacles also strike a running server in an election: it stores the epoch, may load its data again, or listens."""
 NEVER_CHECKED = (
@@ -154,7 +152,7 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
         return link.target == server_id and is_call_back and not link.is_about_files
 
     risks = _link_risks(readiness, is_needed, Rule.ASK_EVERY_SERVER, f"{name} could not join the others again")
-    start = readiness.starts.get(name, StartVerdict()).without(*NOT_FATAL)
+    start = readiness.starts.get(name, StartVerdict()).fatal
     if start.obstacles:
         evidence = tuple(obstacle.text for obstacle in start.obstacles)
         risks.insert(

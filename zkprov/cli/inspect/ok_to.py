@@ -46,7 +46,7 @@ def ok_to_stop(args: OkToStopArguments) -> None:
     leader. Each server that is stopped must be able to start and to join them again. Exit codes: 0 yes, 3 no, with the reason.
     """
     from zkprov.checks.changes import stop_or_remove
-    from zkprov.checks.readiness.answers import complete_stop
+    from zkprov.checks.changes.ok_to import complete_stop
     from zkprov.ensemble.surveys.watch import Watcher
 
     watcher = Watcher(ensemble_of(args.target), clients=False, readiness=True)
@@ -74,7 +74,7 @@ def ok_to_remove(args: OkToRemoveArguments) -> None:
     failures as before, or at least one. Exit codes: 0 yes, 3 no, with the reason.
     """
     from zkprov.checks.changes import stop_or_remove
-    from zkprov.checks.readiness.answers import complete_removal
+    from zkprov.checks.changes.ok_to import complete_removal
     from zkprov.ensemble.surveys.brokers import check_removal
     from zkprov.ensemble.surveys.watch import Watcher
 

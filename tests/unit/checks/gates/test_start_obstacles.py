@@ -10,10 +10,10 @@ import pytest
 from tests.support.surveys import FakeSurvey, healthy, server
 from tests.unit.operations.restart.test_plan import restart
 from tests.unit.operations.upgrade.test_plan import on, upgrade
+from zkprov.checks.changes.ok_to import complete_stop
 from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.gates.start_obstacles import ADOPT
 from zkprov.checks.health import Condition
-from zkprov.checks.readiness.answers import complete_stop
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.host.start_facts import Listener, Obstacle, ServerJar, StartFacts, StartPart
 from zkprov.model.survey.facts import FactOutcome

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from tests.support.surveys import healthy, members
+from zkprov.checks.changes.ok_to import complete_removal, complete_stop
 from zkprov.checks.changes.stop_or_remove import ok_to_remove, ok_to_stop
 from zkprov.checks.gates.start_obstacles import StartVerdict
-from zkprov.checks.readiness.answers import complete_removal, complete_stop
 from zkprov.checks.readiness.links import Link
 from zkprov.checks.readiness.pace import Pace
 from zkprov.checks.readiness.risks import Readiness, risks_of_joining, risks_of_stop

@@ -12,7 +12,6 @@ from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.readiness.risks import (
     NEXT_START,
-    NOT_FATAL,
     Readiness,
     Risk,
     risks_of_leaving,
@@ -37,7 +36,7 @@ def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ())
     notes = []
     for leaver in answer.leavers:
         start = readiness.starts.get(leaver.name, StartVerdict())
-        fatal = start.without(*NOT_FATAL).lines if leaver.up else ()
+        fatal = start.fatal.lines if leaver.up else ()
         notes += [f"{leaver.name} {line}" for line in start.lines if line not in fatal]
         notes += [f"cannot determine whether {leaver.name} would start again: {why}" for why in start.unknown]
     answer = msgspec.structs.replace(answer, notes=(*answer.notes, *notes))
@@ -76,7 +75,7 @@ def _completed(
     unknown = [gate for gate in gates if gate.verdict is Verdict.UNKNOWN]
 
     reasons = list(answer.reasons)
-    waived = []
+    waived: list[Reason] = []
     for gate in (gate for gate in gates if gate.verdict is Verdict.FAIL):
         (waived if NEXT_START in accepted else reasons).append(_reason_of_gate(gate))
     for risk in risks:

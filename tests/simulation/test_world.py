@@ -54,6 +54,23 @@ def test_the_others_elect_a_leader_and_lose_nothing(fault):
     assert not has_lost_writes(world)
 
 
+def test_a_server_with_a_closed_quorum_port_is_elected_again_and_again_but_never_leads():
+    world = build.healthy(3)
+    faults.close_quorum_port(world, world.machines["zk2"])
+    world.advance(5)
+    assert is_healthy(world)
+    faults.bounce(world, world.machines["zk3"])
+    world.advance(15)
+    assert not world.leaders
+    faults.crash(world, world.machines["zk3"])
+    world.advance(100)
+    assert not world.leaders
+    faults.open_quorum_port(world, world.machines["zk2"])
+    world.advance(2)
+    assert [leader.name for leader in world.leaders] == ["zk2"]
+    assert not has_lost_writes(world)
+
+
 def test_a_leader_that_is_cut_off_claims_to_lead_until_its_sync_limit():
     world = build.healthy(3)
     faults.partition(world, [world.machines["zk3"]])

@@ -70,6 +70,8 @@ FAULTS = {
     "power off": "SERVERS",
     "break start": "SERVERS",
     "partition": "SERVERS",
+    "close quorum port": "SERVERS",
+    "open quorum port": "SERVERS",
     "slow sync": "SERVERS DURATION",
     "slow answers": "DURATION",
     "clock ahead": "SERVERS DURATION",

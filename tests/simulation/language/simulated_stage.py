@@ -36,6 +36,8 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "reboot": World.reboot,
     "power off": faults.power_off,
     "break start": faults.break_start,
+    "close quorum port": faults.close_quorum_port,
+    "open quorum port": faults.open_quorum_port,
     "no digests": faults.no_digests,
     "foreign fence": faults.foreign_fence,
     "manually add": faults.manually_add,

@@ -80,7 +80,9 @@ def _vote(server: Server) -> tuple[int, int, bool, int]:
 
 def _begin_epoch(world: World, leader: Server, followers: list[Server]) -> None:
     epoch = max(server.data.accepted_epoch for server in (leader, *followers)) + 1
-    leader.data.accepted_epoch = 0 if leader.is_standalone else epoch
+    # a leader accepts its epoch only when a quorum has connected to it
+    if not leader.machine.quorum_port_closed or leader.has_quorum({leader.id}):
+        leader.data.accepted_epoch = 0 if leader.is_standalone else epoch
     leader.leads = True
     leader.phase = Phase.SYNCING
     leader.is_designated = False

@@ -10,7 +10,8 @@ from math import inf
 from msgspec.structs import replace
 
 from tests.simulation.world.build import config_of, install
-from tests.simulation.world.machine import SYNC_S, Data, Machine
+from tests.simulation.world.links import look_for_leader
+from tests.simulation.world.machine import SYNC_S, Data, Machine, Phase
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.reconfig import ANY_CONFIG
 from tests.simulation.world.unit import unit_path
@@ -99,6 +100,21 @@ def partition(world: World, machines: Sequence[Machine]) -> None:
     """These machines reach only each other. zkprov still reaches all."""
     inside = {machine.name for machine in machines}
     world.cut |= {frozenset((one, other)) for one in inside for other in world.machines if other not in inside}
+    world.react()
+
+
+def close_quorum_port(world: World, machine: Machine) -> None:
+    """A firewall drops new connections to its quorum port. Its server can follow and be elected, but cannot begin to lead."""
+    machine.quorum_port_closed = True
+    world.react()
+
+
+def open_quorum_port(world: World, machine: Machine) -> None:
+    """The servers that were waiting for the port begin again with an election."""
+    for server in world.servers if machine.quorum_port_closed else ():
+        if server.phase is Phase.SYNCING and server.leader is not None and server.leader.machine is machine:
+            look_for_leader(world, server)
+    machine.quorum_port_closed = False
     world.react()
 
 
@@ -272,6 +288,7 @@ def repair(world: World) -> None:
     for machine in world.machines.values():
         machine.start_fails = False
         machine.sync_s = SYNC_S
+        open_quorum_port(world, machine)
         world.power_on(machine)
         thaw(world, machine)
     config = live_config(world)

@@ -47,6 +47,9 @@ def connect(world: World, leader: Server, learner: Server) -> None:
     learner.link = Link(leader, learner, as_observer, world.now + sync_s, world.now)
     learner.phase = Phase.SYNCING
     learner.is_designated = False
+    if leader.machine.quorum_port_closed:
+        learner.link.is_dropped = True
+        return
     learner.data.accepted_epoch = leader.data.accepted_epoch
     leader.links.append(learner.link)
 
@@ -61,7 +64,7 @@ def _needs_snapshot(leader: Server, learner: Server) -> bool:
 
 
 def passes(world: World, link: Link) -> bool:
-    return not link.is_closed and world.can_talk(link.leader, link.learner)
+    return not (link.is_closed or link.is_dropped) and world.can_talk(link.leader, link.learner)
 
 
 def tend_learner(world: World, learner: Server) -> bool:
@@ -110,7 +113,7 @@ def _has_ended(world: World, link: Link, seen_by: Server) -> bool:
         return True
     if not link.is_synced and world.is_due(link.opened_at + seen_by.ticks_s("initLimit")):
         return True
-    if passes(world, link):
+    if link.is_dropped or passes(world, link):
         link.silent_since = None
         return False
     link.silent_since = link.silent_since or world.now

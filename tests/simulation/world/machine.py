@@ -65,6 +65,7 @@ class Machine:
     `data_aside`: folder → the data that was moved there
     `backups`: by their names. `backup_given_up`: the name of the last one that was aborted.
     `sync_s`: how long its server needs to receive a snapshot
+    `quorum_port_closed`: whether a firewall drops new connections to its quorum port
     `start_fails`: whether its server ends at once, as without its jars
     `is_written_off`: whether the operator has confirmed that it is destroyed
     `last_failure`: why its last server ended by itself
@@ -90,6 +91,7 @@ class Machine:
     backups: dict[str, StoredBackup] = field(default_factory=dict)
     backup_given_up: str = ""
     sync_s: float = SYNC_S
+    quorum_port_closed: bool = False
     start_fails: bool = False
     is_written_off: bool = False
     shows_digests: bool = True
@@ -166,6 +168,7 @@ class Link:
     """The connection between a leader and a learner. Each of them may notice its end later than the other.
 
     `synced_at`: when the learner has the leader's data
+    `is_dropped`: whether a firewall drops the learner's attempt to connect, so that the leader knows nothing of it
     `silent_since`: since when nothing passes
     `buffered`: the last proposal that waits in the socket of a frozen learner
     """
@@ -177,6 +180,7 @@ class Link:
     opened_at: float
     is_synced: bool = False
     is_closed: bool = False
+    is_dropped: bool = False
     silent_since: float | None = None
     buffered: Transaction | None = None
 

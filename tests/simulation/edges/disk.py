@@ -14,10 +14,10 @@ from msgspec.structs import replace
 from tests.simulation.edges.host_backups import SNAPSHOT_BYTES
 from tests.simulation.edges.host_connection import NO_ANSWER, answering_machine
 from tests.simulation.edges.host_data import last_logged, log_names
-from tests.simulation.world.machine import Data, Server
+from tests.simulation.world.machine import Data, Link, Phase, Server
 from tests.simulation.world.world import World
 from zkprov.model.config.jvm_flags import flags_of
-from zkprov.model.host.disk_facts import CONFIG_READ_WINDOW_S, Disk, DiskSpace, History, Peer, ProcessFacts
+from zkprov.model.host.disk_facts import CONFIG_READ_WINDOW_S, Disk, DiskSpace, History, Peer, ProcessFacts, Sockets
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.disk import read_host
@@ -121,7 +121,7 @@ def _with_process(disk: Disk, server: Server, host: InventoryHost) -> Disk:
         active=True,
         unit=f"{machine.host.unit}.service",
         unit_differs=machine.host.unit != host.unit,
-        process=ProcessFacts(f"{server.pid}@{machine.boots}", 0),
+        process=ProcessFacts(f"{server.pid}@{machine.boots}", 0, _sockets(server)),
         written_since=is_edited or has_written,
         written_by_server=has_written and machine.files.get(host.zoo_cfg) == server.written_zoo_cfg,
         config_writable=True,
@@ -131,8 +131,24 @@ def _with_process(disk: Disk, server: Server, host: InventoryHost) -> Disk:
 
 def _peers(server: Server) -> tuple[Peer, ...]:
     """The other ends of its links. A learner connects from a temporary port."""
-    peers = [Peer(link.learner.machine.host.address) for link in server.links if not link.is_closed]
+    peers = [Peer(link.learner.machine.host.address) for link in server.links if _is_open(link)]
     link = server.link
-    if link is not None and not link.is_closed and link.leader.address is not None:
+    if link is not None and _is_open(link) and link.leader.address is not None:
         peers.append(Peer(link.leader.address.host, link.leader.address.quorum_port))
     return tuple(peers)
+
+
+def _is_open(link: Link) -> bool:
+    return not (link.is_closed or link.is_dropped)
+
+
+def _sockets(server: Server) -> Sockets | None:
+    """Only a leader listens on its quorum port. The connections between election ports are left out."""
+    if server.phase is Phase.STARTING:
+        return None
+    own = (server.address.quorum_port,) if server.leads and server.address else ()
+    link = server.link
+    if link is None or link.leader.address is None:
+        return Sockets((server.client_port, *own))
+    port = (link.leader.address.quorum_port,)
+    return Sockets((server.client_port,), port if _is_open(link) else (), port if link.is_dropped else ())

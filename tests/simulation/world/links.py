@@ -109,7 +109,7 @@ def tend_leader(world: World, leader: Server) -> bool:
 def _has_ended(world: World, link: Link, seen_by: Server) -> bool:
     """A closed connection is noticed at once. A silent one is noticed after `syncLimit`."""
     ends = link.leader.machine, link.learner.machine
-    if link.is_closed and world.are_connected(*ends):
+    if link.is_closed and not link.is_dropped and world.are_connected(*ends):
         return True
     if not link.is_synced and world.is_due(link.opened_at + seen_by.ticks_s("initLimit")):
         return True

@@ -24,6 +24,7 @@ from zkprov.model.host.disk_facts import (
     FailedWrite,
     Peer,
     ProcessFacts,
+    Sockets,
     run_in_fence,
 )
 from zkprov.model.inventory.hosts import InventoryHost
@@ -44,6 +45,8 @@ class LocalDisks:
         self._ports = {port for host in hosts for port in (host.quorum_port, host.election_port)}
         self._established: set[tuple[str, int, str, int]] = set()
         self._read_at = float("-inf")
+        self._table: dict[str, list[str]] = {}
+        self._table_read_at = float("-inf")
 
     def new_reader(self) -> LocalDiskReader:
         return LocalDiskReader(self)
@@ -58,6 +61,17 @@ class LocalDisks:
             self._established = established(sorted(self._ports))
             self._read_at = time.monotonic()
         return tuple(Peer(*peer) for peer in connected(own, self._established))
+
+    def process(self, server: ServerProcess) -> ProcessFacts:
+        """A socket that is younger than `AGAIN_S` may be missing."""
+        from zkprov.remote.process.server_processes import bytes_read
+        from zkprov.remote.process.tcp_peers import socket_table, sockets_of
+
+        if time.monotonic() - self._table_read_at > AGAIN_S:
+            self._table = socket_table()
+            self._table_read_at = time.monotonic()
+        sockets = msgspec.convert(sockets_of(server.pid, self._table), Sockets | None)
+        return ProcessFacts(f"{server.pid}@{server.started}", bytes_read(server.pid), sockets)
 
 
 class LocalDiskReader:
@@ -91,7 +105,7 @@ class LocalDiskReader:
             peers=self._disks.peers(host) if is_active else (),
             rooms=_read_disk_space(host, fact.value),
             unwritten=_last_failed_write(host),
-            process=_facts_of(process) if process else None,
+            process=self._disks.process(process) if process else None,
             fence=_fence_holder(local_host),
         )
         if process is None:
@@ -140,12 +154,6 @@ def _fence_holder(host: Host) -> str:
         return run_in_fence(host.fence.held_by() or "")
     except ZkprovError:
         return ""
-
-
-def _facts_of(server: ServerProcess) -> ProcessFacts:
-    from zkprov.remote.process.server_processes import bytes_read
-
-    return ProcessFacts(f"{server.pid}@{server.started}", bytes_read(server.pid))
 
 
 def _read_disk_space(host: InventoryHost, disk: Disk) -> tuple[DiskSpace, ...]:

@@ -118,15 +118,29 @@ class FailedWrite(msgspec.Struct, frozen=True):
     ago_s: float
 
 
+class Sockets(msgspec.Struct, frozen=True):
+    """The TCP ports of a process.
+
+    `connected`: the remote ports of the connections that it has opened
+    `connecting`: the remote ports from which it waits for a first answer
+    """
+
+    listening: tuple[int, ...] = ()
+    connected: tuple[int, ...] = ()
+    connecting: tuple[int, ...] = ()
+
+
 class ProcessFacts(msgspec.Struct, frozen=True):
     """The process of a running server.
 
     `id`: its number and its start, which tell it from every other process of the host
     `bytes_read`: from files and connections since its start; None if zkprov may not see that
+    `sockets`: None if zkprov may not see them, or if the server has many clients
     """
 
     id: str
     bytes_read: int | None = None
+    sockets: Sockets | None = None
 
 
 class RemovalObstacle(msgspec.Struct, frozen=True):

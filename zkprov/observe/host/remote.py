@@ -29,6 +29,7 @@ from zkprov.model.host.disk_facts import (
     FailedWrite,
     Peer,
     ProcessFacts,
+    Sockets,
     run_in_fence,
 )
 from zkprov.model.inventory.hosts import InventoryHost
@@ -83,6 +84,7 @@ class RunningServer(msgspec.Struct, frozen=True):
     writes: bool | None = None
     path: str = ""
     bytes_read: int | None = None
+    sockets: Sockets | None = None
     displaced: bool = False
     contained: bool = False
     mounts_ours: bool = False
@@ -289,7 +291,7 @@ def _with_servers(disk: Fact[Disk], host: InventoryHost, answer: _Answer, active
         unit=server.unit if server and not host.start_command else "",
         unit_differs=server is not None and server.unit != f"{host.unit}.service",
         written_since=written_since,
-        process=ProcessFacts(f"{server.pid}@{server.started}", server.bytes_read) if server else None,
+        process=ProcessFacts(f"{server.pid}@{server.started}", server.bytes_read, server.sockets) if server else None,
         written_by_server=bool(written_since) and written_together and not is_displaced,
         peers=tuple(Peer(address, port) for address, port in answer.connected),
         config_writable=server.writes if server else None,

@@ -1,5 +1,6 @@
 """The TCP ports on which this host listens, and the connections between its server and other servers."""
 
+import os
 import sys
 
 DEFAULT_PORTS = (2888, 3888)
@@ -7,6 +8,9 @@ DEFAULT_PORTS = (2888, 3888)
 MOST_PEERS = 256
 LISTENS = "0A"
 ESTABLISHED = "01"
+CONNECTING = "02"
+MOST_OPEN_FILES = 300
+"""A server with more open files has clients, so it has a leader, and its sockets are not worth their time."""
 
 # Columns of /proc/net/tcp and tcp6.
 LOCAL = 1
@@ -82,3 +86,48 @@ def connected(own: "list[int]", among: "set[tuple[str, int, str, int]]") -> "lis
         elif port in own and remote_address not in ("127.0.0.1", "::1"):
             peers.add((remote_address, 0))
     return sorted(peers)[:MOST_PEERS]
+
+
+def socket_table(folder: str = "/proc/net") -> "dict[str, list[str]]":
+    """`socket:[INODE]` → the columns of each socket."""
+    table = {}
+    for name in ("tcp", "tcp6"):
+        try:
+            with open(folder + "/" + name) as file:
+                next(file, None)
+                table.update({"socket:[%s]" % fields[INODE]: fields for fields in map(str.split, file)})
+        except OSError:
+            continue
+    return table
+
+
+def sockets_of(pid: int, table: "dict[str, list[str]] | None" = None) -> "dict[str, list[int]] | None":
+    """The fields of `Sockets` for a process; None if they are unknown. `table`: a recent `socket_table` of its network."""
+    folder = "/proc/%d/fd/" % pid
+    opened = []
+    try:
+        numbers = os.listdir(folder)
+        if len(numbers) > MOST_OPEN_FILES:
+            return None
+        for number in numbers:
+            try:
+                opened.append(os.readlink(folder + number))
+            except FileNotFoundError:
+                continue
+    except OSError:
+        return None
+    table = table or socket_table("/proc/%d/net" % pid)
+    rows = [table[name] for name in opened if name in table]
+    listening = {split_endpoint(row[LOCAL])[1] for row in rows if row[STATE] == LISTENS}
+    outgoing = [row for row in rows if split_endpoint(row[LOCAL])[1] not in listening]
+
+    def remote_ports(state: str) -> "list[int]":
+        return sorted({split_endpoint(row[REMOTE])[1] for row in outgoing if row[STATE] == state})
+
+    if not listening:
+        return None
+    return {
+        "listening": sorted(listening),
+        "connected": remote_ports(ESTABLISHED),
+        "connecting": remote_ports(CONNECTING),
+    }

@@ -23,7 +23,7 @@ from ..problem import Problem
 from ..process.java import memory_kb
 from ..process.programs import answer_of
 from ..process.server_processes import ServerCommand, bytes_read, flags, list_server_commands
-from ..process.tcp_peers import connected, established
+from ..process.tcp_peers import connected, established, sockets_of
 from ..start.ports import listeners_beside, open_by
 from .answer_budget import AnswerBudget
 from .host_commands import read_unit, start_unit_query
@@ -297,6 +297,7 @@ def describe(command: ServerCommand, here: bool) -> "Dict[str, Any]":
         "here": here,
         "flags": flags(command.words[1:]),
         "bytes_read": bytes_read(command.pid),
+        "sockets": sockets_of(command.pid) if here else None,
         "writes": may_write_config(command) if here else None,
     }
 

@@ -28,7 +28,7 @@ from ..process.server_processes import (
     runs_on_moved_file,
     unit_of,
 )
-from ..process.tcp_peers import connected, established
+from ..process.tcp_peers import connected, established, sockets_of
 from .answer_budget import AnswerBudget
 from .host_commands import Child, read_unit, split_command, start_program, start_unit_query, wait_for
 
@@ -294,6 +294,7 @@ def facts_of_own_server(command: ServerCommand, zoo_cfg: str, since: float) -> "
     return {
         "flags": flags(words),
         "bytes_read": bytes_read(pid),
+        "sockets": sockets_of(pid),
         "writes": may_write_all(pid, folders),
         "displaced": runs_on_moved_file(pid, command.argument, zoo_cfg) and started_with != real,
     }

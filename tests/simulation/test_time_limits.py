@@ -19,7 +19,7 @@ from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.steps import server_start
 from zkprov.ensemble.write import reconfig
 from zkprov.model.errors import InterruptedRun
-from zkprov.model.host.disk_facts import ProcessFacts
+from zkprov.model.host.disk_facts import ProcessFacts, Sockets
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.dependents import Watch
 from zkprov.model.survey.client_look import ClientSurvey
@@ -47,8 +47,11 @@ class LoggingMachines(ChosenMachines):
 class Start(Parts):
     """The world has no large data, so the size and the course of a start are given."""
 
-    def __init__(self, size: DataSize, course: Course) -> None:
+    def __init__(self, size: DataSize, course: Course, sockets: Sockets | None = None) -> None:
+        """`sockets`: those of the server while it answers without serving."""
         super().__init__(machines=LoggingMachines)
+        self.ensemble.survey()
+        self._sockets = sockets
         self._course = course
         self.ensemble.surveys.data_size = lambda: size
         self.ensemble.probes.ask = self._probe
@@ -59,8 +62,9 @@ class Start(Parts):
         return healthy(3).servers[0] if outcome is FactOutcome.OK else facts(name, None, srvr=outcome)
 
     def _read_disk(self, name):
-        _, bytes_read = self._course(self.elapsed_s)
-        return disk_of(1, healthy(3).live, process=ProcessFacts("7@9", bytes_read))
+        outcome, bytes_read = self._course(self.elapsed_s)
+        sockets = self._sockets if outcome is FactOutcome.NOT_SERVING else None
+        return disk_of(1, healthy(3).live, process=ProcessFacts("7@9", bytes_read, sockets))
 
     def wait(self) -> None:
         run = self.run(plan(options=Options(step_timeout_s=60.0)))
@@ -82,19 +86,42 @@ def test_a_server_may_load_and_receive_for_longer_than_the_limit():
         outcome = FactOutcome.TIMEOUT if time_s < 188 else FactOutcome.NOT_SERVING if time_s < 376 else FactOutcome.OK
         return outcome, int(time_s * 2.5 * MB)
 
-    start = Start(LARGE, course)
+    start = Start(LARGE, course, Sockets(connected=(2888,)))
     start.wait()
     phases = dict.fromkeys(event.evidence["phase"] for event in start.events)
-    assert list(phases) == ["loading its snapshot", "joining the leader", "receiving the snapshot"]
+    assert list(phases) == [
+        "not answering yet",
+        "loading its data",
+        "connected to its leader",
+        "receiving data from its leader",
+    ]
     last = start.events[-1].evidence
     assert (last["total"], last["unit"]) == (LARGE.snapshot_bytes, "bytes")
     assert 0.9 < last["done"] / last["total"] <= 1
     assert last["elapsed_s"] < last["limit_s"]
 
 
+@pytest.mark.parametrize(
+    ("sockets", "phase"),
+    [
+        (None, "running, but not serving yet"),
+        (Sockets(connected=(3888,)), "not connected to a leader"),
+        (Sockets(connected=(3888,), connecting=(2888,)), "getting no answer from its leader's quorum port"),
+        (Sockets(listening=(2181, 2888)), "elected, and waiting for its followers"),
+    ],
+)
+def test_a_server_that_reads_without_a_connection_to_its_leader_is_not_shown_as_receiving(sockets, phase):
+    """Java reads megabytes of classes when the AdminServer gets its first question."""
+    start = Start(SMALL, lambda time_s: (FactOutcome.NOT_SERVING, int(min(time_s, 6) * 5 * MB)), sockets)
+    with pytest.raises(GateFailed, match=f"it is {phase}"):
+        start.wait()
+    assert {event.evidence["phase"] for event in start.events} == {"running, but not serving yet", phase}
+    assert not any(event.evidence["done"] for event in start.events)
+
+
 @pytest.mark.parametrize("bytes_read", [5 * MB, None])
 def test_without_progress_the_limit_ends_the_wait(bytes_read):
-    with pytest.raises(GateFailed, match=r"zk1 does not serve after 6\d s: it is still joining the leader") as failed:
+    with pytest.raises(GateFailed, match=r"zk1 does not serve after 6\d s: it is running, but not serving") as failed:
         Start(SMALL, lambda _: (FactOutcome.NOT_SERVING, bytes_read)).wait()
     assert failed.value.more_time_helps
     assert failed.value.limit.longer_option == "--step-timeout 5m"

@@ -1,81 +1,141 @@
 """How far a server has come on its way from its start to serving in sync.
 
 ZooKeeper reports nothing while it loads or receives a snapshot. So the phase is taken from its
-client port, and the progress from the bytes that its process has read.
+client port and its sockets, and the progress from the bytes that its process has read.
 """
 
 from __future__ import annotations
 
-from enum import StrEnum
+from collections.abc import Set
+from enum import IntEnum, StrEnum
 
 from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.data_consistency import MAX_BEHIND, zxid_of
+from zkprov.model.host.disk_facts import ProcessFacts, Sockets
 from zkprov.model.survey.facts import FactOutcome, Survey
 
 SOME_BYTES = 1_000_000
 """Reading fewer bytes than this between two looks is no progress. A server that waits reads a little too."""
 MOST_SNAPSHOTS = 4
 LOG_BYTES = 200_000_000
-"""A server reads at most so many snapshots in one phase, and so much of transaction logs.
+"""A server reads at most so many snapshots in one stage, and so much of transaction logs.
 
 A server that reads more repeats a sync that fails, or follows its leader at a port that zkprov does not reach.
 """
 
 
 class Phase(StrEnum):
+    """What was observed of a server. Each value can follow `it is`."""
+
     STARTING = "starting"
-    LOADING = "loading its snapshot"
-    JOINING = "joining the leader"
-    RECEIVING = "receiving the snapshot"
-    CATCHING_UP = "catching up"
+    SILENT = "not answering yet"
+    LOADING = "loading its data"
+    NOT_SERVING = "running, but not serving yet"
+    UNCONNECTED = "not connected to a leader"
+    CONNECTING = "getting no answer from its leader's quorum port"
+    CONNECTED = "connected to its leader"
+    RECEIVING = "receiving data from its leader"
+    ELECTED = "elected, and waiting for its followers"
+    SERVING = "serving"
+
+
+class _Stage(IntEnum):
+    """What the client port shows. It accepts connections before the data is loaded, but answers only after that."""
+
+    CLOSED = 0
+    SILENT = 1
+    ANSWERS = 2
+    SERVES = 3
+
+
+_STAGE_BY_OUTCOME = {
+    FactOutcome.TIMEOUT: _Stage.SILENT,
+    FactOutcome.NOT_SERVING: _Stage.ANSWERS,
+    FactOutcome.OK: _Stage.SERVES,
+}
+
+
+def quorum_ports(topology: Topology) -> frozenset[int]:
+    """The ports at which a server may get its data: the quorum ports, and those of observer masters."""
+    disks = [facts.disk.value for facts in topology.members if facts.disk.value]
+    of_masters = [disk.settings.get("observerMasterPort", "") for disk in disks]
+    of_leaders = [address.quorum_port for server in topology.live_servers for address in server.addresses]
+    return frozenset({*of_leaders, *(int(port) for port in of_masters if port.isdecimal())})
 
 
 class StartProgress:
-    """Follows one start. Each method returns whether it has seen progress.
+    """Follows one start. Each `see` method returns whether it has seen progress.
 
     `snapshot_bytes`: the expected size of a snapshot; None if unknown
+    `leader_ports`: from `quorum_ports`; empty if unknown
     """
 
-    def __init__(self, snapshot_bytes: int | None) -> None:
+    def __init__(self, snapshot_bytes: int | None, leader_ports: Set[int]) -> None:
         self.snapshot_bytes = snapshot_bytes
         self.phase = Phase.STARTING
-        self.bytes_read = 0
-        """In this phase."""
-        self._read_before: int | None = None
+        self.bytes_in_phase = 0
+        """What the process has read while it was `LOADING` or `RECEIVING`; 0 in other phases."""
+        self._leader_ports = leader_ports
+        self._stage = _Stage.CLOSED
+        self._furthest = _Stage.CLOSED
+        self._read: int | None = 0
+        """What the process had read at the last look; None if there was none in this stage."""
+        self._read_in_stage = 0
 
     def see_port(self, outcome: FactOutcome) -> bool:
-        """`outcome`: of `srvr`. The port accepts connections before the data is loaded, but answers only after that."""
-        phase = {
-            FactOutcome.TIMEOUT: Phase.LOADING,
-            FactOutcome.NOT_SERVING: Phase.JOINING,
-            FactOutcome.OK: Phase.CATCHING_UP,
-        }.get(outcome, Phase.STARTING)
-        order = list(Phase)
-        if order.index(phase) <= order.index(self.phase):
+        """`outcome`: of `srvr`."""
+        stage = _STAGE_BY_OUTCOME.get(outcome, _Stage.CLOSED)
+        if stage is not self._stage:
+            self._stage = stage
+            self.phase = (Phase.STARTING, Phase.SILENT, Phase.NOT_SERVING, Phase.SERVING)[stage]
+            self.bytes_in_phase = 0
+        if stage <= self._furthest:
             return False
-        self.phase = phase
-        if phase is not Phase.LOADING:
-            self.bytes_read = 0
-            self._read_before = None
+        self._furthest = stage
+        if stage is not _Stage.SILENT:
+            self._read = None
+            self._read_in_stage = 0
         return True
 
-    def see_bytes(self, read_by_process: int | None) -> bool:
-        """`read_by_process`: since its start, from files and connections; None if unknown."""
-        if read_by_process is None or self.phase is Phase.CATCHING_UP:
+    def see_process(self, process: ProcessFacts) -> bool:
+        """For a server that does not serve."""
+        newly_read = 0
+        if process.bytes_read is not None:
+            newly_read = 0 if self._read is None else max(0, process.bytes_read - self._read)
+            self._read = process.bytes_read
+        self._read_in_stage += newly_read
+        has_read = newly_read >= SOME_BYTES
+
+        self.phase = self._phase_by(process.sockets, has_read=has_read)
+        reads_data = self.phase in (Phase.LOADING, Phase.RECEIVING)
+        self.bytes_in_phase = self.bytes_in_phase + newly_read if reads_data else 0
+
+        if not has_read or self._furthest is _Stage.SERVES:
             return False
-        if self._read_before is None:
-            is_first_phase = self.phase in (Phase.STARTING, Phase.LOADING)
-            self._read_before = 0 if is_first_phase else read_by_process
-        before = self.bytes_read
-        self.bytes_read = read_by_process - self._read_before
-        if self.bytes_read - before < SOME_BYTES:
-            return False
-        if self.phase is Phase.JOINING:
-            self.phase = Phase.RECEIVING
         if self.snapshot_bytes is None:
             # no member serves, so the server can only read its own files, which come to an end
-            return self.phase is not Phase.RECEIVING
-        return self.bytes_read <= MOST_SNAPSHOTS * self.snapshot_bytes + LOG_BYTES
+            return self._furthest is not _Stage.ANSWERS
+        return self._read_in_stage <= MOST_SNAPSHOTS * self.snapshot_bytes + LOG_BYTES
+
+    def _phase_by(self, sockets: Sockets | None, *, has_read: bool) -> Phase:
+        """Bytes alone do not show a sync, because Java also reads its classes."""
+        if self._stage is _Stage.CLOSED:
+            return Phase.STARTING
+        is_connected = sockets is not None and not self._leader_ports.isdisjoint(sockets.connected)
+        if self._stage is _Stage.SILENT:
+            return Phase.LOADING if has_read and not is_connected else Phase.SILENT
+        if sockets is None or not self._leader_ports:
+            return Phase.NOT_SERVING
+        return self._phase_of_link(sockets, has_read=has_read)
+
+    def _phase_of_link(self, sockets: Sockets, *, has_read: bool) -> Phase:
+        if not self._leader_ports.isdisjoint(sockets.connected):
+            was_connected = self.phase in (Phase.CONNECTED, Phase.RECEIVING)
+            return Phase.RECEIVING if has_read and was_connected else Phase.CONNECTED
+        if not self._leader_ports.isdisjoint(sockets.connecting):
+            return Phase.CONNECTING
+        return Phase.UNCONNECTED if self._leader_ports.isdisjoint(sockets.listening) else Phase.ELECTED
 
 
 class Backlog:

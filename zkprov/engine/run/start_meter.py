@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from zkprov.checks.changes.start_progress import Backlog, Phase, StartProgress
+from zkprov.checks.changes.start_progress import Backlog, StartProgress, quorum_ports
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.text.durations import short_duration
@@ -13,6 +14,7 @@ if TYPE_CHECKING:
     from zkprov.engine.journal.events import Events
     from zkprov.engine.run.time_limit import TimeLimit
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.host.disk_facts import ProcessFacts
     from zkprov.model.survey.facts import ServerFacts, Survey
     from zkprov.system.clock import Clock
 
@@ -41,7 +43,9 @@ class StartMeter:
         self._clock = clock
         self._limit = limit
         size = ensemble.surveys.data_size()
-        self._progress = StartProgress(size.snapshot_bytes if size else None)
+        survey = ensemble.surveys.last
+        ports = quorum_ports(topology_of(survey)) if survey else frozenset()
+        self._progress = StartProgress(size.snapshot_bytes if size else None, ports)
         self._meter = ProgressMeter(events, clock, name, limit.seconds) if events else None
         self._backlog = BacklogMeter(events, clock, limit) if events else None
         self._next_read = clock.monotonic() + FIRST_READ_S
@@ -50,7 +54,8 @@ class StartMeter:
         """Takes the server's answer to a probe."""
         progress = self._progress
         has_new_phase = progress.see_port(facts.srvr.outcome)
-        has_read_more = not facts.serving and progress.see_bytes(self._bytes_read())
+        process = None if facts.serving else self._read_process()
+        has_read_more = process is not None and progress.see_process(process)
         if has_new_phase or has_read_more:
             self._limit.renew()
 
@@ -61,11 +66,10 @@ class StartMeter:
             return  # the backlog was reported instead
 
         self._meter.limit_s = self._limit.seconds
-        reads_snapshot = progress.phase in (Phase.LOADING, Phase.RECEIVING)
-        if reads_snapshot and progress.bytes_read and progress.snapshot_bytes:
+        if progress.bytes_in_phase and progress.snapshot_bytes:
             # the total is an estimate
-            total = max(progress.snapshot_bytes, progress.bytes_read)
-            self._meter.report(progress.phase, progress.bytes_read, total, "bytes")
+            total = max(progress.snapshot_bytes, progress.bytes_in_phase)
+            self._meter.report(progress.phase, progress.bytes_in_phase, total, "bytes")
         else:
             self._meter.report(progress.phase)
 
@@ -74,19 +78,17 @@ class StartMeter:
         waited = short_duration(round(self._limit.elapsed_s))
         summary = f"{self._name} does not serve after {waited}"
         if facts.srvr.outcome in (FactOutcome.NOT_SERVING, FactOutcome.TIMEOUT):
-            return f"{summary}: it is still {self._progress.phase}"
+            return f"{summary}: it is {self._progress.phase}"
         return f"{summary}: {facts.srvr}"
 
-    def _bytes_read(self) -> int | None:
-        """What the process has read; None if that is unknown, or if it is too early to ask again."""
+    def _read_process(self) -> ProcessFacts | None:
+        """None if the process is unknown, or if it is too early to ask again."""
         began = self._clock.monotonic()
         if began < self._next_read:
             return None
         disk = self._ensemble.hosts.read_disk(self._name)
         self._next_read = next_question_at(self._clock, began, READ_EVERY_S)
-        if disk is None or disk.process is None:
-            return None
-        return disk.process.bytes_read
+        return disk.process if disk else None
 
 
 class BacklogMeter:
@@ -104,6 +106,7 @@ class BacklogMeter:
             self._limit.renew()
         if backlog.server:
             self._meter.limit_s = self._limit.seconds
-            phase = f"{backlog.server} is {Phase.CATCHING_UP}"
+            state = "catching up" if backlog.left < backlog.most else "behind the leader"
+            phase = f"{backlog.server} is {state}"
             self._meter.report(phase, backlog.most - backlog.left, backlog.most, "transactions")
         return bool(backlog.server)

@@ -10,6 +10,7 @@ A run ends in one of these ways:
     a step fails, and is undone       UNDONE    `_undone_result`
     a step fails, and effects remain  STOPPED   `_stop_halfway`
     a step and its undo fail          STOPPED   `_stop_after_failed_undo`
+    no leader comes back              STOPPED   `_stop_without_leader`
     the operator aborts it            ABORTED   `abort`
 """
 
@@ -31,6 +32,7 @@ from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal, NotRecorded
 from zkprov.engine.run.active_run import ActiveRun, RunContext, StepReport
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for, suggestions_then
 from zkprov.engine.run.texts import describe_stop, time_limit_evidence
@@ -41,6 +43,7 @@ from zkprov.ensemble.servers import RunCanary
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.rules import Rule
 from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions, suggestion_lines
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.plan import Plan
@@ -51,6 +54,8 @@ from zkprov.plan.time_window import too_late
 from zkprov.system.clock import Clock
 
 UNKNOWN_STATE = "unknown: see zkprov status"
+NO_LEADER_S = 0.5
+"""Time limit for a write to the ledger while the ensemble is known to have no leader."""
 
 
 class TimeShortage(NamedTuple):
@@ -154,6 +159,7 @@ class Executor(ActiveRun):
         except (GateFailed, ZkprovError) as error:
             return self._end_after_error(error)
         except Exception:
+            self.leader_watch.cancel()
             self._try_record_stop(self.current_step.number if self.current_step else 1)
             raise
         return self._record_done()
@@ -216,6 +222,7 @@ class Executor(ActiveRun):
     def act(self, step: Step) -> StepReport:
         self._run_hook("before", step)
         summary = self.handler.for_step(step).act(self, step)
+        self.leader_watch.end()
         self._run_hook("after", step)
         self.dependents.after(step)
         emit_write_pauses(self)
@@ -289,6 +296,8 @@ class Executor(ActiveRun):
     def _end_after_error(self, error: RunError) -> Result:
         """Ends the run after an error in `current_step`. An interruption stops the run; only a failure is undone."""
         step = self.current_step
+        if isinstance(error, InterruptedRun | StaleError) or self.stop.is_set():
+            self.leader_watch.cancel()
         if isinstance(error, NotRecorded):  # before `InterruptedRun`, which is its base class
             # the run cannot continue without its journal, but it must not leave a server stopped
             restart_text = self.handler.restart_stopped_server(self, step) if step is not None else ""
@@ -317,6 +326,10 @@ class Executor(ActiveRun):
     def _undo_after(self, failure: _Failure) -> Result:
         """Undoes the failed step if that is safe. The result says what remains (R11)."""
         step = failure.step
+        # without a leader, an undo may stop a running server only with this override
+        may_undo = step.kind is StepKind.RESTART and Rule.SPARE_VOTER in self.plan.options.overrides
+        if isinstance(failure.error, Outage) and not failure.error.is_over and not may_undo:
+            return self._stop_without_leader(failure)
         undo = _NOT_UNDONE
         try:
             undo = self._undo_failed_step(step)
@@ -327,6 +340,14 @@ class Executor(ActiveRun):
         except InterruptedRun as interruption:
             result = self.record_stop(self._first_step_to_repeat(step), interruption, undone=undo.text)
             return self._with_suggestions(result, failure, _suggestions_after(interruption))
+        except Outage as outage:
+            # the watch has ended with this, so the second undo is the last
+            later = self._report_failure(step, outage)
+            return self._undo_after(
+                msgspec.structs.replace(
+                    later, evidence=(*later.evidence, f"the step had failed before that: {failure.error}")
+                )
+            )
         except (ZkprovError, GateFailed) as error:
             return self._stop_after_failed_undo(failure, undo, error)
 
@@ -334,8 +355,26 @@ class Executor(ActiveRun):
             return self._undone_result(failure, undo)
         return self._stop_halfway(failure, undo)
 
+    def _stop_without_leader(self, failure: _Failure) -> Result:
+        """Stops the run at once. An undo would only wait for its time limits."""
+        with self.ledger.patient_for(NO_LEADER_S):
+            self._try_record_stop(owning_step(self.plan, failure.step).number)
+        result = Result(
+            run=self.plan.id,
+            state=State.STOPPED,
+            exit_code=failure.exit_code_if_unfinished,
+            headline=failure.headline,
+            evidence=failure.evidence,
+            stands="no member serves, so clients can neither read nor write",
+        )
+        return self._with_suggestions(result, failure, each_once(*failure.advice, RESUME))
+
     def _undo_failed_step(self, step: Step) -> _UndoResult:
-        text = self.undo(step)
+        try:
+            text = self.undo(step)
+            self.leader_watch.end()
+        finally:
+            self.leader_watch.cancel()
         return _NOT_UNDONE if text is None else _UndoResult(is_undone=True, text=text)
 
     def _undone_result(self, failure: _Failure, undo: _UndoResult) -> Result:

@@ -59,8 +59,9 @@ def has_overwritten_zoo_cfg(world: World) -> bool:
 
 
 def working_servers(world: World) -> frozenset[int]:
-    """The ids of the servers that run with data, and would therefore vote."""
-    return frozenset(server.id for server in world.servers if not server.frozen and server.data.may_vote)
+    """The ids of the servers that run with data, and would therefore vote. One that waits at a closed port does not."""
+    running = [server for server in world.servers if not server.frozen and server.data.may_vote]
+    return frozenset(server.id for server in running if not (server.link and server.link.is_dropped))
 
 
 def spare_voters(config: Members | None, working: frozenset[int]) -> int:

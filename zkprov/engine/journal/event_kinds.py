@@ -153,9 +153,10 @@ class Undoing(EventBody, frozen=True, kw_only=True, tag="undo"):
 
 
 class Fixing(EventBody, frozen=True, kw_only=True, tag="mend"):
-    """The run fixes or notes something that its plan did not foresee."""
+    """The run fixes or notes something that its plan did not foresee. `hosts`: those whose servers it stops or starts to get a leader."""
 
     what: str
+    hosts: list[str] | UnsetType = UNSET
 
 
 class HookDone(EventBody, frozen=True, kw_only=True, tag="hook"):

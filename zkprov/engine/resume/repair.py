@@ -12,7 +12,7 @@ from zkprov.checks.incidents.second_voter import AwaitedVote, awaited_vote
 from zkprov.engine.admission.open_run import names_another_run
 from zkprov.engine.journal.store import Run
 from zkprov.engine.resume.second_voter import adds_second_voter, start_second_voter
-from zkprov.engine.resume.stopped_server import can_start, start_stopped
+from zkprov.engine.resume.stopped_server import await_leader, can_start, start_stopped
 from zkprov.engine.run.active_run import PlanRun, RunContext
 from zkprov.engine.run.time_limit import NewLimits
 from zkprov.engine.steps.uncommitted_reconfig import start_joiner, unblock_if_reconfig_is_stuck
@@ -25,6 +25,9 @@ from zkprov.plan.excused import excused_ids
 from zkprov.plan.parts import part_at
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step, StepKind
+
+_MAY_CHANGE_LEADER = frozenset({StepKind.HAND_OVER, StepKind.DEMOTE, StepKind.REMOVE, StepKind.MOVE})
+"""Besides a restart, these steps begin the `LeaderWatch`."""
 
 
 class _Runner(RunContext, Protocol):
@@ -84,6 +87,10 @@ def repair_leftovers(runner: _Runner, run_id: str = "", *, aborts: bool = False,
         return survey
 
     run = InterruptedPlanRun(runner, record)
+    if run.leader_watch.recall(step):
+        run.ensure_alone()
+        run.events.step = step.number
+        survey = ensemble.survey() if run.leader_watch.release() else survey
     if not endpoints_of(survey):
         survey = _restore_quorum(run, step, survey, aborts=aborts)
     if run.plan.reconfigures:
@@ -105,4 +112,7 @@ def _restore_quorum(run: PlanRun, step: Step, survey: Survey, *, aborts: bool) -
     if run.traits.rolls and step.kind is StepKind.RESTART:
         run.ensure_alone()
         return start_stopped(run, step, survey)
+    if step.kind in _MAY_CHANGE_LEADER and any(facts.up for facts in topology_of(survey).members):
+        run.ensure_alone()
+        return await_leader(run, step, survey) or survey
     return survey

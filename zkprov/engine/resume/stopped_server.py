@@ -8,18 +8,18 @@ from __future__ import annotations
 
 import contextlib
 
-from zkprov.checks.changes.lost_quorum import ways_to_quorum
-from zkprov.checks.cluster.absent_members import suggest_bringing_back
+from zkprov.checks.changes.missing_leader import suggest_for_quorum
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
+from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.former_release import next_start_differs, restore_former_start
 from zkprov.engine.steps.other_release import report_other_release
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError
-from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestions
+from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan, Restarted
@@ -67,7 +67,7 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
     if starter.any_runs:
         if not starter.notes:
             _announce_wait(run)
-        if served := run.survey_until(member_serves):
+        if served := await_leader(run, step, survey):
             return served
 
     done = "; ".join(starter.notes) or f"run {run.plan.id} has stopped no server that is still down"
@@ -76,8 +76,23 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
     raise NotHealthyError(
         f"no member of the ensemble could be read; {done}",
         place=run.ensemble.inventory.path,
-        remedy=(*_suggestions_for_quorum(run), STATUS),
+        remedy=(*suggest_for_quorum(topology_of(run.ensemble.survey(clients=False))), STATUS),
     )
+
+
+def await_leader(run: PlanRun, step: Step, survey: Survey) -> Survey | None:
+    """The first survey in which a member serves; None after the time limit. Raises `NotHealthyError` if no rescue is left."""
+    run.events.step = step.number
+    run.leader_watch.begin(step, topology_of(survey))
+    try:
+        return run.survey_until(member_serves)
+    except Outage as outage:
+        if outage.is_over:
+            return run.ensemble.survey()
+        problem = "; ".join(outage.gate.lines)
+        raise NotHealthyError(problem, place=run.ensemble.inventory.path, remedy=(*outage.gate.next, STATUS)) from None
+    finally:
+        run.leader_watch.cancel()
 
 
 class _Starter:
@@ -148,10 +163,3 @@ def _announce_wait(run: PlanRun) -> None:
     limit = short_duration(time_limit(run).seconds)
     state = "no member serves, although the servers of this run are running"
     run.events.emit(Fixing(what=f"{state}: waiting up to {limit} for an election (--step-timeout)"))
-
-
-def _suggestions_for_quorum(run: PlanRun) -> Suggestions:
-    """What the operator can do to bring the quorum back, by a new survey."""
-    topology = topology_of(run.ensemble.survey(clients=False))
-    commands = tuple(NarrowSuggestion(command, purpose) for command, purpose in ways_to_quorum(topology))
-    return commands or (suggest_bringing_back(topology),)

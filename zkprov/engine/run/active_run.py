@@ -22,6 +22,7 @@ from zkprov.engine.journal.events import Event, Events
 from zkprov.engine.journal.progress import Meters, ProgressMeter
 from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.gates import GateWaiter
+from zkprov.engine.run.leader_watch import LeaderWatch
 from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.texts import paused_text
 from zkprov.engine.run.time_limit import time_limit
@@ -137,6 +138,7 @@ class PlanRun(BaseRun):
         """The step that runs, or that has raised an exception; None before the first one."""
         self.not_undone: list[str] = []
         """What was not undone and why, in words. The result has it as evidence."""
+        self.leader_watch = LeaderWatch(self)
 
     @property
     def plan(self) -> Plan:
@@ -163,6 +165,11 @@ class PlanRun(BaseRun):
     @property
     def traits(self) -> Traits:
         return self._context.traits_of(self.plan)
+
+    def pause(self, wait_s: float) -> None:
+        """Also raises `Outage`, if a step has begun the `leader_watch`."""
+        self.leader_watch.check()
+        super().pause(wait_s)
 
     def announce(self) -> None:
         """Emits the first event of a run."""
@@ -280,6 +287,8 @@ class ActiveRun(PlanRun):
         self.ledger = ledger
         self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop)
         self.gates.unneeded = self.traits.unneeded_gates(self.plan)
+        self.gates.before_pause = self.leader_watch.check
+        ledger.call_while_waiting(self.leader_watch.check_during_request)
         if plan.other_members is not None:
             self.gates.changing_between = (plan.base, plan.other_members)
         self.canary: RunCanary | None = None

@@ -87,6 +87,7 @@ class GateWaiter:
         """Both configurations of the change by one server that the run finishes; empty if it finishes none."""
         self.check_survey: Callable[[Health], None] | None = None
         """Is called for each survey during a wait, and raises an error if more waiting is pointless."""
+        self.before_pause: Callable[[], None] = lambda: None
 
         # What the run reads
         self.unchecked: dict[str, str] = {}
@@ -226,6 +227,7 @@ class GateWaiter:
 
     def pause(self, wait_s: float) -> None:
         """Waits. Raises `InterruptedRun` as soon as there is a signal."""
+        self.before_pause()
         if self._clock.wait(self._stop, wait_s):
             raise signal_error()
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
@@ -50,6 +51,7 @@ class LedgerRequests:
         self._stopping_since: float | None = None
         self._patience_s = PATIENCE_S
         self._acl: list[Any] | None = None
+        self.while_waiting: Callable[[], float] = lambda: -math.inf
 
     @contextlib.contextmanager
     def patient_for(self, patience_s: float) -> Iterator[None]:
@@ -181,6 +183,7 @@ class LedgerRequests:
 
     def is_too_late(self, began: float) -> bool:
         """Whether to give up a request. After a signal, all requests together get only `STOPPING_S`."""
+        began = max(began, self.while_waiting())
         now = self._clock.monotonic()
         if self._stop.is_set():
             self._stopping_since = self._stopping_since or now

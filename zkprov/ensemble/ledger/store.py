@@ -173,6 +173,13 @@ class Ledger:
         """Wait this long for each answer within the block."""
         return self._requests.patient_for(patience_s)
 
+    def call_while_waiting(self, check: Callable[[], float]) -> None:
+        """Call `check` again and again while an answer is missing. Its error ends the request.
+
+        The time limit of a request counts from the monotonic time that `check` returns, if that is after its beginning.
+        """
+        self._requests.while_waiting = check
+
     # Permissions ------------------------------------------------------------------------------------------------------
 
     @property

@@ -108,6 +108,7 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
             role = "a voter" if present.votes else "an observer"
             summary = f"{server_name(run.plan, step.server)} is still {role} after {TRIES} tries"
             raise GateFailed(failed_gate(Gate.RECONFIG, summary, remedy=STATUS))
+        run.leader_watch.begin(step, health.topology)
         if becomes_observer:
             send_reconfig(run, step, observer, live)
         else:

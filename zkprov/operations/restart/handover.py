@@ -75,10 +75,13 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
 
         run.events.emit(Acting(what=f"{step.host}: stop; reconfig joining {voter.line} meanwhile"))
         run.server_state = f"{step.host} was stopped, and may be an observer now"
-        giving_back = pool.submit(_give_vote_back, run, voter, live.with_server(observer), live.seat(voter.id))
-        if not _has_stopped(stopping):
-            host.service.stop(STOP_S)
-        outcome = giving_back.result()
+        with run.leader_watch.suspended():
+            giving_back = pool.submit(_give_vote_back, run, voter, live.with_server(observer), live.seat(voter.id))
+            try:
+                if not _has_stopped(stopping):
+                    host.service.stop(STOP_S)
+            finally:
+                outcome = giving_back.result()
 
     run.events.emit(Answered(answer=str(outcome.answer), why=outcome.why))
     if outcome.answer is reconfig.Answer.APPLIED:

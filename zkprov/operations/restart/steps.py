@@ -158,7 +158,8 @@ class _Restart:
             recreation_steps.await_leave_to_stop(run, host, limit)
             # before the survey, so that a container which the gates have not seen is never stopped
             self._instance = host.service.instance()
-            self._await_permission_to_stop()
+            health, _ = self._await_permission_to_stop()
+            self._watch_leader(health)
 
             outage = _Outage(began_at=run.clock.monotonic())
             run.events.emit(Acting(what=f"{step.host}: replace its container"))
@@ -173,12 +174,19 @@ class _Restart:
             else:
                 return outage
 
+    def _watch_leader(self, health: Health) -> bool:
+        """Returns whether the others are a quorum. If they are not, the plan has announced the outage, and nothing is watched."""
+        others_are_quorum = live_of(health).quorums.contains_quorum(voters_in_sync(health) - {self._step.server})
+        if others_are_quorum:
+            self._run.leader_watch.begin(self._step, health.topology)
+        return others_are_quorum
+
     def _stop_and_start(self) -> _Outage:
         run = self._run
         step = self._step
         host = self._host
         health, hands_over = self._await_permission_to_stop()
-        others_are_quorum = live_of(health).quorums.contains_quorum(voters_in_sync(health) - {step.server})
+        others_are_quorum = self._watch_leader(health)
         changes_host = bool(step.reboots or step.release or step.files or step.settings)
         outage = _Outage(began_at=run.clock.monotonic(), handed_over=hands_over)
 

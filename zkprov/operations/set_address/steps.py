@@ -83,6 +83,7 @@ def _reconfigure(run: ActiveRun, step: Step, moved: Moved) -> Health:
         if not record_intent_and_confirm_survey(run, step, deadline, health):
             continue
 
+        run.leader_watch.begin(step, health.topology)
         send_reconfig(run, step, moved.to, live)
         live = run.ledger.live()
         locate_moved_members(run.ensemble, run.plan, live)

@@ -11,6 +11,7 @@ from tests.simulation.world import faults, links
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.checks.changes.missing_leader import Rescue, Stall, change_of_leader_s, choose_rescue
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.ensemble.parts.surveys import Surveys
 from zkprov.model.host.disk_facts import ProcessFacts
 
 
@@ -89,3 +90,10 @@ def test_a_slow_sync_with_the_successor_is_not_disturbed(monkeypatch):
         "done; members {1,2,3,4}",
         "acts: reconfig, reconfig, disable zk5, stop zk5, set-aside zk5",
     ]
+
+
+def test_a_large_ensemble_is_rescued_while_the_run_waits_for_the_ledger(monkeypatch):
+    monkeypatch.setattr(Surveys, "data_size", lambda _: DataSize(5_000_000, 600_000_000))
+    played = play_checked(("healthy 5", "remove zk5", "at before reconfig: close quorum port zk1, zk4; lose answer"))
+    assert played.text == "stopped at step 2: one leader; not undone; members {1,2,3,4} +5o"
+    assert played.player.stage.leader()

@@ -226,7 +226,7 @@ def test_servers_that_run_are_given_time_for_an_election():
 def test_servers_that_never_elect_a_leader_end_the_wait():
     scene = Scene(*DOWNGRADING, "at after start zk1: kill", "partition zk1", "partition zk2", "wait 15s")
     error = scene.play("resume").error
-    assert "has stopped no server that is still down" in str(error)
+    assert "zk1, zk2, zk3 run, but elect no leader" in str(error)
     assert "zkprov status" in error.remedy
     assert scene.acts == []
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.simulation.edges.znodes import ledger_of
 from tests.simulation.journal import JournalFile
 from tests.simulation.world.links import passes
-from tests.simulation.world.machine import Data, Machine
+from tests.simulation.world.machine import Data, Machine, Server
 from tests.simulation.world.oracle import live_config
 from tests.simulation.world.world import World
 from zkprov.model.cluster.members import Members
@@ -61,7 +61,13 @@ def has_overwritten_zoo_cfg(world: World) -> bool:
 def working_servers(world: World) -> frozenset[int]:
     """The ids of the servers that run with data, and would therefore vote. One that waits at a closed port does not."""
     running = [server for server in world.servers if not server.frozen and server.data.may_vote]
-    return frozenset(server.id for server in running if not (server.link and server.link.is_dropped))
+    return frozenset(server.id for server in running if not _waits_at_closed_port(server))
+
+
+def _waits_at_closed_port(server: Server) -> bool:
+    if server.leads:
+        return server.machine.quorum_port_closed and not server.serves
+    return server.link is not None and server.link.is_dropped
 
 
 def spare_voters(config: Members | None, working: frozenset[int]) -> int:

@@ -125,7 +125,9 @@ FAULTS = {
         "ZooKeeper refuses",
     ),
     "currentEpoch is empty": Fault(
-        "QuorumPeer.loadDataBase", ": >$DATA/version-2/currentEpoch", NEW_DATA, "does not contain a number"
+        "QuorumPeer.loadDataBase",
+        *_edit("$DATA/version-2/currentEpoch", ": >$DATA/version-2/currentEpoch"),
+        "currentEpoch",
     ),
     # -- the election
     "a firewall drops the election port": Fault(
@@ -147,13 +149,13 @@ FAULTS = {
         "QuorumCnxManager.initiateConnection",
         "for conf in $ALL_CONFS; do cat $TLS_LINES >>$conf/zoo.cfg; done",
         "for conf in $ALL_CONFS; do sed -i /^ssl/d $conf/zoo.cfg; done",
-        "runs without TLS",
+        "sslQuorum",
     ),
     "TLS was switched off in the files": Fault(
         "UnifiedServerSocket",
-        "for conf in $ALL_CONFS; do sed -i.kept /^ssl/d $conf/zoo.cfg; done",
+        "sleep 2; for conf in $ALL_CONFS; do sed -i.kept /^ssl/d $conf/zoo.cfg; done",
         "for conf in $ALL_CONFS; do mv $conf/zoo.cfg.kept $conf/zoo.cfg; done",
-        "runs with TLS only",
+        "sslQuorum",
         Where.TLS_LAB,
     ),
     "all certificates were replaced": Fault(

@@ -62,6 +62,11 @@ def test_a_server_that_would_not_start_as_it_runs_is_not_stopped(stalled, change
     assert acts(with_disk(stalled, "zk2", **change)) == ([], [])
 
 
+def test_a_server_whose_host_would_not_start_it_is_not_stopped(stalled):
+    rescue = choose_rescue(stalled, may_start=set(), returning=set(), deposed=set(), unstartable={2})
+    assert not rescue.stop and not rescue.start
+
+
 def test_nothing_is_decided_without_the_sockets(stalled):
     assert acts(with_disk(stalled, "zk1", process=ProcessFacts("1@1"))) is None
 

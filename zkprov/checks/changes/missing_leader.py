@@ -113,19 +113,31 @@ def _sockets_of(disk: Disk | None) -> Sockets | None:
     return disk.process.sockets if disk and disk.process else None
 
 
-def choose_rescue(topology: Topology, *, may_start: Set[int], returning: Set[int], deposed: Set[int]) -> Rescue | None:
+def choose_rescue(
+    topology: Topology,
+    *,
+    may_start: Set[int],
+    returning: Set[int],
+    deposed: Set[int],
+    unstartable: Set[int] = frozenset(),
+) -> Rescue | None:
     """What to do if this state lasts. None while a member serves, while a sync is under way, or if the state is unknown.
 
     `may_start`: the servers that zkprov may start if they are down
     `returning`: the servers that were started, or that the step is about to start
     `deposed`: the successors that were stopped before. Each is stopped only once, so the rescues come to an end.
+    `unstartable`: the servers that would not start again, and therefore must not be stopped
     """
     if not lacks_quorum(topology):
         return None
     voters = _Voters(topology)
     startable = voters.startable() & may_start
     can_elect = voters.are_quorum(voters.waiting)
-    rescue = _end_failed_election(voters, startable, deposed) if can_elect else _complete_quorum(voters, startable)
+    rescue = (
+        _end_failed_election(voters, startable, deposed, unstartable)
+        if can_elect
+        else _complete_quorum(voters, startable)
+    )
     if rescue is None:
         return None
 
@@ -157,7 +169,9 @@ def suggest_for_quorum(topology: Topology) -> Suggestions:
     return commands or (suggest_bringing_back(topology),)
 
 
-def _end_failed_election(voters: _Voters, startable: frozenset[int], deposed: Set[int]) -> Rescue | None:
+def _end_failed_election(
+    voters: _Voters, startable: frozenset[int], deposed: Set[int], unstartable: Set[int]
+) -> Rescue | None:
     elected = voters.elected()
     connected = voters.connected()
     is_syncing = any(voters.are_quorum(connected | {number}) for number in elected) if elected else bool(connected)
@@ -170,7 +184,7 @@ def _end_failed_election(voters: _Voters, startable: frozenset[int], deposed: Se
 
     successor = min(elected, key=lambda number: number in deposed)
     rescue = _describe_successor(voters, successor)
-    restartable = voters.restartable()
+    restartable = voters.restartable() - unstartable
     if successor in deposed or successor not in restartable:
         return rescue
     stop = (voters.connecting() & restartable) | {successor}

@@ -99,8 +99,8 @@ def _test_of(peer: Peer, host: InventoryHost, attempts: Sequence[Attempt]) -> Li
         pid=disk.process.pid if disk and disk.process else 0,
         listens=listens,
         attempts=tuple(attempts),
-        key_store=keys.path if keys else "",
-        trust_store=trust.path if trust else "",
+        key_store=keys.path if keys else host.key_store,
+        trust_store=trust.path if trust else host.trust_store,
     )
 
 
@@ -124,21 +124,24 @@ def _own_places(peer: Peer, host: InventoryHost, port: PortKind) -> tuple[tuple[
 
 
 def _attempts(source: Peer, target: Peer, port: PortKind) -> list[Attempt]:
-    protocol = _protocol(source) if port is PortKind.ELECTION and target.runs else Protocol.NONE
+    protocol = _protocol(source, target) if port is PortKind.ELECTION and target.runs else Protocol.NONE
     line = _line_known_to(source, target.server) if target.runs else target.server
     return [Attempt(target.name, port, at, protocol) for at in _places(line, port)]
 
 
-def _protocol(source: Peer) -> Protocol:
+def _protocol(source: Peer, target: Peer) -> Protocol:
     """ZooKeeper logs a warning for such an attempt. So plain text is tried only after an edit of zoo.cfg."""
-    disk = source.disk
-    if disk is None or source.host is None or not source.runs:
-        return Protocol.NONE
-    if source.gets_files and quorum_tls(disk.settings) != quorum_tls(tls_settings(source.host)):
+    planned = source.host is not None and quorum_tls(tls_settings(source.host))
+    present = quorum_tls(source.disk.settings) if source.disk and source.runs else planned
+    if source.gets_files and present != planned:
         return Protocol.NONE  # a plan changes the TLS mode in rounds that suit the running servers
-    if quorum_tls(disk.settings):
+    if present:
         return Protocol.TLS
-    return Protocol.PLAIN if disk.written_since and not disk.written_by_server else Protocol.NONE
+    return Protocol.PLAIN if _was_edited(source) or _was_edited(target) else Protocol.NONE
+
+
+def _was_edited(peer: Peer) -> bool:
+    return peer.disk is not None and bool(peer.disk.written_since) and not peer.disk.written_by_server
 
 
 def judge_links(

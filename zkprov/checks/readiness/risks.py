@@ -115,7 +115,7 @@ def risks_of_joining(readiness: Readiness, server_id: int, name: str, final: Mem
     """Why a server must not be added or get a vote. `final`: the configuration at the end of the change."""
 
     def is_needed(link: Link) -> bool:
-        return server_id in (link.source, link.target) and not link.is_about_files
+        return link.source == server_id or (link.target == server_id and not link.is_about_files)
 
     readiness = readiness._replace(links=_among(readiness.links, final))
     return _link_risks(readiness, is_needed, Rule.ASK_EVERY_SERVER, f"{name} and the members cannot reach each other")

@@ -21,6 +21,7 @@ from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.gates import GateFailed
+from zkprov.ensemble.surveys.readiness import judge_starts
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.suggestion import STATUS
@@ -66,7 +67,7 @@ class _Watched:
     """What the watch knows about one step. Times are by the monotonic clock.
 
     `others`: the hosts that are asked whether they serve
-    `may_start`, `deposed`: as in `choose_rescue`
+    `may_start`, `deposed`, `unstartable`: as in `choose_rescue`
     `rescues`: those that were carried out. `notes`: what they did, in words.
     """
 
@@ -78,6 +79,7 @@ class _Watched:
     stall: Stall | None = None
     started: set[int] = field(default_factory=set)
     deposed: set[int] = field(default_factory=set)
+    unstartable: set[int] = field(default_factory=set)
     rescues: list[Rescue] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
 
@@ -196,16 +198,30 @@ class LeaderWatch:
         returning = {number for number in watched.started if _runs(topology, number)}
         if watched.step.kind is StepKind.RESTART:
             returning.add(watched.step.server)
-        rescue = choose_rescue(topology, may_start=watched.may_start, returning=returning, deposed=watched.deposed)
+        rescue = choose_rescue(
+            topology,
+            may_start=watched.may_start,
+            returning=returning,
+            deposed=watched.deposed,
+            unstartable=watched.unstartable,
+        )
         needed_s = change_of_leader_s(topology, run.ensemble.surveys.data_size() or run.whole_plan.data)
         watched.stall = watched.stall or Stall(watched.served_at)
         if not watched.stall.is_due(rescue, topology, now, needed_s) or rescue is None:
             return
         if not rescue.stop and not rescue.start:
             raise self._outage(watched, rescue, topology)
+        if unstartable := self._unstartable(topology, rescue.stop):
+            watched.unstartable |= unstartable
+            return
         self._carry_out(watched, rescue, topology)
         self._rescued_at = run.clock.monotonic()
         watched.stall = Stall(self._rescued_at)
+
+    def _unstartable(self, topology: Topology, ids: Set[int]) -> set[int]:
+        id_of = {topology.name_of(number): number for number in ids}
+        starts = judge_starts(self._run.ensemble, topology, id_of)
+        return {id_of[name] for name, start in starts.items() if start.fatal.obstacles}
 
     def _carry_out(self, watched: _Watched, rescue: Rescue, topology: Topology) -> None:
         """An error of a host becomes a note, and that act is not tried again."""

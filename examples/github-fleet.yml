@@ -4,7 +4,7 @@ name: zookeeper-fleet
 on:
   workflow_dispatch:
     inputs:
-      release: {description: "e.g. 3.9.5", required: true}
+      release: {description: "e.g. 3.9.7", required: true}
       canary: {description: "the group that goes first", required: true}
 
 concurrency: {group: zookeeper-fleet, cancel-in-progress: false}

@@ -57,6 +57,9 @@ def _vulnerabilities() -> Iterator[str]:
         "`status` and `check` warn if a member runs an affected release; in JSON, see `warnings` of the gate `release`. A plan",
         "warns if it installs one. The warning changes no exit code and stops no change.",
         "",
+        f"The table is from {TABLE.checked}. Half a year later, `status` and `check` print a note that zkprov needs an update",
+        "(`notes` in JSON). An update of zkprov upgrades no server: only `upgrade --to` and `zkprov_release` choose a release.",
+        "",
         "| vulnerability | affected | fixed in | fixed in Debian's package | checked |",
         "|---|---|---|---|---|",
     )
@@ -70,10 +73,10 @@ def _vulnerabilities() -> Iterator[str]:
         "- zkprov judges by the release that a server reports, whether or not the server uses the affected feature.",
         "- Distributions fix vulnerabilities without changing that release. Compare Debian's version in the table with",
         "  `dpkg-query -W libzookeeper-java`, or ask your vendor.",
-        "- The page names no release before 3.8 for the vulnerabilities of 2026. That does not show that those are free of them.",
+        "- Most advisories of 2026 name only 3.8 and 3.9. That does not show that other lines are free of these vulnerabilities.",
         "- Vulnerabilities of Java and of libraries such as Netty and Jetty are not listed.",
         "- The fix for CVE-2026-24281 is a setting. Between servers, reverse lookups stay allowed until zoo.cfg has",
-        "  `ssl.quorum.allowReverseDnsLookup=false`. In FIPS mode, the default from 3.9 on, ZooKeeper makes none.",
+        "  `ssl.quorum.allowReverseDnsLookup=false`.",
     )
 
 

@@ -45,8 +45,8 @@ SCENES = {
     + _EDIT_INVENTORY.format("/ zk3:$/,/_client_port/s/_client_port: .*/_client_port: 2182/"),
     "new-setting": "zkprov lab up --name kafka_zk"
     + _EDIT_INVENTORY.format("s/maxClientCnxns: .*/maxClientCnxns: 200/"),
-    "new-inventory": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.5"
-    + _EDIT_INVENTORY.format("s/maxClientCnxns: .*/maxClientCnxns: 200/; s/zkprov_release: .*/zkprov_release: 3.9.5/")
+    "new-inventory": "zkprov lab up --name kafka_zk --release 3.8.6 --also 3.9.7"
+    + _EDIT_INVENTORY.format("s/maxClientCnxns: .*/maxClientCnxns: 200/; s/zkprov_release: .*/zkprov_release: 3.9.7/")
     + f' && python -c "{_GROW_TO_FIVE}" .local/state/zkprov/labs/kafka_zk/inventory.yml',
     "billing": "zkprov lab up --name kafka_zk"
     + _EDIT_INVENTORY.format(

@@ -51,7 +51,7 @@ KINDS = {
 """What the readers accept, by the name of the function."""
 FIELD_KINDS = {
     "id": "[0 or more](members.md#server-ids), usually 1 to 255",
-    "release": "release, like 3.9.5",
+    "release": "release, like 3.9.7",
     "role": _choices(Role),
     "user": "name of a user",
     "posture": _choices(TlsMode),
@@ -243,7 +243,7 @@ SECTIONS = (
         {
             "zkprov_releases": (
                 "[`upgrade`](restarting.md#upgrade) and `downgrade` choose from these releases. An entry looks like "
-                "`3.9.5: {archive: …, sha512: …}`. For a local host (`ansible_connection: local`), it has `classpath` "
+                "`3.9.7: {archive: …, sha512: …}`. For a local host (`ansible_connection: local`), it has `classpath` "
                 "and optionally `java` instead."
             ),
             "zkprov_archive_keyring": (
@@ -473,8 +473,8 @@ all:
       vars:
         ansible_user: ops
         ansible_become: true
-        zkprov_release: "3.9.5"
-        zkprov_archive: /srv/archives/apache-zookeeper-3.9.5-bin.tar.gz
+        zkprov_release: "3.9.7"
+        zkprov_archive: /srv/archives/apache-zookeeper-3.9.7-bin.tar.gz
         zkprov_archive_sha512: "…" # from the .sha512 file that Apache publishes with the archive
 """
 

@@ -1,5 +1,5 @@
 # Installs a release next to the one that runs. The link `current` and the server stay as they are. A second run changes nothing.
-#   ansible-playbook -i INVENTORY -l HOST -e zkprov_release=3.9.5 release.yml
+#   ansible-playbook -i INVENTORY -l HOST -e zkprov_release=3.9.7 release.yml
 # The archive is the one in zkprov_releases, otherwise zkprov_archive. A host with the fence of a zkprov run is refused.
 # Variables: roles/zkprov/defaults/main.yml.
 - name: Release

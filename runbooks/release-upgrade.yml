@@ -4,7 +4,7 @@
 format: 1
 runbook: release-upgrade
 parameters:
-  to: 3.9.5
+  to: 3.9.7
   soak: 10m
 window:
   time_zone: Europe/Berlin

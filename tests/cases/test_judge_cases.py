@@ -38,7 +38,11 @@ def health_of(lines: tuple[str, ...]) -> Health:
 
 
 def judged(lines: tuple[str, ...]) -> str:
-    return printed(health_of(lines))
+    """Only a case that names a release shows the warnings about it, so that a new vulnerability changes no other."""
+    text = printed(health_of(lines))
+    if any(line.startswith("release ") for line in lines):
+        return text
+    return "\n".join(line for line in text.splitlines() if not line.startswith("warning release:"))
 
 
 def printed(health: Health) -> str:

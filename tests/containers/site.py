@@ -23,7 +23,7 @@ from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
 
 OLD = "3.8.6"
-NEW = "3.9.5"
+NEW = "3.9.7"
 QUICK = ("--yes", "--settle", "0", "--samples", "2", "--sample-interval", "0.2", "--timeout", "10")
 SHORT_PERIOD = ("--season", "6s", "--reason", "a test cannot wait for 15 minutes")
 

@@ -17,7 +17,7 @@ PASSWORD = f"c4nary-0f-dana-{os.getpid()}"
 """Of this process alone: another one may search its own hosts for it at the same time."""
 DIGEST = base64.b64encode(hashlib.sha1(f"super:{PASSWORD}".encode(), usedforsecurity=False).digest()).decode()
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-TOP = "zookeeper-3.9.5"
+TOP = "zookeeper-3.9.7"
 
 ZOO_CFG = """\
 # zk prod. See the wiki, "ZooKeeper", before you change anything here.

@@ -30,7 +30,7 @@ class Operator:
         self.machines = machines
         self.folder = folder
         self.variables: dict[str, Any] = {
-            "zkprov_release": "3.9.5",
+            "zkprov_release": "3.9.7",
             "zkprov_archive": str(archive[0]),
             "zkprov_archive_sha512": archive[1],
             "zkprov_heap": "128m",

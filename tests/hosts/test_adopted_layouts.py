@@ -39,9 +39,9 @@ def test_an_adopted_ensemble_grows_is_upgraded_and_is_reverted(
         old.change(*ADOPT).expect(0, "nothing to do")
         zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
         old.change("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")
-        old.change("upgrade", "--to", "3.9.5", "--soak", "0s", *QUICK).expect(0, "all run 3.9.5")
-        assert old.running() == ["3.9.5"] * 3
-        zkprov("adopt", "--revert", *QUICK).expect(3, "zk4 runs 3.9.5, and was not adopted", "zkprov remove-node zk4")
+        old.change("upgrade", "--to", "3.9.7", "--soak", "0s", *QUICK).expect(0, "all run 3.9.7")
+        assert old.running() == ["3.9.7"] * 3
+        zkprov("adopt", "--revert", *QUICK).expect(3, "zk4 runs 3.9.7, and was not adopted", "zkprov remove-node zk4")
         old.change("remove-node", "zk4", "--no-backup", "--drain", "0s", *QUICK).expect(0)
         old.change("adopt", "--revert", "--no-backup", *QUICK).expect(0, "as before the adoption")
         old.wait_until_all_serve()
@@ -126,10 +126,10 @@ def test_an_adoption_that_is_killed_at_any_moment_loses_no_write(
 def test_a_member_that_does_not_start_gets_its_former_unit_back(make_machines: MakeMachines, tmp_path: Path) -> None:
     """The archive has no server in it. The first member gets its unit and its files back, and no other one is touched."""
     old = Years(make_machines, tmp_path, DEBIAN)
-    empty = tarball(tmp_path / "apache-zookeeper-3.9.5-bin.tar.gz")
-    broken = {"3.9.5": {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}}
+    empty = tarball(tmp_path / "apache-zookeeper-3.9.7-bin.tar.gz")
+    broken = {"3.9.7": {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}}
     with Load(old.hosts, per_s=50) as load:
-        failed = old.made.of(3, zkprov_releases=broken, zkprov_release="3.9.5")(
+        failed = old.made.of(3, zkprov_releases=broken, zkprov_release="3.9.7")(
             *ADOPT, "--step-timeout", "30", timeout_s=400
         )
         failed.expect(4, "is back on 3.8.0", "has its former files")
@@ -141,17 +141,17 @@ def test_a_member_that_does_not_start_gets_its_former_unit_back(make_machines: M
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
 def test_if_the_last_member_does_not_start_abort_reverts_all(make_machines: MakeMachines, tmp_path: Path) -> None:
     """The others have a dynamic configuration by then. It joins them with its former unit, and they can all return."""
-    old = Years(make_machines, tmp_path, DEBIAN, known=("3.9.5",))
+    old = Years(make_machines, tmp_path, DEBIAN, known=("3.9.7",))
     leader = next(m.name for m, h in zip(old.machines, old.hosts, strict=True) if mode(h) == "leader")
-    empty = tarball(tmp_path / "apache-zookeeper-3.9.5-bin.tar.gz")
-    broken = {"3.9.5": {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}}
+    empty = tarball(tmp_path / "apache-zookeeper-3.9.7-bin.tar.gz")
+    broken = {"3.9.7": {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}}
     with Load(old.hosts, per_s=50) as load:
         old.made.variables["host_vars"][leader]["zkprov_releases"] = broken
         zkprov = old.made.of(3)
         failed = zkprov(*ADOPT, "--step-timeout", "30", timeout_s=600)
         failed.expect(7, f"{leader} is back on 3.8.0", "zkprov abort")
         old.wait_until_all_serve()
-        assert sorted(old.running()) == ["3.8.0", "3.9.5", "3.9.5"]
+        assert sorted(old.running()) == ["3.8.0", "3.9.7", "3.9.7"]
         zkprov("abort", timeout_s=400).expect(0, "as before the adoption")
         old.wait_until_all_serve()
     assert load.acknowledged and not any(load.missing(h) for h in old.hosts)

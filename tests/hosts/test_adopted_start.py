@@ -13,7 +13,7 @@ from tests.real.driver import mode, wait_for
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 ALONE = ("--override", "R4", "--reason", "an ensemble of one")
-UPGRADE = ("upgrade", "--to", "3.9.5", "--soak", "0s", *QUICK, *ALONE)
+UPGRADE = ("upgrade", "--to", "3.9.7", "--soak", "0s", *QUICK, *ALONE)
 DROP_IN = "/etc/systemd/system/zookeeper.service.d/zkprov-release.conf"
 JAVA_UPDATE = """
     old=$(dirname "$(dirname "$(readlink -f /usr/bin/java)")") new=/usr/lib/jvm/updated
@@ -38,17 +38,17 @@ def test_own_flags_java_and_log_keep_counting(make_machines, tmp_path, layout):
     had_admin_server = ":8080 " in machine.shell("ss -ltn")
     old.change(*ADOPT, *ALONE).expect(0, "sees the jars of zkprov")
     assert (":8080 " in machine.shell("ss -ltn")) == had_admin_server
-    old.change(*UPGRADE).expect(0, "all run 3.9.5")
+    old.change(*UPGRADE).expect(0, "all run 3.9.7")
 
     layout.add_flag(machine, "-Dadded.later=yes")
     machine.shell(JAVA_UPDATE)
     restart_by_hand(old)
     assert "-Dadded.later=yes" in started_by(machine)
-    assert "version=3.9.5" in machine.shell(f"cat {LOG}")
+    assert "version=3.9.7" in machine.shell(f"cat {LOG}")
 
     machine.reboot()
     old.wait_until_all_serve()
-    assert old.running() == ["3.9.5"]
+    assert old.running() == ["3.9.7"]
     old.change(*ADOPT, *ALONE).expect(0, "nothing to do")
     old.zkprov("check", "--timeout", "20").expect(0)
 
@@ -86,7 +86,7 @@ def test_the_link_moves_and_a_jar_is_added(make_machines, tmp_path):
     inside_link(*ADOPT, *ALONE).expect(4, "is a link to another release", "--keep-unit")
     old.made.of(1, zkprov_install_dir="/opt/zookeeper-releases")
     old.change(*ADOPT, *ALONE).expect(0)
-    old.change(*UPGRADE).expect(0, "all run 3.9.5")
+    old.change(*UPGRADE).expect(0, "all run 3.9.7")
 
     machine.shell("""
         cp -a /opt/apache-zookeeper-3.8.6-bin /opt/other
@@ -94,7 +94,7 @@ def test_the_link_moves_and_a_jar_is_added(make_machines, tmp_path):
         cp /opt/other/lib/commons-io-*.jar /opt/other/lib/our-login-1.0.jar
     """)
     restart_by_hand(old)
-    assert old.running() == ["3.9.5"]
+    assert old.running() == ["3.9.7"]
     assert "our-login-1.0.jar" in started_by(machine)
     machine.shell("nsenter -m -t $(pgrep java) test -s /opt/other/lib/our-login-1.0.jar")
 
@@ -117,9 +117,9 @@ def test_adopt_repairs_a_replaced_link_and_an_edited_unit(make_machines, tmp_pat
             /etc/systemd/system/zookeeper.service
         systemctl daemon-reload
     """)
-    old.zkprov("restart", *QUICK, *ALONE).expect(4, "3.8.6 instead of 3.9.5", "zkprov adopt")
+    old.zkprov("restart", *QUICK, *ALONE).expect(4, "3.8.6 instead of 3.9.7", "zkprov adopt")
     old.change(*ADOPT, *ALONE).expect(0, "a drop-in that suits zookeeper.service")
-    assert old.running() == ["3.9.5"]
+    assert old.running() == ["3.9.7"]
     old.change(*ADOPT, *ALONE).expect(0, "nothing to do")
 
 
@@ -130,20 +130,20 @@ def test_a_drop_in_with_a_command_line_works_and_is_corrected(make_machines, tmp
     old.change(*ADOPT, *ALONE).expect(0)
     freeze_command_line(machine)
     restart_by_hand(old)
-    old.change(*UPGRADE).expect(0, "all run 3.9.5")
+    old.change(*UPGRADE).expect(0, "all run 3.9.7")
     ROLE.add_flag(machine, "-Dadded.later=yes")
 
     # a correction that fails returns to the drop-in, not to the release before the adoption
     machine.shell(f"echo 'exit 1' >>{ROLE.config_dir}/java.env")
-    old.zkprov(*ADOPT, *ALONE, "--step-timeout", "20", timeout_s=400).expect(4, "is back on 3.9.5")
+    old.zkprov(*ADOPT, *ALONE, "--step-timeout", "20", timeout_s=400).expect(4, "is back on 3.9.7")
     assert MAIN in machine.shell(f"cat {DROP_IN}")
-    assert old.running() == ["3.9.5"]
+    assert old.running() == ["3.9.7"]
 
     machine.shell(f"sed -i '$ d' {ROLE.config_dir}/java.env; {JAVA_UPDATE}")
     old.zkprov("restart", *QUICK, *ALONE).expect(4, "bin/java does not exist", "zkprov adopt")
     old.change(*ADOPT, *ALONE).expect(0, "has a fixed Java and fixed flags")
     assert "-Dadded.later=yes" in started_by(machine)
-    assert old.running() == ["3.9.5"]
+    assert old.running() == ["3.9.7"]
     old.change("adopt", "--revert", "--no-backup", *QUICK, *ALONE).expect(0)
     assert old.running() == [ROLE.release]
 
@@ -193,4 +193,4 @@ def test_a_release_in_the_install_dir_is_adopted_and_lost_files_return(make_mach
     old.machines[0].shell("rm /var/lib/zkprov-start/zookeeper/link-jars.sh")
     old.change("restart", *QUICK, *ALONE).expect(4, "link-jars.sh does not exist", "zkprov adopt")
     old.change(*ADOPT, *ALONE).expect(0, "it is written again")
-    old.change(*UPGRADE).expect(0, "all run 3.9.5")
+    old.change(*UPGRADE).expect(0, "all run 3.9.7")

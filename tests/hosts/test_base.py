@@ -54,12 +54,12 @@ def test_the_archive_has_the_layout_of_apaches(
     zookeeper_archive: tuple[Path, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path, sha512 = zookeeper_archive
-    assert path.name == "apache-zookeeper-3.9.5-bin.tar.gz"
+    assert path.name == "apache-zookeeper-3.9.7-bin.tar.gz"
     with tarfile.open(path) as tar:
         names = tar.getnames()
         assert all((entry.uid, entry.mtime) == (0, 0) for entry in tar)
-    assert {name.partition("/")[0] for name in names} == {"apache-zookeeper-3.9.5-bin"}
-    assert {"apache-zookeeper-3.9.5-bin/lib/zookeeper-3.9.5.jar", "apache-zookeeper-3.9.5-bin/conf"} <= set(names)
+    assert {name.partition("/")[0] for name in names} == {"apache-zookeeper-3.9.7-bin"}
+    assert {"apache-zookeeper-3.9.7-bin/lib/zookeeper-3.9.7.jar", "apache-zookeeper-3.9.7-bin/conf"} <= set(names)
     kept = path.rename(path.with_suffix(".kept"))
     try:
         assert archive() == (path, sha512), "made anew it is the same"

@@ -23,7 +23,7 @@ CHANGES = {
         f"chown root: {NEWEST_SNAPSHOT}",
         f"chown zookeeper: {NEWEST_SNAPSHOT}",
     ),
-    "3.8.6 instead of 3.9.5": (
+    "3.8.6 instead of 3.9.7": (
         f"mkdir /opt/old; touch /opt/old/zookeeper-3.8.6.jar; sed -i.old 's|/opt/zookeeper/current/lib|/opt/old|' {UNIT}",
         f"mv {UNIT}.old {UNIT}",
     ),
@@ -47,4 +47,4 @@ def test_a_server_that_would_not_start_again_is_not_stopped(operator: Callable[[
     assert machine.shell("pgrep java") == process
     machine.shell("systemctl daemon-reload")
     assert "cannot determine" not in zkprov(*RESTART).expect(0).said
-    assert machine.shell("pgrep java") != process and "3.9.5" in word(made.host(1))
+    assert machine.shell("pgrep java") != process and "3.9.7" in word(made.host(1))

@@ -33,7 +33,7 @@ UNIT = """\
 [Service]
 User=zookeeper
 WorkingDirectory=/srv
-ExecStart=/usr/bin/java -Xmx128m -cp /srv/zookeeper-3.9.5/lib/* org.apache.zookeeper.server.quorum.QuorumPeerMain {file}
+ExecStart=/usr/bin/java -Xmx128m -cp /srv/zookeeper-3.9.7/lib/* org.apache.zookeeper.server.quorum.QuorumPeerMain {file}
 SuccessExitStatus=143
 
 [Install]
@@ -62,13 +62,13 @@ DEBIAN = Setup(
     """,
 )
 ROLE = Setup(
-    "/srv/zookeeper-3.9.5/conf",
+    "/srv/zookeeper-3.9.7/conf",
     "/srv/zookeeper/conf",
     "/srv/zookeeper/bin/../conf/zoo.cfg",
     """
-    mkdir -p /srv/zookeeper-3.9.5/bin
-    chown -R zookeeper: /srv/zookeeper-3.9.5
-    ln -s /srv/zookeeper-3.9.5 /srv/zookeeper
+    mkdir -p /srv/zookeeper-3.9.7/bin
+    chown -R zookeeper: /srv/zookeeper-3.9.7
+    ln -s /srv/zookeeper-3.9.7 /srv/zookeeper
     chown -h zookeeper: /srv/zookeeper
     """,
 )
@@ -82,7 +82,7 @@ def set_up(operator: Callable[[int], Operator], zookeeper_archive: tuple[Path, s
     def made(setup: Setup) -> Operator:
         found = operator(3)
         for number, machine in enumerate(found.machines, 1):
-            top = machine.root / "srv/zookeeper-3.9.5"
+            top = machine.root / "srv/zookeeper-3.9.7"
             top.mkdir(parents=True)
             subprocess.run(["tar", "-xzf", zookeeper_archive[0], "-C", top, "--strip-components=1"], check=True)
             (machine.root / "etc/systemd/system/zookeeper.service").write_text(UNIT.format(file=setup.file))
@@ -121,7 +121,7 @@ def test_debians_package_is_healthy_and_adoption_can_be_planned(set_up: Callable
     """zoo.cfg lies in a folder of root's, by update-alternatives, and `myid` beside it."""
     made = set_up(DEBIAN)
     is_healthy(made.zkprov)
-    planned = made.zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with 3.9.5 and new zoo.cfg")
+    planned = made.zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with 3.9.7 and new zoo.cfg")
     assert "it moves to /var/lib/zookeeper.config" in planned.said
     refused = made.zkprov("plan", "adopt", "--keep-unit", *PATIENT).expect(
         3, "R12", "ZooKeeper cannot write its configuration next to zoo.cfg"
@@ -143,7 +143,7 @@ def test_the_layout_of_an_ansible_role_is_healthy_and_adoption_can_be_planned(
     """The link to the installed release belongs to ZooKeeper's user."""
     made = set_up(ROLE)
     is_healthy(made.zkprov)
-    made.zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with 3.9.5 and new zoo.cfg")
+    made.zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with 3.9.7 and new zoo.cfg")
 
 
 @pytest.mark.matrix(keep=1, of="setups of other tools", among="stories on hosts")
@@ -154,4 +154,4 @@ def test_kafkas_config_file_needs_its_variable_before_adoption(set_up: Callable[
     file = "/srv/config/zookeeper.properties"
     made.zkprov("plan", "adopt", *PATIENT).expect(4, "R8", f"set zkprov_config_file: {file}")
     zkprov = made.of(3, zkprov_config_file=file, zkprov_admin_port=0, zkprov_foreign_config_manager="stopped")
-    zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with 3.9.5 and new zoo.cfg")
+    zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with 3.9.7 and new zoo.cfg")

@@ -22,7 +22,7 @@ from zkprov.hosts.ansible.playbooks import PlayFailed, Plays
 from zkprov.model.errors import NotHealthyError
 from zkprov.resources import resource_folder
 
-TOP = "apache-zookeeper-3.9.5-bin"
+TOP = "apache-zookeeper-3.9.7-bin"
 FOLDERS = "/opt/zookeeper /etc/zookeeper /var/lib/zookeeper /var/log/zookeeper"
 
 
@@ -175,7 +175,7 @@ def test_missing_or_wrong_archives_are_refused(
         return failed.value.remedy
 
     assert "zkprov_release" in refused("no release is set")
-    assert "zkprov_archive" in refused(r"ZooKeeper 3\.9\.5 is not in /opt/zookeeper", zkprov_release="3.9.5")
+    assert "zkprov_archive" in refused(r"ZooKeeper 3\.9\.7 is not in /opt/zookeeper", zkprov_release="3.9.7")
     assert "zkprov_java" in refused(r"no executable /no/java", **good, zkprov_java="/no/java")
     machine.shell(
         "printf '#!/bin/sh\\necho openjdk version \\\\\"1.8.0_392\\\\\" >&2\\n' >/usr/bin/java8; chmod +x /usr/bin/java8"
@@ -218,11 +218,11 @@ def test_a_release_is_installed_beside_the_current_one(make_machines: MakeMachin
     machines = make_machines(1)
     machine = machines[0]
     laid = tarball(tmp_path / f"{TOP}.tar.gz")
-    known = {"3.9.5": {"archive": laid["zkprov_archive"], "sha512": laid["zkprov_archive_sha512"]}}
+    known = {"3.9.7": {"archive": laid["zkprov_archive"], "sha512": laid["zkprov_archive_sha512"]}}
     other = "apache-zookeeper-3.8.6-bin"
     machine.shell(f"mkdir -p /opt/zookeeper/{other}/lib; ln -s {other} /opt/zookeeper/current")
     plays = playing(machines, tmp_path, zkprov_release="3.8.6", zkprov_archive="/no/such", zkprov_releases=known)
-    wanted = {"zkprov_release": "3.9.5"}
+    wanted = {"zkprov_release": "3.9.7"}
     seen = plays.play("release", "zk1", wanted, check=True, diff=True)
     assert seen.changed == 1 and f"+/opt/zookeeper/{TOP}" in seen.diff
     assert machine.shell("ls -A /opt/zookeeper").split() == [other, "current"]

@@ -45,7 +45,7 @@ def test_one_run_changes_settings_unit_and_release(make_machines, tmp_path, layo
         first.shell("systemctl daemon-reload; systemctl enable -q --now zookeeper")
     wait_for(lambda: mode(hosts[0]) == "standalone", 90, "the standalone server")
 
-    operator = Operator(machines, archive("3.9.5"), tmp_path)
+    operator = Operator(machines, archive("3.9.7"), tmp_path)
     found = discover(operator, tmp_path / "discovered.yml")
     more = {"zkprov_releases": sources("3.8.6"), "zkprov_super_password": PASSWORD, "host_vars": found["hosts"]}
     operator.variables = found["vars"] | more

@@ -18,8 +18,8 @@ from tests.hosts.test_playbooks import tarball
 from tests.real.driver import Load, Sampler, Zkprov, epoch, events_in, mode, wait_for, word
 
 pytestmark = pytest.mark.real
-UPGRADE = ("upgrade", "--to", "3.9.5", "--yes", "--samples", "2", "--sample-interval", "0.2", "--soak", "1s")
-NINE = "/opt/zookeeper/apache-zookeeper-3.9.5-bin"
+UPGRADE = ("upgrade", "--to", "3.9.7", "--yes", "--samples", "2", "--sample-interval", "0.2", "--soak", "1s")
+NINE = "/opt/zookeeper/apache-zookeeper-3.9.7-bin"
 
 
 def sources(*releases: str) -> dict[str, dict[str, str]]:
@@ -41,8 +41,8 @@ class Old:
         return self.made.of(3, **more)
 
     def with_another(self, host: str, nine: Mapping[str, str]) -> Zkprov:
-        """For that host 3.9.5 comes from elsewhere."""
-        known = {**self.made.variables["zkprov_releases"], "3.9.5": nine}
+        """For that host 3.9.7 comes from elsewhere."""
+        known = {**self.made.variables["zkprov_releases"], "3.9.7": nine}
         return self.inventory(host_vars={host: {"zkprov_releases": known}})
 
     def running(self) -> list[str]:
@@ -66,7 +66,7 @@ def all_run(old: Old, release: str) -> None:
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="upgrades on hosts", among="stories on hosts")
 def test_machines_are_brought_to_another_release(operator: Callable[[int], Operator], tmp_path: Path) -> None:
-    old = Old(operator(3), "3.8.6", "3.9.5")
+    old = Old(operator(3), "3.8.6", "3.9.7")
     hosts = old.hosts
     before = old.pids()
 
@@ -81,7 +81,7 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     old.on_each(f"rm -rf {NINE}")
 
     # without a server in it: the first goes back, and nobody else is touched
-    empty = tarball(tmp_path / "apache-zookeeper-3.9.5-bin.tar.gz")
+    empty = tarball(tmp_path / "apache-zookeeper-3.9.7-bin.tar.gz")
     broken = old.with_another(
         first.name, {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}
     )
@@ -100,21 +100,21 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     with Load(hosts, per_s=50) as load, Sampler(SimpleNamespace(hosts=hosts)) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
         done = zkprov(*UPGRADE, "--events", str(events), timeout_s=300)
-        done.expect(0, "all run 3.9.5", "set zkprov_release: 3.9.5")
+        done.expect(0, "all run 3.9.7", "set zkprov_release: 3.9.7")
     turns = [e["evidence"]["step"] for e in events_in(events) if e["kind"] == "step.done"]
-    assert "lay-out 3.9.5" in turns and turns[-1] == f"restart {leader.name[2:]}"
+    assert "lay-out 3.9.7" in turns and turns[-1] == f"restart {leader.name[2:]}"
     # a leader more by the hand-over, and no election besides
     assert [epoch(h) for h in hosts] == [was + 1] * 3
     sampler.one_leader()
     assert not any(load.missing(h) for h in hosts)
-    all_run(old, "3.9.5")
+    all_run(old, "3.9.7")
     zkprov(*UPGRADE).expect(0, "nothing to do")
 
     # what the inventory still says differs; with what it is told to say nothing does
     drift = zkprov("plan", "configure", "--output", "json").expect(0).json["drift"]
     told = {(s["key"], s["there"], s["wanted"]) for h in drift["hosts"] for f in h["files"] for s in f["settings"]}
-    assert told == {("current", "3.9.5", "3.8.6"), ("running", "3.9.5", "3.8.6")}
-    old.made.variables["zkprov_release"] = "3.9.5"
+    assert told == {("current", "3.9.7", "3.8.6"), ("running", "3.9.7", "3.8.6")}
+    old.made.variables["zkprov_release"] = "3.9.7"
     old.inventory()("plan", "configure", "--detailed-exitcode").expect(0, "no drift")
 
 
@@ -122,7 +122,7 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
 @pytest.mark.matrix(keep=1, of="upgrades on hosts", among="stories on hosts")
 def test_an_interrupted_upgrade_is_resumed(operator: Callable[[int], Operator], tmp_path: Path) -> None:
     """Killed where the first server is down and switched; and where another unit starts something else, nothing is begun."""
-    old = Old(operator(3), "3.8.6", "3.9.5")
+    old = Old(operator(3), "3.8.6", "3.9.7")
     third = old.made.machines["zk3"]
     third.shell("""
         mkdir -p /etc/systemd/system/zookeeper.service.d
@@ -142,7 +142,7 @@ def test_an_interrupted_upgrade_is_resumed(operator: Callable[[int], Operator], 
         try:
             wait_for(
                 lambda: (
-                    any("switch to 3.9.5" in str(e["evidence"].get("what")) for e in events_in(events))
+                    any("switch to 3.9.7" in str(e["evidence"].get("what")) for e in events_in(events))
                     or running.process.poll()
                 ),
                 200,
@@ -152,9 +152,9 @@ def test_an_interrupted_upgrade_is_resumed(operator: Callable[[int], Operator], 
             running.signal(signal.SIGKILL)
             running.wait()
         assert sum(not mode(h) for h in old.hosts) == 1
-        zkprov("resume", timeout_s=300).expect(0, "all run 3.9.5")
+        zkprov("resume", timeout_s=300).expect(0, "all run 3.9.7")
     assert not any(load.missing(h) for h in old.hosts)
-    all_run(old, "3.9.5")
+    all_run(old, "3.9.7")
 
 
 @pytest.mark.timeout(1200)
@@ -163,16 +163,16 @@ def test_one_command_upgrades_from_the_oldest_release_to_the_newest(
     operator: Callable[[int], Operator], tmp_path: Path
 ) -> None:
     """From the oldest release that may change its list to the newest, by one command. Only with --whole."""
-    old = Old(operator(3), "3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.5")
+    old = Old(operator(3), "3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.7")
     hosts = old.hosts
     with Load(hosts, per_s=50) as load, Sampler(SimpleNamespace(hosts=hosts)) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
         was = epoch(hosts[0])
-        done = old.inventory()(*UPGRADE, timeout_s=900).expect(0, "all run 3.9.5")
-    hops = [s for s in ("3.6.4", "3.7.2", "3.8.6", "3.9.5") if f"install {s}" in done.said]
+        done = old.inventory()(*UPGRADE, timeout_s=900).expect(0, "all run 3.9.7")
+    hops = [s for s in ("3.6.4", "3.7.2", "3.8.6", "3.9.7") if f"install {s}" in done.said]
     assert len(hops) == 4
     print(done.out, done.err, f"{len(load.acknowledged)} writes, the longest gap {load.longest_gap_s:.1f} s", sep="\n")
     assert [epoch(h) for h in hosts] == [was + len(hops)] * 3
     sampler.one_leader()
     assert not any(load.missing(h) for h in hosts)
-    all_run(old, "3.9.5")
+    all_run(old, "3.9.7")

@@ -39,7 +39,7 @@ SuccessExitStatus=143
 [Install]
 WantedBy=multi-user.target
 """
-_TOP = "apache-zookeeper-3.9.5-bin"
+_TOP = "apache-zookeeper-3.9.7-bin"
 
 
 class Incident:

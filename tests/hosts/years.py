@@ -35,7 +35,7 @@ class Years:
         known: tuple[str, ...] = (),
     ) -> None:
         self.layout = layout
-        known = known or ("3.8.6" if layout is DEBIAN else layout.release, "3.9.5")
+        known = known or ("3.8.6" if layout is DEBIAN else layout.release, "3.9.7")
         self.adopted_release = known[0]
         self.size = min(count, 3)
         members = make(count, packages=layout.packages)
@@ -46,7 +46,7 @@ class Years:
                 rm -rf /etc/init.d/zookeeper /etc/rc*.d/*zookeeper /etc/zookeeper /var/lib/zookeeper
                 systemctl daemon-reload
             """)
-        self.made = Operator(members, archive("3.9.5"), folder)
+        self.made = Operator(members, archive("3.9.7"), folder)
         layout.found(self.machines[: self.size])
         self.hosts = [InventoryHost(m.name, m.address) for m in self.machines]
         self.wait_until_all_serve()

@@ -10,7 +10,7 @@ import yaml
 Document = dict[str, Any]
 NAME = "zk"
 OLD = "3.8.6"
-NEW = "3.9.5"
+NEW = "3.9.7"
 LABELS = {"app": NAME}
 
 _OFFICIAL_START = "export ZOO_MY_ID=$((${HOSTNAME##*-} + 1)); exec /docker-entrypoint.sh zkServer.sh start-foreground"

@@ -91,7 +91,7 @@ def test_verify_loads_a_backup_with_its_own_release(saved: Saved) -> None:
     (data,) = (b for b in done.json["backups"] if b["zxid"])
     checks = {c["what"]: c for c in data["checks"]}
     assert [checks[w]["ok"] for w in ("checksums", "loads", "zxid", "digest")] == [True] * 4, checks
-    assert "release 3.9.5 loaded it" in checks["loads"]["said"] and "the server's at" in checks["digest"]["said"]
+    assert "release 3.9.7 loaded it" in checks["loads"]["said"] and "the server's at" in checks["digest"]["said"]
     assert not list(Path(saved.source.backups).parent.glob("*.verify-*"))
     # the servers have noticed nothing: same list, and nobody else serves
     saved.zkprov("check").expect(0)

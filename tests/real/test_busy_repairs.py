@@ -20,14 +20,14 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(300)]
 
 
 def test_adopt_then_upgrade(make_lab: MakeLab, tmp_path: Path) -> None:
-    lab = make_lab(release="3.8.6", also=["3.9.5"], static=True, data=DATA, settings=FORCE_SNAPSHOTS)
+    lab = make_lab(release="3.8.6", also=["3.9.7"], static=True, data=DATA, settings=FORCE_SNAPSHOTS)
     make_busy(lab, DATA, LOAD)
     zkprov = Zkprov(lab, tmp_path / "runs")
     with busy_change(zkprov):
         zkprov("adopt", *QUICK).expect(0, "zkprov can change the members")
     with busy_change(zkprov):
-        zkprov("upgrade", "--to", "3.9.5", "--soak", "0", *QUICK).expect(0)
-    assert all("version: 3.9.5" in word(host) for host in lab.founders)
+        zkprov("upgrade", "--to", "3.9.7", "--soak", "0", *QUICK).expect(0)
+    assert all("version: 3.9.7" in word(host) for host in lab.founders)
 
 
 def test_heal_then_add_a_server_of_the_other_side(make_lab: MakeLab, tmp_path: Path) -> None:

@@ -84,7 +84,7 @@ def test_other_jvm_flags_and_another_release_are_drift(grown: Zkprov, tmp_path: 
     drift = grown.with_inventory(path)("plan", "configure", "--output", "json").expect(0).json["drift"]
     assert differences(drift) == {"zk1": [("jvm_flags", "-Xmx"), ("release", "running")]}
     path = edited_inventory(grown.lab, tmp_path / "i.yml", "zk1", zkprov_release="3.9.4")
-    refused = grown.with_inventory(path)("restart", "--config", "--yes").expect(4, "running 3.9.5 → 3.9.4")
+    refused = grown.with_inventory(path)("restart", "--config", "--yes").expect(4, "running 3.9.7 → 3.9.4")
     assert "zkprov downgrade --to 3.9.4" in refused.said and "nothing to do" not in refused.said
 
 

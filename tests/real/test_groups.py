@@ -116,20 +116,20 @@ def test_a_static_ensemble_with_groups_is_adopted_and_grows(make_lab: Any, tmp_p
 
 @pytest.mark.matrix(keep=1, of="groups that are upgraded", among="long changes")
 def test_an_ensemble_with_groups_and_weights_is_upgraded_under_load(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(4, spares=0, release="3.8.6", also=["3.9.5"], seats=[Seat(1, 2), Seat(1), Seat(2, 3), Seat(3)])
+    lab = make_lab(4, spares=0, release="3.8.6", also=["3.9.7"], seats=[Seat(1, 2), Seat(1), Seat(2, 3), Seat(3)])
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
     leader = leader_of(hosts)
     was = epoch(hosts[0])
     with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
-        zkprov("upgrade", "--to", "3.9.5", *ADD, "--soak", "1s").expect(
-            0, f"hand over leadership, restart {leader.name} with 3.9.5", "one quorum", "all run 3.9.5"
+        zkprov("upgrade", "--to", "3.9.7", *ADD, "--soak", "1s").expect(
+            0, f"hand over leadership, restart {leader.name} with 3.9.7", "one quorum", "all run 3.9.7"
         )
         wait_for(lambda: all(mode(h) for h in hosts))
-    assert releases(lab) == ["3.9.5"] * 4
+    assert releases(lab) == ["3.9.7"] * 4
     everywhere(hosts, group1="1:2", group2="3", group3="4", weight1="2", weight3="3")
     assert [epoch(h) for h in hosts] == [was + 1] * 4, "handed over, and no election besides"
     sampler.one_leader()
     assert not any(load.missing(h) for h in hosts)
-    zkprov("check").expect(0, "all run 3.9.5")
+    zkprov("check").expect(0, "all run 3.9.7")

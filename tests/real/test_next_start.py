@@ -19,7 +19,7 @@ pytestmark = pytest.mark.real
 
 
 def test_ports_and_releases_are_checked_and_recover_keeps_the_release(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(3, spares=0, release="3.8.6", also=["3.9.5"])
+    lab = make_lab(3, spares=0, release="3.8.6", also=["3.9.7"])
     zkprov = Zkprov(lab, tmp_path / "runs")
     plan = str(tmp_path / "plan.json")
     follower = next(host for host in lab.founders if mode(host) == "follower")
@@ -34,10 +34,10 @@ def test_ports_and_releases_are_checked_and_recover_keeps_the_release(make_lab: 
         zkprov("apply", plan, "--yes").expect(4, taken)
 
     for host in lab.founders:
-        Path(f"{host.config_dir}.zkprov/release").write_text("3.9.5\n")
-    zkprov("restart", *QUICK).expect(4, "3.9.5 instead of 3.8.6", "--accept other-release")
+        Path(f"{host.config_dir}.zkprov/release").write_text("3.9.7\n")
+    zkprov("restart", *QUICK).expect(4, "3.9.7 instead of 3.8.6", "--accept other-release")
     assert pids(lab) == before
-    zkprov("restart", *QUICK, "--accept", "other-release").expect(0, "runs 3.9.5 instead of 3.8.6")
+    zkprov("restart", *QUICK, "--accept", "other-release").expect(0, "runs 3.9.7 instead of 3.8.6")
 
     for number in (2, 3):
         kill(lab, number)
@@ -46,5 +46,5 @@ def test_ports_and_releases_are_checked_and_recover_keeps_the_release(make_lab: 
             shutil.rmtree(folder)
     wait_for(lambda: not mode(lab.host(1)), what="the loss of the quorum")
     wiped = ("--wiped", "zk2=a new disk", "--wiped", "zk3=a new disk")
-    zkprov("recover", *QUICK, *wiped).expect(0, "zk1 keeps its release, 3.9.5, although zkprov_release is 3.8.6")
-    assert releases(lab)[:2] == ["3.9.5", "3.9.5"]
+    zkprov("recover", *QUICK, *wiped).expect(0, "zk1 keeps its release, 3.9.7, although zkprov_release is 3.8.6")
+    assert releases(lab)[:2] == ["3.9.7", "3.9.7"]

@@ -100,7 +100,7 @@ def test_a_3_4_ensemble_is_surveyed_and_upgraded_to_3_5(old: tuple[Zkprov, tuple
     zkprov("check").expect(0, "SAFE one leader", f"all run {OLD}")
     zkprov("adopt", *ADD).expect(3, "Refused (R12)", "first, one step at a time: 3.4.14 -> 3.5.10")
     zkprov("remove-node", "zk1", *ADD).expect(3, "Refused (R12)")
-    zkprov("upgrade", "--to", "3.9.5", *ADD).expect(2, "3.6.4 is not in zkprov_releases")
+    zkprov("upgrade", "--to", "3.9.7", *ADD).expect(2, "3.6.4 is not in zkprov_releases")
     # what it goes by is told by its file alone, and here that may be another by now
     zoo_cfg = Path(hosts[0].config_dir) / "zoo.cfg"
     started = zoo_cfg.stat().st_mtime

@@ -25,7 +25,7 @@ from zkprov.model.release.release import Release
 from zkprov.observe.host.disk import read_host
 
 pytestmark = [pytest.mark.real, pytest.mark.always]
-RELEASES = ("3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.5")
+RELEASES = ("3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.7")
 COMPILER = ("org.eclipse.jdt", "ecj", "3.42.0")
 """The Java of the lab has none."""
 GENERATED = 5000 if os.environ.get("ZKPROV_WHOLE") else 250

@@ -46,7 +46,7 @@ class Story:
         self.leaders = [leader_of(hosts).id]
         self.epochs = [epoch(hosts[0])]
         self.configs = [version_of(live_config(*hosts))]
-        upgrade = ("upgrade", "--to", "3.9.5", "--no-backup", "--soak", "1s")
+        upgrade = ("upgrade", "--to", "3.9.7", "--no-backup", "--soak", "1s")
         running = zkprov.start(*upgrade, *QUICK, "--as", WHO, "--events", str(folder / "e.jsonl"))
         wait_for(lambda: any(restarted(e) for e in events_in(folder / "e.jsonl")), what="the first member")
         running.signal()
@@ -78,7 +78,7 @@ def restarted(event: dict[str, Any]) -> bool:
 @pytest.fixture(scope="module")
 def story(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Story]:
     home = tmp_path_factory.mktemp("report")
-    lab = Lab.create("paper", 3, "3.8.6", also=["3.9.5"], home=home)
+    lab = Lab.create("paper", 3, "3.8.6", also=["3.9.7"], home=home)
     try:
         lab.up()
         yield Story(Zkprov(lab, home / "runs"), home)

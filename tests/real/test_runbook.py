@@ -35,14 +35,14 @@ def restarts(journal: Path, run: str = "") -> list[str]:
 STEP_S = int(paced(10))
 CHANGES = {
     "restart": "restart: {{settle: '{{{{ settle }}}}', {quick}, step-timeout: {step}s, reason: nightly}}",
-    "upgrade": "upgrade: {{to: 3.9.5, settle: '{{{{ settle }}}}', soak: 1s, no-backup: true, {quick}, step-timeout: {step}s}}",
+    "upgrade": "upgrade: {{to: 3.9.7, settle: '{{{{ settle }}}}', soak: 1s, no-backup: true, {quick}, step-timeout: {step}s}}",
 }
 
 
 @pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
 @pytest.mark.parametrize("change", CHANGES)
 def test_a_runbook_continues_across_windows_and_kills(make_lab: Any, tmp_path: Path, change: str) -> None:
-    lab = make_lab(3) if change == "restart" else make_lab(3, release="3.8.6", also=["3.9.5"])
+    lab = make_lab(3) if change == "restart" else make_lab(3, release="3.8.6", also=["3.9.7"])
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
     zkprov("restart", *QUICK).expect(0)
@@ -100,7 +100,7 @@ steps:
         if change == "restart":
             zkprov("restart", *QUICK).expect(5, plan)
         else:
-            assert {word(h, "srvr").partition("version: ")[2][:5] for h in hosts} == {"3.8.6", "3.9.5"}, "in its midst"
+            assert {word(h, "srvr").partition("version: ")[2][:5] for h in hosts} == {"3.8.6", "3.9.7"}, "in its midst"
         zkprov(*run[:-1], "settle=9", "--wait").expect(6, "has changed since this run began")
         # killed while a member is restarted: the command that it began goes on, and holds its lock
         running = zkprov.start(*run, "--wait")
@@ -124,7 +124,7 @@ steps:
     told = [json.loads(line) for line in heard.read_text().splitlines() if line]
     assert len(told) == 1 and told[0]["runbook"]["state"] == "done" and told[0]["runbook"]["windows"] >= 2
     if change == "upgrade":
-        assert {word(h, "srvr").partition("version: ")[2][:5] for h in hosts} == {"3.9.5"}
+        assert {word(h, "srvr").partition("version: ")[2][:5] for h in hosts} == {"3.9.7"}
     zkprov("check").expect(0)
     zkprov("resume").expect(0, "nothing to resume")
 

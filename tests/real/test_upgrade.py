@@ -36,7 +36,7 @@ def with_a_broken(lab: Lab, path: Path, release: str, host: str, *, there: bool 
 
 @pytest.mark.matrix(keep=1, of="releases that are left", among="long changes")
 @pytest.mark.parametrize(
-    "old, new", [("3.9.5", "3.10.0"), ("3.8.6", "3.9.5"), ("3.7.2", "3.8.6"), ("3.6.4", "3.7.2"), ("3.5.10", "3.6.4")]
+    "old, new", [("3.9.7", "3.10.0"), ("3.8.6", "3.9.7"), ("3.7.2", "3.8.6"), ("3.6.4", "3.7.2"), ("3.5.10", "3.6.4")]
 )
 def test_all_members_are_upgraded_and_downgraded_under_load(make_lab: Any, tmp_path: Path, old: str, new: str) -> None:
     lab = make_lab(3, release=old, also=[new])
@@ -91,36 +91,36 @@ def test_all_members_are_upgraded_and_downgraded_under_load(make_lab: Any, tmp_p
 def test_a_server_that_does_not_start_is_rolled_back_and_an_interrupted_run_is_resumed(
     make_lab: Any, tmp_path: Path
 ) -> None:
-    lab = make_lab(3, release="3.8.6", also=["3.9.5"])
+    lab = make_lab(3, release="3.8.6", also=["3.9.7"])
     hosts = list(lab.founders)
     plan = str(tmp_path / "plan.json")
     zkprov = Zkprov(lab, tmp_path / "runs")
     first, second = [h for h in hosts if mode(h) == "follower"]
     before = pids(lab)
-    zkprov("plan", "upgrade", "--to", "3.9.5", *QUICK[1:], "--out", plan).expect(0)
+    zkprov("plan", "upgrade", "--to", "3.9.7", *QUICK[1:], "--out", plan).expect(0)
     for target, code, said in (
         ("3.9.6", 2, "3.9.6 is not in zkprov_releases"),
         ("nine", 2, "not a ZooKeeper release"),
-        ("3.9.5-rc1", 2, "not a ZooKeeper release"),
+        ("3.9.7-rc1", 2, "not a ZooKeeper release"),
         ("4.0.0", 3, "newer than the releases that this version of zkprov knows"),
         ("3.8.4", 3, "older than the running release"),
     ):
         zkprov("upgrade", "--to", target, *QUICK).expect(code, said)
     # not there on one host: nobody is stopped
-    missing = with_a_broken(lab, tmp_path / "missing.yml", "3.9.5", hosts[1].name, there=False)
-    zkprov.with_inventory(missing)("upgrade", "--to", "3.9.5", *QUICK).expect(4, "Stopped at step", "missing:")
+    missing = with_a_broken(lab, tmp_path / "missing.yml", "3.9.7", hosts[1].name, there=False)
+    zkprov.with_inventory(missing)("upgrade", "--to", "3.9.7", *QUICK).expect(4, "Stopped at step", "missing:")
     assert pids(lab) == before
     # it does not start: the first one goes back, and nobody else is touched
-    broken = with_a_broken(lab, tmp_path / "broken.yml", "3.9.5", first.name)
-    zkprov.with_inventory(broken)("upgrade", "--to", "3.9.5", *QUICK).expect(
+    broken = with_a_broken(lab, tmp_path / "broken.yml", "3.9.7", first.name)
+    zkprov.with_inventory(broken)("upgrade", "--to", "3.9.7", *QUICK).expect(
         4, f"{first.id} is back on 3.8.6 and serves again"
     )
     assert releases(lab) == ["3.8.6"] * 3
     assert {n for n in before if pids(lab)[n] != before[n]} == {first.name}
     # the second alone: the first stays as it is, and while they differ nobody comes in
-    half = zkprov.with_inventory(with_a_broken(lab, tmp_path / "half.yml", "3.9.5", second.name))
-    half("upgrade", "--to", "3.9.5", *QUICK).expect(
-        7, f"{second.id} is back on 3.8.6 and serves again", f"3.9.5 on {first.name}", "zkprov resume", "zkprov abort"
+    half = zkprov.with_inventory(with_a_broken(lab, tmp_path / "half.yml", "3.9.7", second.name))
+    half("upgrade", "--to", "3.9.7", *QUICK).expect(
+        7, f"{second.id} is back on 3.8.6 and serves again", f"3.9.7 on {first.name}", "zkprov resume", "zkprov abort"
     )
     half("plan", "add", "zk4").expect(4, "gate `release` failed")
     # who gives it up has them all back
@@ -128,20 +128,20 @@ def test_a_server_that_does_not_start_is_rolled_back_and_an_interrupted_run_is_r
     assert releases(lab) == ["3.8.6"] * 3
     # killed where the second is stopped and switched; taken up it ends
     events = tmp_path / "e.jsonl"
-    running = zkprov.start("upgrade", "--to", "3.9.5", *QUICK, "--events", str(events))
+    running = zkprov.start("upgrade", "--to", "3.9.7", *QUICK, "--events", str(events))
     try:
-        wait_for(lambda: any("switch to 3.9.5" in str(e["evidence"].get("what")) for e in events_in(events)))
+        wait_for(lambda: any("switch to 3.9.7" in str(e["evidence"].get("what")) for e in events_in(events)))
     finally:
         running.signal(signal.SIGKILL)
         running.wait()
-    zkprov("resume").expect(0, "all run 3.9.5")
-    assert releases(lab) == ["3.9.5"] * 3
+    zkprov("resume").expect(0, "all run 3.9.7")
+    assert releases(lab) == ["3.9.7"] * 3
     zkprov("check").expect(0)
     zkprov("apply", plan, "--yes").expect(6, "the plan was made for {1,2,3} (config 100000000)")
     for target, code, *said in (
-        ("3.9.6", 3, "newer than the running release"),
-        ("3.6.4", 3, "3.9.5 to 3.6.4 is more than one step back", "zkprov downgrade --to 3.8.6"),
-        ("3.4.14", 3, "unknown whether 3.4.14 can read what 3.9.5 has written"),
+        ("3.9.8", 3, "newer than the running release"),
+        ("3.6.4", 3, "3.9.7 to 3.6.4 is more than one step back", "zkprov downgrade --to 3.8.8"),
+        ("3.4.14", 3, "unknown whether 3.4.14 can read what 3.9.7 has written"),
     ):
         zkprov("downgrade", "--to", target, "--reason", "why not", *QUICK).expect(code, *said)
     zkprov("downgrade", "--to", "3.8.6", *QUICK).expect(2, "needs a reason")

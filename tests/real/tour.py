@@ -11,7 +11,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--sample-interval", "0.1", "--step-timeout", "60")
 WITH_OUTAGE = ("--override", "R4", "--reason", "a test")
 FORMER = "3.8.6"
-LATEST = "3.9.5"
+LATEST = "3.9.7"
 
 OF_MEMBERS = ("add", "set-role", "set-address", "restart", "renew", "replace", "remove")
 OF_RELEASES_AND_EMERGENCIES = ("upgrade", "downgrade", "start", "heal", "restore", "recover")

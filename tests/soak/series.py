@@ -41,7 +41,7 @@ from zkprov.lab.provision import DEFAULT_RELEASE
 from zkprov.model.inventory.hosts import InventoryHost
 
 KINDS = ("add", "restart", "remove", "replace", "upgrade")
-OTHER_RELEASE = {"3.6": "3.7.2", "3.7": "3.8.6", "3.8": "3.9.5", "3.9": "3.8.6", "3.10": "3.9.5"}
+OTHER_RELEASE = {"3.6": "3.7.2", "3.7": "3.8.6", "3.8": "3.9.7", "3.9": "3.8.6", "3.10": "3.9.7"}
 REASON = ("--reason", "a series of changes")
 SEASON = ("--season", "2s", *REASON)
 """With the usual 15 minutes, R2 would rightly refuse the second replacement."""

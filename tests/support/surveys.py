@@ -207,6 +207,14 @@ class FakeSurvey(msgspec.Struct, frozen=True):
         """With `observerMasterPort`, an observer names the follower that serves it as its leader."""
         return self.having(observer, leader=LeaderView(False, master, f"10.0.0.{master}"))
 
+    def running(self, release: str) -> FakeSurvey:
+        """All servers that serve report this release."""
+        made = self
+        for server in self.servers:
+            if srvr := server.srvr.value:
+                made = made.having(server.name, srvr=msgspec.structs.replace(srvr, release=release))
+        return made
+
     def holding(self, znodes: int, **mntr: str) -> FakeSurvey:
         """Each server that serves has so many znodes, and these values in `mntr`."""
         made = self

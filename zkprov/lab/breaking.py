@@ -15,7 +15,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.home import folder_of
 from zkprov.lab.incident import FILE, Incident, incident_of, keep
 from zkprov.lab.lab import Lab
-from zkprov.lab.provision import DEFAULT_RELEASE
+from zkprov.lab.provision import newest_available
 from zkprov.lab.shapes.scene import Scene
 from zkprov.lab.shapes.shape import Needs, Scenario
 from zkprov.lab.spec import LabSpec
@@ -66,7 +66,7 @@ def ready_for(name: str, shape: Scenario, *, release: str | None = None, home: P
         spec = LabSpec(
             name=name,
             servers=needs.servers,
-            release=needs.release or DEFAULT_RELEASE,
+            release=needs.release or newest_available(),
             static=needs.static is not False,
             settings={**needs.settings, **_QUICK_ELECTIONS},
             names=needs.uses_host_names,

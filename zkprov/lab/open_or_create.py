@@ -8,7 +8,7 @@ from pathlib import Path
 from zkprov.lab.busy.sizes import Data
 from zkprov.lab.home import folder_of
 from zkprov.lab.lab import Lab
-from zkprov.lab.provision import DEFAULT_RELEASE
+from zkprov.lab.provision import newest_available
 from zkprov.lab.sasl import SaslUse
 from zkprov.lab.spec import DEFAULT_SERVERS, DEFAULT_TICK_MS, LabSpec
 from zkprov.model.errors import BadInput
@@ -39,7 +39,7 @@ def open_or_create(  # noqa: PLR0913 - one keyword for each option of `lab up`
         spec = LabSpec(
             name=name,
             servers=DEFAULT_SERVERS if servers is None else servers,
-            release=DEFAULT_RELEASE if release is None else release,
+            release=newest_available() if release is None else release,
             tick_ms=DEFAULT_TICK_MS if tick_ms is None else tick_ms,
             posture=TlsMode(posture or "plain"),
             secured=SaslUse(sasl or "none"),

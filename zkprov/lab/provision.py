@@ -10,8 +10,9 @@ from __future__ import annotations
 import os
 import re
 import sys
+import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -23,12 +24,16 @@ from zkprov.live.area import can_redraw
 from zkprov.live.line import counting
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.limits import STATE_FILE, TooLarge
+from zkprov.model.release.release import TABLE
 from zkprov.system.tasks import THREADS, at_once
 
 if TYPE_CHECKING:
     from jgo.maven import Artifact
 
-DEFAULT_RELEASE = "3.9.5"
+DEFAULT_RELEASE = str(TABLE.best)
+OLDEST_DEFAULT_PATCH = 5
+"""A new lab gets no older patch release of the recommended line, unless `--release` names it."""
+RETRY_AFTER_S = 24 * 3600
 RELEASE_BYTES = 25_000_000
 """About the size of a release with its libraries. The real one is known only at the end of the download."""
 _LAB_EXTRA = "install zkprov again with its extra `lab`, for example: pipx install --force '.[lab]' in a checkout"
@@ -89,9 +94,7 @@ def provision(release: str = DEFAULT_RELEASE, *, static: bool = False) -> Softwa
     java_path = java()
     cache = cache_home()
     repository = cache / "maven"
-    # Another file name, because an older zkprov may have left a list of jars with Logback under the usual one.
-    manifest_name = f"{release}-log4j.json" if release_number(release) < (3, 8) else f"{release}.json"
-    manifest_path = cache / "releases" / manifest_name
+    manifest_path = _manifest_path(release)
     paths = _from_cache(manifest_path, repository)
     if paths is None:
         try:
@@ -106,6 +109,39 @@ def provision(release: str = DEFAULT_RELEASE, *, static: bool = False) -> Softwa
                 remedy="free some disk space, or name another folder with XDG_CACHE_HOME",
             ) from None
     return Software(release, java_path, ":".join(str(path) for path in paths))
+
+
+def newest_available() -> str:
+    """The newest release of the recommended line that is in the cache, or can be downloaded. Raises like `provision`.
+
+    After a failed download, a release in the cache is taken for a day, so that labs do not wait for the same failure.
+    """
+    best = TABLE.best
+    releases = [f"{best.major}.{best.minor}.{patch}" for patch in range(best.patch, OLDEST_DEFAULT_PATCH - 1, -1)]
+    cached = [release for release in releases if _manifest_path(release).exists()]
+    failure_mark = cache_home() / "releases" / f"{best}.failed"
+    with suppress(OSError):
+        if cached and time.time() - failure_mark.stat().st_mtime < RETRY_AFTER_S:
+            return cached[0]
+
+    errors: list[BadInput | NotHealthyError] = []
+    for release in releases:
+        is_offline = any(isinstance(error, NotHealthyError) for error in errors)
+        if is_offline and release not in cached:
+            continue
+        try:
+            return provision(release).release
+        except (BadInput, NotHealthyError) as error:
+            errors.append(error)
+            with suppress(OSError):
+                failure_mark.touch()
+    raise errors[0]
+
+
+def _manifest_path(release: str) -> Path:
+    # Another file name, because an older zkprov may have left a list of jars with Logback under the usual one.
+    name = f"{release}-log4j.json" if release_number(release) < (3, 8) else f"{release}.json"
+    return cache_home() / "releases" / name
 
 
 def _from_cache(manifest_path: Path, repository: Path) -> list[Path] | None:
@@ -151,7 +187,7 @@ def _download(release: str, repository: Path, manifest_path: Path) -> list[Path]
             raise BadInput(
                 f"cannot download ZooKeeper {release} from Maven Central: {error}",
                 place="--release",
-                remedy=f"try another release, such as {DEFAULT_RELEASE} or 3.8.6",
+                remedy="try another release, such as 3.9.5 or 3.8.6",
             ) from None
         except requests.RequestException as error:
             raise _offline(release, error) from None

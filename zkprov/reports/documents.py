@@ -10,6 +10,7 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.quorum_state import QuorumState
+from zkprov.checks.cluster.releases import table_age_notes
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import Incident, Shape
@@ -124,7 +125,10 @@ class RetiredRow(msgspec.Struct, frozen=True):
 
 
 class StatusDocument(msgspec.Struct, frozen=True):
-    """`zkprov status` and `zkprov check`. `time`: when the look was begun, RFC 3339. `trees`: with `--trees`."""
+    """`zkprov status` and `zkprov check`. `time`: when the look was begun, RFC 3339. `trees`: with `--trees`.
+
+    `notes`: about zkprov itself; they never change the verdict.
+    """
 
     ensemble: EnsembleRow
     servers: list[ServerRow]
@@ -135,6 +139,7 @@ class StatusDocument(msgspec.Struct, frozen=True):
     time: str = ""
     trees: Compared | None = None
     dependents: list[DependentRow] = []
+    notes: list[str] = []
     format: int = 1
 
 
@@ -172,6 +177,7 @@ def status_document(health: Health, trees: Compared | None = None, here: RunsHer
         time=rfc3339(survey.began),
         trees=trees,
         dependents=dependent_rows(topology),
+        notes=table_age_notes(survey.began),
     )
 
 

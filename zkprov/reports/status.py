@@ -74,6 +74,7 @@ def show_status(document: StatusDocument, *, gates: bool = False, out: Console |
     if reasons or document.next:
         out.print()
     labelled(out, [*(("unknown", reason) for reason in reasons), *(("next", step) for step in document.next)])
+    labelled(out, [("note", note) for note in document.notes])
 
 
 def _print_verdict(out: Console, head: EnsembleRow) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import calendar
 import re
 from collections.abc import Callable
 
@@ -11,9 +12,11 @@ import pytest
 from tests.support.plans import plan, server
 from tests.support.runs import RunStory, finished_run
 from tests.support.surveys import FakeSurvey, healthy, outage
+from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
+from zkprov.model.release.release import TABLE
 from zkprov.model.repair.split_brain import SideSeen, SideServer, Split, Weighed
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import Retired
@@ -79,13 +82,21 @@ def document(made: FakeSurvey) -> StatusDocument:
 
 class TestStatus:
     def test_a_healthy_ensemble_takes_three_lines_and_a_table(self, screen: Screen) -> None:
-        shown = screen(lambda: show_status(document(healthy(3).spare("zk4", "zk5"))))
+        shown = screen(lambda: show_status(document(healthy(3).running(str(TABLE.best)).spare("zk4", "zk5"))))
         assert shown.splitlines()[:3] == [
             "kafka-zk  SAFE  one leader: zk3",
             "  3 voters, tolerates 1 failure; epoch 7, config 700000012",
             "  3 of 3 members answer; 2 hosts of the inventory are not members",
         ]
         assert len(shown.splitlines()) == 8
+
+    @pytest.mark.parametrize(("days", "is_old"), [(-1, False), (183, False), (184, True)])
+    def test_an_old_table_of_releases_adds_only_a_note(self, screen: Screen, days: int, is_old: bool) -> None:
+        made = healthy(3).running(str(TABLE.best))
+        began = calendar.timegm(TABLE.checked.timetuple()) + days * 86_400
+        found = status_document(check_health(msgspec.structs.replace(made.survey, began=began)))
+        assert (found.ensemble.verdict, found.next, bool(found.notes)) == ("safe", [], is_old)
+        assert ("note  zkprov knows no ZooKeeper release" in screen(lambda: show_status(found))) is is_old
 
     def test_a_member_with_a_wrong_port_in_the_inventory_counts_once(self, screen: Screen) -> None:
         found = document(healthy(3))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -14,6 +15,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.release.release import (
     CONCERNS,
+    TABLE,
     Concern,
     Release,
     nearest_secure,
@@ -28,6 +30,15 @@ DIGEST_MD5 = "digest-md5"
 """The word with which an operator accepts that clients are rejected if they log in with DIGEST-MD5."""
 TRUST_EMPTY = "snapshot.trust.empty=true"
 """Lets a server start without a snapshot. It then writes one as soon as it is in sync (ZOOKEEPER-3781, from 3.5.10)."""
+HALF_A_YEAR = datetime.timedelta(days=183)
+
+
+def table_age_notes(now_s: float) -> list[str]:
+    """A note if zkprov's table of releases is older than half a year. It is no warning: the ensemble has no fault."""
+    today = datetime.datetime.fromtimestamp(now_s, datetime.UTC).date()
+    if today - TABLE.checked <= HALF_A_YEAR:
+        return []
+    return [f"zkprov knows no ZooKeeper release or vulnerability after {TABLE.checked}; update zkprov"]
 
 
 def running_releases(topology: Topology) -> dict[int, Release]:

@@ -82,8 +82,10 @@ class ServerSecurity(msgspec.Struct, frozen=True):
     def compares_names(self) -> bool:
         """Whether it really compares these names.
 
-        It does not in FIPS mode, the default from 3.9 on (measured on 3.9.5).
+        Older releases do not in FIPS mode, the default from 3.9 on (measured on 3.9.5).
         """
+        if self.release is not None and self.release.compares_names_in_fips_mode:
+            return self.wants_names
         return self.wants_names and not in_fips_mode(self.settings, self.release)
 
 

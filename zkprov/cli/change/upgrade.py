@@ -21,7 +21,7 @@ _options = with_options(
         "target",
         required=True,
         metavar="RELEASE",
-        help="ZooKeeper release to run on all members, such as 3.9.5.",
+        help="ZooKeeper release to run on all members, such as 3.9.7.",
     ),
     duration_option("--soak", "60s", "Run a release on the first server for this long before the others get it."),
     no_handover_option,

@@ -155,12 +155,12 @@ EXAMPLES = {
             "zkprov restart --config -i hosts.yml",
     },
     "zkprov upgrade": {
-        "Upgrade the ensemble to 3.9.5.":
-            "zkprov upgrade --to 3.9.5 -i hosts.yml",
-        "Run 3.9.5 on one server for an hour before the others get it.":
-            "zkprov upgrade --to 3.9.5 -i hosts.yml --soak 1h",
+        "Upgrade the ensemble to 3.9.7.":
+            "zkprov upgrade --to 3.9.7 -i hosts.yml",
+        "Run 3.9.7 on one server for an hour before the others get it.":
+            "zkprov upgrade --to 3.9.7 -i hosts.yml --soak 1h",
         "Upgrade all ensembles of the inventory, zk_test first.":
-            "zkprov upgrade --to 3.9.5 -i hosts.yml --all --canary zk_test",
+            "zkprov upgrade --to 3.9.7 -i hosts.yml --all --canary zk_test",
     },
     "zkprov downgrade": {
         "Show how the ensemble would return to 3.8.4.":
@@ -218,7 +218,7 @@ EXAMPLES = {
         "Show the steps that would add zk4.":
             "zkprov plan add-node zk4 -i hosts.yml",
         "Save the plan of an upgrade for a review.":
-            "zkprov plan upgrade --to 3.9.5 -i hosts.yml --out plan.json",
+            "zkprov plan upgrade --to 3.9.7 -i hosts.yml --out plan.json",
         "Run the saved plan.":
             "zkprov apply plan.json -i hosts.yml",
     },
@@ -259,10 +259,10 @@ EXAMPLES = {
             "zkprov plan restart --config -i hosts.yml --out plan.json",
     },
     "zkprov plan upgrade": {
-        "Show the upgrade path to 3.9.5, and its steps.":
-            "zkprov plan upgrade --to 3.9.5 -i hosts.yml",
+        "Show the upgrade path to 3.9.7, and its steps.":
+            "zkprov plan upgrade --to 3.9.7 -i hosts.yml",
         "In CI: save a plan, and exit 10 if there is something to upgrade.":
-            "zkprov plan upgrade --to 3.9.5 -i hosts.yml --out plan.json --detailed-exitcode",
+            "zkprov plan upgrade --to 3.9.7 -i hosts.yml --out plan.json --detailed-exitcode",
     },
     "zkprov plan downgrade": {
         "Show how the ensemble would return to 3.8.4.":
@@ -350,7 +350,7 @@ EXAMPLES = {
         "Show what the runbook would do, and when.":
             "zkprov runbook run patching.yml -i hosts.yml --dry-run",
         "Wait for its window and run it, with a value for its parameter `to`.":
-            "zkprov runbook run upgrade.yml -i hosts.yml --set to=3.9.5 --wait",
+            "zkprov runbook run upgrade.yml -i hosts.yml --set to=3.9.7 --wait",
         "Continue with the step that failed, after you have fixed the cause.":
             "zkprov runbook run patching.yml -i hosts.yml --retry",
     },
@@ -384,7 +384,7 @@ EXAMPLES = {
         "Check two runbooks.":
             "zkprov runbook validate patching.yml upgrade.yml",
         "Check a runbook with a value for its parameter `to`.":
-            "zkprov runbook validate upgrade.yml --set to=3.9.5",
+            "zkprov runbook validate upgrade.yml --set to=3.9.7",
     },
     "zkprov lab": {
         "Start three servers on this machine.":
@@ -398,7 +398,7 @@ EXAMPLES = {
         "Start three servers.":
             "zkprov lab up",
         "Start a lab in which you can rehearse an upgrade.":
-            "zkprov lab up --release 3.8.4 --also 3.9.5",
+            "zkprov lab up --release 3.8.4 --also 3.9.7",
         "Start a second lab, with data and 200 writes a second.":
             "zkprov lab up --name busy --znodes 100000 --load 200",
     },

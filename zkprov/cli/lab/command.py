@@ -64,7 +64,7 @@ class LabUpArguments(NamedTuple):
 @lab.command()
 @name_option("Name of the lab; you can run several.")
 @click.option("--servers", type=int, help="Number of servers.  [default: 3]")
-@click.option("--release", help="ZooKeeper release.  [default: 3.9.5]")
+@click.option("--release", help="ZooKeeper release.  [default: the newest 3.9 that can be downloaded]")
 @click.option(
     "--also", multiple=True, metavar="RELEASE", help="Also provide this release, for `zkprov upgrade`; repeatable."
 )

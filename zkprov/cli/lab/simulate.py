@@ -78,7 +78,8 @@ def _scenario_command(name: str) -> click.Command:
     @click.command(name, help=f"{shape.what}\n\n{shape.why}", short_help=shape.what)
     @name_option("Name of the lab; zkprov creates a suitable one if needed.")
     @click.option(
-        "--release", help=f"ZooKeeper release.  [default: {shape.needs.release or 'that of the lab, or 3.9.5'}]"
+        "--release",
+        help=f"ZooKeeper release.  [default: {shape.needs.release or 'that of the lab, or the newest 3.9'}]",
     )
     @output_option
     def make(name: str, release: str | None, output: str) -> None:

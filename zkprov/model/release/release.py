@@ -83,6 +83,11 @@ class Release(msgspec.Struct, frozen=True, order=True):
         return self < Release(3, 8, 0)
 
     @property
+    def compares_names_in_fips_mode(self) -> bool:
+        """Whether quorum TLS checks host names in FIPS mode too (CVE-2026-59969; measured on 3.9.7)."""
+        return _reached(self, (Release(3, 8, 7), Release(3, 9, 6)))
+
+    @property
     def known(self) -> bool:
         """Whether `releases.toml` covers this release."""
         own_line = TABLE.line_of(self)
@@ -247,6 +252,11 @@ class Table(msgspec.Struct, frozen=True):
     problems: tuple[Concern, ...]
     steps: tuple[OneStep, ...]
     vulnerabilities: tuple[Vulnerability, ...] = ()
+
+    @property
+    def checked(self) -> datetime.date:
+        """The last day on which the table was compared with ZooKeeper's advisories."""
+        return max(vulnerability.checked for vulnerability in self.vulnerabilities)
 
     def line_of(self, release: Release) -> Line | None:
         return next((line for line in self.lines if line.newest.line == release.line), None)

@@ -81,7 +81,7 @@ def founder_of(inventory: Inventory) -> InventoryHost:
         raise BadInput("no host of the group is a voter", place=inventory.path, remedy=remedy)
     if not founder.release:
         place = f"{inventory.path}: {founder.name}"
-        raise BadInput("no zkprov_release", place=place, remedy="set it to the release to install, such as 3.9.5")
+        raise BadInput("no zkprov_release", place=place, remedy="set it to the release to install, such as 3.9.7")
     return founder
 
 

@@ -14,9 +14,9 @@ from zkprov.model.config.jaas import jaas
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
-from zkprov.model.release.release import release_in_archive_name
+from zkprov.model.release.release import TABLE, release_in_archive_name
 
-RELEASE = "3.9.5"
+RELEASE = str(TABLE.best)
 """The release of a preview if the inventory names none."""
 STAND_IN = "not-read"
 """Takes the place of each password. A preview hides passwords, so it need not read them."""

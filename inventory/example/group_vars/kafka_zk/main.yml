@@ -5,14 +5,14 @@ ansible_user: ops
 ansible_become: true
 
 # The release to install: Apache's archive, as a URL or a file on this machine, and its published checksum.
-zkprov_release: "3.9.5"
-zkprov_archive: https://mirror.example/zookeeper/zookeeper-3.9.5/apache-zookeeper-3.9.5-bin.tar.gz
+zkprov_release: "3.9.7"
+zkprov_archive: https://mirror.example/zookeeper/zookeeper-3.9.7/apache-zookeeper-3.9.7-bin.tar.gz
 zkprov_archive_sha512: "00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000" # put the published one here
 # The releases that `zkprov upgrade --to` can install. Also name the running release, because a rollback needs it.
 # See "Upgrade" in docs/restarting.md.
 # zkprov_releases:
 #   3.8.6: {archive: https://mirror.example/…/apache-zookeeper-3.8.6-bin.tar.gz, sha512: …}
-#   3.9.5: {archive: https://mirror.example/…/apache-zookeeper-3.9.5-bin.tar.gz, sha512: …}
+#   3.9.7: {archive: https://mirror.example/…/apache-zookeeper-3.9.7-bin.tar.gz, sha512: …}
 
 # Folders, names and ports on the hosts. These are the defaults.
 zkprov_config_dir: /etc/zookeeper

@@ -24,7 +24,7 @@ zkprov_archive_sha512: ""
 # A key ring for gpgv, on this machine. If it is set, <archive>.asc must be a valid signature by one of its keys.
 zkprov_archive_keyring: ""
 zkprov_release: "{{ (zkprov_archive | regex_search('apache-zookeeper-([0-9.]+[0-9])-bin', '\\1') or ['']) | first }}"
-# The archive of each release, for `zkprov upgrade`. It overrides zkprov_archive: `3.9.5: {archive: …, sha512: …}`.
+# The archive of each release, for `zkprov upgrade`. It overrides zkprov_archive: `3.9.7: {archive: …, sha512: …}`.
 zkprov_releases: {}
 zkprov_source: "{{ zkprov_releases[zkprov_release] | default({'archive': zkprov_archive, 'sha512': zkprov_archive_sha512}) }}"
 # A name to be found in the host's PATH, or a path.

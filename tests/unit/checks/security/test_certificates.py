@@ -20,6 +20,7 @@ from zkprov.checks.verdict import Purpose, Verdict, first_stop
 from zkprov.model.config.jvm_flags import Flags, flags_of
 from zkprov.model.host.certificates import KeyForm, Stores, tls_settings
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.release.release import TABLE
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.observe.host.key_stores import certificates_of, inventory_stores, unread_stores
 from zkprov.reports.documents import status_document
@@ -121,9 +122,10 @@ REFUSED: list[tuple[dict[str, Any], str, str]] = [
 def test_a_member_that_is_not_right(hosts: Hosts, odd: dict[str, Any], what: str, remedy: str) -> None:
     made = hosts.three(**odd)
     if "sans" in odd:
-        # in FIPS mode, 3.9's default, nobody compares: such members work, and it is a warning
+        # in FIPS mode, 3.9's default, 3.9.5 does not compare: such members work, and it is a warning
         assert (gate(made).verdict, gate(made).stops) == (Verdict.PASS, False)
         assert what in str(gate(made).warnings[0])
+        assert gate(made.running("3.9.6")).verdict is Verdict.FAIL
         made = comparing(made)
     result = gate(made)
     assert result.verdict is Verdict.FAIL and result.stops
@@ -163,7 +165,7 @@ def test_a_ca_of_the_same_name_is_another_ca(hosts: Hosts) -> None:
 def test_a_certificate_that_ends_soon_is_a_warning_with_its_date(
     hosts: Hosts, left: dt.timedelta, warned: bool
 ) -> None:
-    made = hosts.three(ends=NOW + left)
+    made = hosts.three(ends=NOW + left).running(str(TABLE.best))
     result = gate(made)
     assert (result.verdict, result.stops) == (Verdict.PASS, False)
     assert bool(result.warnings) is warned
@@ -174,7 +176,7 @@ def test_a_certificate_that_ends_soon_is_a_warning_with_its_date(
         assert status_document(made.health()).next == [str(result.warnings[0])]
         assert "expires on" in hosts.joiner(made).summary
     assert made.health().condition == "safe"
-    assert status_document(healthy(3).health()).next == []
+    assert status_document(healthy(3).running(str(TABLE.best)).health()).next == []
 
 
 def test_a_chain_by_an_intermediate_ca(hosts: Hosts) -> None:

@@ -84,23 +84,31 @@ def test_the_release_that_loses_data_is_never_a_target(text: str, refused: bool)
     assert release not in upgrade_path(Release.parse("3.8.6"), Release.parse("3.10.0"), {release})[:-1] or not refused
 
 
-@pytest.mark.parametrize(("text", "known"), [("3.9.6", True), ("3.9.7", False), ("3.11.0", False), ("3.4.1", True)])
+@pytest.mark.parametrize(("text", "known"), [("3.9.7", True), ("3.9.8", False), ("3.11.0", False), ("3.4.1", True)])
 def test_only_releases_in_the_table_are_known(text: str, known: bool) -> None:
     assert Release.parse(text).known is known
+
+
+BEFORE_3_9_7 = "2026-115448 2026-100302 2026-100300 2026-100252 2026-100235"
+BEFORE_3_9_6 = f"{BEFORE_3_9_7} 2026-84501 2026-84439 2026-79993 2026-59969 2026-59739"
+BEFORE_3_9_5 = f"{BEFORE_3_9_6} 2026-24308 2026-24281"
 
 
 @pytest.mark.parametrize(
     ("text", "numbers", "better"),
     [
-        ("3.4.9", "2023-44981 2019-0201 2018-8012 2017-5637", "3.9.5"),
-        ("3.5.10", "2023-44981", "3.9.5"),
-        ("3.6.4", "2024-23944 2023-44981", "3.9.5"),
-        ("3.7.2", "2024-23944", "3.9.5"),
-        ("3.8.3", "2026-24308 2026-24281 2024-23944", "3.8.6"),
-        ("3.8.5", "2026-24308 2026-24281", "3.8.6"),
-        ("3.9.0", "2026-24308 2026-24281 2025-58457 2024-51504 2024-23944 2023-44981", "3.9.5"),
-        ("3.9.3", "2026-24308 2026-24281 2025-58457", "3.9.5"),
-        ("3.9.4", "2026-24308 2026-24281", "3.9.5"),
+        ("3.4.9", "2026-100300 2026-100235 2023-44981 2019-0201 2018-8012 2017-5637", "3.9.7"),
+        ("3.5.10", "2026-100300 2026-100235 2023-44981", "3.9.7"),
+        ("3.6.4", "2026-100300 2026-100235 2024-23944 2023-44981", "3.9.7"),
+        ("3.7.2", "2026-100302 2026-100300 2026-100235 2024-23944", "3.9.7"),
+        ("3.8.3", f"{BEFORE_3_9_5} 2024-23944", "3.8.8"),
+        ("3.8.6", BEFORE_3_9_6, "3.8.8"),
+        ("3.8.7", BEFORE_3_9_7, "3.8.8"),
+        ("3.9.0", f"{BEFORE_3_9_5} 2025-58457 2024-51504 2024-23944 2023-44981", "3.9.7"),
+        ("3.9.3", f"{BEFORE_3_9_5} 2025-58457", "3.9.7"),
+        ("3.9.4", BEFORE_3_9_5, "3.9.7"),
+        ("3.9.5", BEFORE_3_9_6, "3.9.7"),
+        ("3.9.6", BEFORE_3_9_7, "3.9.7"),
     ],
 )
 def test_vulnerabilities_match_zookeepers_security_page(text: str, numbers: str, better: str) -> None:
@@ -109,7 +117,7 @@ def test_vulnerabilities_match_zookeepers_security_page(text: str, numbers: str,
     assert str(nearest_secure(release)) == better
 
 
-@pytest.mark.parametrize("text", [str(TABLE.best), "3.8.6", "3.8.7", "3.9.7", "3.10.0", "3.11.0"])
+@pytest.mark.parametrize("text", [str(TABLE.best), "3.8.8", "3.9.8", "3.10.0", "3.11.0"])
 def test_the_recommended_release_and_newer_ones_have_no_known_vulnerability(text: str) -> None:
     assert vulnerabilities(Release.parse(text)) == ()
 
@@ -163,18 +171,18 @@ def test_the_advice_names_the_oldest_suitable_release() -> None:
         ("3.9.5", "3.9.5", False, ""),
         ("3.9.5", "3.9.4", False, ""),
         ("3.9.5", "3.10.0", True, ""),
-        ("3.8.6", "3.10.0", False, "3.9.6"),
+        ("3.8.6", "3.10.0", False, "3.9.7"),
         ("3.8.6", "3.9.1", False, ""),
         ("3.9.5", "3.11.0", False, ""),
         ("3.4.5", "3.5.10", False, "3.4.14"),
         ("3.4.6", "3.5.10", True, ""),
-        ("3.4.14", "3.9.5", False, "3.5.10 3.6.4 3.8.6"),
+        ("3.4.14", "3.9.5", False, "3.5.10 3.6.4 3.8.8"),
         ("3.5.6", "3.6.4", False, "3.5.10"),
         ("3.5.10", "3.6.4", True, ""),
-        ("3.5.10", "3.9.5", False, "3.6.4 3.8.6"),
+        ("3.5.10", "3.9.5", False, "3.6.4 3.8.8"),
         ("3.6.4", "3.7.2", True, ""),
         ("3.6.4", "3.8.6", True, ""),
-        ("3.6.4", "3.9.5", False, "3.8.6"),
+        ("3.6.4", "3.9.5", False, "3.8.8"),
         ("3.7.2", "3.9.5", True, ""),
         ("3.8.0", "3.9.5", True, ""),
     ],

@@ -179,7 +179,7 @@ def test_a_dangerous_or_unknown_release_that_runs_is_a_warning() -> None:
         gate = on(made, release).health().gate("release")
         (warning,) = gate.warnings
         assert gate.verdict is Verdict.PASS and said in warning.what and warning.server.count("zk") == 3
-    assert not healthy(3).health().gate("release").warnings
+    assert not on(healthy(3), "3.9.7").health().gate("release").warnings
 
 
 def test_the_gate_release_allows_the_releases_of_the_plan() -> None:
@@ -249,13 +249,14 @@ def notes_about_releases(plan: Plan) -> tuple[str, ...]:
 
 def test_a_plan_notes_a_newer_patch_release() -> None:
     assert notes_about_releases(planned(on(healthy(3), "3.9.5"), "3.9.99")) == (
-        "3.9.99 is not known to this version of zkprov, which treats it like 3.9.6",
+        "3.9.99 is not known to this version of zkprov, which treats it like 3.9.7",
     )
 
 
 def test_a_plan_warns_only_of_the_vulnerable_release_that_stays() -> None:
-    assert notes_about_releases(planned(on(healthy(3), "3.9.2"), "3.9.4")) == (
-        "warning: 3.9.4 has the known vulnerabilities CVE-2026-24308, CVE-2026-24281; prefer 3.9.5",
+    assert notes_about_releases(planned(on(healthy(3), "3.9.2"), "3.9.6")) == (
+        "warning: 3.9.6 has the known vulnerabilities CVE-2026-115448, CVE-2026-100302, CVE-2026-100300, "
+        "CVE-2026-100252, CVE-2026-100235; prefer 3.9.7",
     )
     restart = msgspec.structs.replace(planned(on(healthy(3), "3.9.4"), "3.9.5"), steps=())
     assert notes_about_releases(restart) == ()
@@ -264,4 +265,5 @@ def test_a_plan_warns_only_of_the_vulnerable_release_that_stays() -> None:
     assert "CVE-2026-24281" in notes_about_releases(addition)[0]
     through_old_releases = planned(on(healthy(3), "3.5.10"), "3.9.5")
     assert "3.6.4" in {step.release for step in through_old_releases.steps}
-    assert notes_about_releases(through_old_releases) == ()
+    (warning,) = notes_about_releases(through_old_releases)
+    assert warning.startswith("warning: 3.9.5 has")

@@ -18,7 +18,7 @@ def test_a_path_has_the_releases_in_between_and_is_empty_if_there_is_none() -> N
     def told(old: str, new: str) -> list[str]:
         return [str(r) for r in upgrade_path(Release.parse(old), Release.parse(new))]
 
-    assert told("3.8.6", "3.9.5") == ["3.9.5"] and told("3.6.4", "3.9.5") == ["3.8.6", "3.9.5"]
+    assert told("3.8.6", "3.9.5") == ["3.9.5"] and told("3.6.4", "3.9.5") == ["3.8.8", "3.9.5"]
     assert told("3.9.5", "3.8.6") == told("3.8.6", "4.0.0") == []
 
 

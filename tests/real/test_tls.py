@@ -44,7 +44,11 @@ def listens_on(port: int) -> set[str]:
 def speaks_tls(port: int, files: ClientFiles, question: bytes = b"") -> bool:
     """Whether a server that the lab's authority vouches for is there, and answers. Asked without any of zkprov's code."""
     context = ssl.create_default_context(cafile=files.ca)
-    context.load_cert_chain(files.cert, files.key)
+    if question:
+        context.load_cert_chain(files.cert, files.key)
+    else:
+        # the ports between servers accept only a certificate with the caller's address
+        context.load_cert_chain(Path(files.ca).with_name(certificates.SERVER))
     try:
         with (
             socket.create_connection(("127.0.0.1", port), 5) as plain,

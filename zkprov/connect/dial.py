@@ -229,12 +229,17 @@ class Dialer:
             raise Unanswered(FactOutcome.NOT_ASKED, f"the name {at.host} does not resolve ({reason})") from None
 
     @asynccontextmanager
-    async def connect(self, at: HostPort, context: ssl.SSLContext | None = None) -> AsyncIterator[Streams]:
+    async def connect(
+        self, at: HostPort, context: ssl.SSLContext | None = None, turn: int = 0
+    ) -> AsyncIterator[Streams]:
         """A connection to `at`, which is aborted at the end. Raises `Unanswered`, and TimeoutError at the deadline.
 
         `context`: for TLS to an endpoint that is not a client port
+        `turn`: which address of the name to try first; after the last one, the count begins again
         """
         addresses = await self.resolve(at)
+        first = turn % len(addresses)
+        addresses = addresses[first:] + addresses[:first]
         if context is None and self._tls:
             context = self._tls.context_at(at)
 

@@ -1,14 +1,15 @@
-"""Merges the facts of a server that was asked under several names, so that it does not count as two."""
+"""Makes each server count once: one that was asked under several names, and several that answered at one address."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 import msgspec
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server_ids import opened_by
-from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
+from zkprov.model.survey.facts import AVOID_BALANCER, Fact, FactOutcome, ServerFacts, SharedAddress, Srvr
 from zkprov.observe.target import client_of
 
 NEAR = 1 << 20
@@ -34,6 +35,81 @@ def server_id_of(session: int, members: Members) -> int | None:
     return candidates[0] if len(candidates) == 1 else None
 
 
+class Backend(NamedTuple):
+    """A server behind an address: the id of a session that it opened, and what that session has shown."""
+
+    session: int
+    facts: ServerFacts
+
+
+def separate_shared(
+    servers: Sequence[ServerFacts], sessions: Mapping[str, int | None], behind: Mapping[str, Sequence[Backend]]
+) -> tuple[list[ServerFacts], tuple[SharedAddress, ...]]:
+    """The servers without the mixed answers of addresses that are several servers, and those addresses.
+
+    `sessions`: as for `merge_aliases`. `behind`: name → the servers that have opened other sessions at its address.
+    """
+    searched = [facts for facts in servers if behind.get(facts.name)]
+    direct = [facts for facts in servers if not behind.get(facts.name)]
+    found = (_shared_address(facts, behind[facts.name], direct, sessions) for facts in searched)
+    shared = {address.name: address for address in found if address is not None}
+
+    addresses = tuple(shared.values())
+    separated = {facts.name: _unasked_if_hidden(facts, addresses) for facts in servers if facts.name not in shared}
+    for host in searched:
+        if host.name in shared and shared[host.name].is_in_inventory:
+            behind_it = (separated[name] for name in shared[host.name].asked if name in separated)
+            own = next((facts for facts in behind_it if _runs_on(host, facts)), None)
+            if own is not None:
+                del separated[own.name]
+            separated[host.name] = _with_answers_of(host, own)
+    return [separated[facts.name] for facts in servers if facts.name in separated], addresses
+
+
+def _runs_on(host: ServerFacts, server: ServerFacts) -> bool:
+    """Whether the host's disk has the id of this server, which is no other host of the inventory."""
+    disk = host.disk.value
+    return disk is not None and disk.my_id == server.id and "inventory" not in server.known_as
+
+
+def _with_answers_of(host: ServerFacts, own: ServerFacts | None) -> ServerFacts:
+    """The host with the answers that its server gave at its own address. Without them, its disk could count twice."""
+    if own is None:
+        srvr = Fact[Srvr]("srvr", detail="its address leads to several servers")
+        return ServerFacts(host.name, host.client, host.known_as, srvr=srvr)
+    return msgspec.structs.replace(own, name=host.name, known_as=host.known_as, disk=host.disk, start=host.start)
+
+
+def _shared_address(
+    facts: ServerFacts, backends: Sequence[Backend], direct: Sequence[ServerFacts], sessions: Mapping[str, int | None]
+) -> SharedAddress | None:
+    """None if the address may be that of one server."""
+    asked = []
+    unreached = []
+    for backend in backends:
+        twin = _position_of([is_same_process(sessions.get(other.name), backend.session) for other in direct])
+        if twin is None:
+            unreached.append(backend.facts)
+        else:
+            asked.append(direct[twin].name)
+    is_host = "inventory" in facts.known_as
+    # with one server, the others may be down; its answers at its own address are then the better ones
+    if facts.client is None or (len(backends) == 1 and (is_host or not asked)):
+        return None
+    return SharedAddress(facts.name, facts.client, is_host, tuple(asked), tuple(unreached))
+
+
+def _unasked_if_hidden(member: ServerFacts, shared: Sequence[SharedAddress]) -> ServerFacts:
+    """A silent member is not down if it serves behind a shared address, or if this machine reaches no server behind that."""
+    if member.up or member.expected_id is None or "inventory" in member.known_as:
+        return member
+    for address in shared:
+        if not address.asked or any(facts.id == member.expected_id for facts in address.unreached):
+            srvr = Fact[Srvr]("srvr", detail=f"not reached from this machine: {member.srvr}")
+            return msgspec.structs.replace(member, srvr=srvr, how_to_reach=AVOID_BALANCER)
+    return member
+
+
 def merge_aliases(servers: Sequence[ServerFacts], sessions: Mapping[str, int | None]) -> tuple[ServerFacts, ...]:
     """Each server once, under its first name, with the facts from all its names.
 
@@ -47,7 +123,7 @@ def merge_aliases(servers: Sequence[ServerFacts], sessions: Mapping[str, int | N
             continue
 
         session = sessions.get(facts.name)
-        twin = _position_of([_is_same_process(sessions.get(other.name), session) for other in kept])
+        twin = _position_of([is_same_process(sessions.get(other.name), session) for other in kept])
         if twin is not None:
             kept[twin] = _merge_facts(kept[twin], facts)
             continue
@@ -75,17 +151,22 @@ def _position_of(matches: list[bool]) -> int | None:
     return matches.index(True) if True in matches else None
 
 
-def _is_same_process(session: int | None, other: int | None) -> bool:
+def is_same_process(session: int | None, other: int | None) -> bool:
+    """Whether one server has opened the sessions with these ids."""
     return session is not None and other is not None and abs(session - other) < NEAR
 
 
 def _merge_facts(facts: ServerFacts, other: ServerFacts) -> ServerFacts:
-    """`facts`, completed with the answers that only `other` has."""
+    """`facts`, completed with the answers that only `other` has.
+
+    The answers at a member's own address come first, because a load balancer may choose another server at any time.
+    """
+    prefers_other = facts.expected_id is None and other.expected_id is not None and "inventory" not in facts.known_as
     merged = {}
     for name in ServerFacts.__struct_fields__:
         ours = getattr(facts, name)
         theirs = getattr(other, name)
-        if isinstance(theirs, Fact) and theirs.outcome is FactOutcome.OK and ours.outcome is not FactOutcome.OK:
+        if isinstance(theirs, Fact) and theirs.value is not None and (prefers_other or ours.value is None):
             merged[name] = theirs
     known_as = tuple(dict.fromkeys((*facts.known_as, *other.known_as)))
     return msgspec.structs.replace(facts, known_as=known_as, **merged)

@@ -5,6 +5,7 @@ are connected to a server.
 from __future__ import annotations
 
 from collections.abc import Collection, Coroutine, Iterable
+from itertools import islice
 from typing import Protocol
 
 import msgspec
@@ -20,7 +21,7 @@ from zkprov.observe import four_letter_words
 from zkprov.observe.answers import Answers, value_of
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.target import Target, client_of
-from zkprov.observe.unlisted_servers import CALLERS_WITHIN_S, OF_SEVERAL, WITHIN_S, callers, candidates
+from zkprov.observe.unlisted_servers import CALLERS_WITHIN_S, OF_SEVERAL, WITHIN_S, behind_balancer, callers, candidates
 
 MAX_NAMED = 255
 """How many servers are asked only because an answer names them."""
@@ -82,6 +83,14 @@ class Discovery:
             # a loopback address in the configuration of a server on this machine means this machine
             if not means_itself(server, members) or (here and loopback(server.address.host)):
                 await self._ask_member(in_network_of(asked, server, members), by)
+
+    def guess_client_ports(self, members: Members, by: int) -> None:
+        """For members behind a load balancer, whose port may differ from theirs."""
+        conf = value_of(self._facts[by], "conf")
+        reported_port = conf.settings.get("clientPort", "") if conf else ""
+        if balancer := self._targets[by].client:
+            guesses = islice(behind_balancer(members, balancer, reported_port), MAX_NAMED)
+            self._ask_guesses(guesses, WITHIN_S)
 
     async def ask_connected(self, number: int, disk: Disk) -> None:
         """Ask hosts that are connected to the server's quorum or election port, but are neither a

@@ -16,19 +16,20 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.security.admin_access import AdminAccess
-from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts
-from zkprov.model.survey.own_line import with_own_addresses
+from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts, SharedAddress
+from zkprov.model.survey.own_line import means_itself, with_own_addresses
 from zkprov.observe import admin_server, four_letter_words, znodes
 from zkprov.observe.absent_hosts import patience_s
 from zkprov.observe.admin_owner import own_answers
-from zkprov.observe.aliases import merge_aliases, server_id_of
+from zkprov.observe.aliases import Backend, merge_aliases, separate_shared, server_id_of
 from zkprov.observe.answers import Answers, value_of, why_no_client_gets_in
+from zkprov.observe.backends import ROUND_S, BackendSearch, is_own_address
 from zkprov.observe.dependents import read_state
 from zkprov.observe.discovery import Discovery
 from zkprov.observe.mismatch_growth import mismatches_in
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.target import Target, merge
-from zkprov.observe.unlisted_servers import belongs_in_survey
+from zkprov.observe.unlisted_servers import USUAL_PORT, belongs_in_survey
 
 REFUSED_WITHIN_S = 0.01
 """A port without a listener refuses within this time. The other questions to the server wait for
@@ -51,6 +52,14 @@ class Scope(NamedTuple):
     dependents: Sequence[Dependent]
 
 
+class Asked(NamedTuple):
+    """The result of all questions. `local_ends`: this machine's ends of the connections that were used."""
+
+    servers: tuple[ServerFacts, ...]
+    shared: tuple[SharedAddress, ...]
+    local_ends: frozenset[tuple[str, int]]
+
+
 class Questions:
     """Asks all servers of one survey at once. `number` is always that of a target in `Answers`."""
 
@@ -65,13 +74,13 @@ class Questions:
         self._targets = self._answers.targets
         self._facts = self._answers.facts
         self._discovery: Discovery | None = None
+        self._behind: dict[str, list[Backend]] = {}
         self._srvr_tasks: dict[int, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._target_of_task: dict[asyncio.Task[None], int] = {}
         self._bug: BaseException | None = None
 
-    async def ask(self, targets: Sequence[Target]) -> tuple[tuple[ServerFacts, ...], frozenset[tuple[str, int]]]:
-        """The facts of all servers, and this machine's ends of the connections that were used."""
+    async def ask(self, targets: Sequence[Target]) -> Asked:
         self._dialer = self._sessions.dialer(self._timeout_s)
         for target in merge(targets):
             self._answers.add(target)
@@ -88,17 +97,20 @@ class Questions:
                 await asyncio.wait(self._srvr_tasks.values(), timeout=REFUSED_WITHIN_S)
             asked = range(len(self._targets))
             self._session_tasks = [self._start_for(number, self._read_znodes) for number in asked]
-            for ask in (self._ask_admin_server, self._ask_words):
-                for number in asked:
-                    self._start_for(number, ask)
+            for number in asked:
+                self._start_for(number, self._ask_admin_server)
+            self._word_tasks = [self._start_for(number, self._ask_words) for number in asked]
             self._disk_tasks = [self._start_for(number, self._read_disk) for number in asked]
+            if self._discovery and self._want_sessions:
+                for number in asked:
+                    self._start_for(number, partial(self._search_behind, self._discovery))
             await self._wait_for_answers()
         finally:
             for task in self._tasks:
                 task.cancel()
         if self._bug:
             raise self._bug
-        return await self._known_servers(), frozenset(self._dialer.local_ends)
+        return await self._result()
 
     async def _wait_for_answers(self) -> None:
         """Wait until all questions have ended. Those to absent hosts that are silent end early."""
@@ -166,6 +178,47 @@ class Questions:
             await self._discovery.ask_listed_members(config.value, number)
         if self._dependents and (config.value or config.outcome is FactOutcome.ABSENT):
             facts["dependents"] = await self._dialer.fact(f"dependents@{at}", partial(self._read_dependents, at))
+
+    async def _search_behind(self, discovery: Discovery, number: int) -> None:
+        """Find the servers behind an address that the operator has named, unless it is a member's own."""
+        target = self._targets[number]
+        at = target.client
+        if at is None or not await self._may_be_shared(number, at):
+            return
+
+        async def ask_members(members: Members, servers_found: int) -> None:
+            await discovery.ask_listed_members(members, number)
+            if all(line.client for line in members.servers):
+                return
+            # a sticky balancer shows one server, but mostly has a host of its own
+            is_on_member = [await is_own_address(self._dialer, at, line, at.port) for line in members.servers]
+            if servers_found > 1 or not any(is_on_member):
+                await asyncio.wait({self._word_tasks[number]}, timeout=self._dialer.at_least(ROUND_S))
+                discovery.guess_client_ports(members, number)
+
+        self._behind[target.name] = await BackendSearch(at, self._sessions, self._dialer, ask_members).run()
+
+    async def _may_be_shared(self, number: int, at: HostPort) -> bool:
+        """An address of `--connect` may be anything. That of a host is doubted only if its server has another one."""
+        target = self._targets[number]
+        facts = self._facts[number]
+        is_host = "inventory" in target.known_as
+        if at in self._sessions.searches and self._sessions.searches[at].kept:
+            return True
+        if not is_host and "connect" not in target.known_as:
+            return False
+
+        # one server behind a balancer may hang, so leave time for the others
+        patience_s = None if is_host else self._dialer.at_least(2 * ROUND_S)
+        await asyncio.wait({self._session_tasks[number]}, timeout=patience_s)
+        config: Members | None = value_of(facts, "config")
+        server_id = value_of(facts, "session")
+        line = config.get(server_id) if config and server_id is not None else None
+        if config is None or line is None:
+            return not is_host and await self._refused(number) is None
+        if is_host and (target.address in line.addresses or target.tunnel_host or means_itself(line, config)):
+            return False
+        return not await is_own_address(self._dialer, at, line, at.port if is_host else USUAL_PORT)
 
     async def _begin_epoch(self, number: int, at: HostPort) -> None:
         """Cause the first transaction of a new leader, without which no later survey can tell who is in sync.
@@ -356,13 +409,15 @@ class Questions:
             for ask in (self._read_znodes, self._ask_words):
                 self.start(ask(number))
 
-    async def _known_servers(self) -> tuple[ServerFacts, ...]:
+    async def _result(self) -> Asked:
         servers = await self._answers.with_ids(self._dialer)
         session_ids = {server.name: self._sessions.id_at(server.client) for server in servers if server.client}
+        servers, shared = separate_shared(servers, session_ids, self._behind)
+        session_ids |= {address.name: None for address in shared}
         servers = own_answers(with_own_addresses(servers))
         self._sessions.silent.note(servers)
         servers = [server for server in servers if belongs_in_survey(server)]
-        return merge_aliases(servers, session_ids)
+        return Asked(merge_aliases(servers, session_ids), shared, frozenset(self._dialer.local_ends))
 
 
 def _also_refused(source: str, refused: Fact[Any]) -> Fact[Any]:

@@ -73,6 +73,8 @@ class Session:
     def __init__(self, at: HostPort, timeout_s: float, keyring: Keyring = NO_KEYS) -> None:
         self.at = at
         self._keyring = keyring
+        self.turn = 0
+        """See `Dialer.connect`."""
         self.id = ""
         self._key = 0, bytes(16)
         """The id and the password, which continue the session on another server."""
@@ -119,7 +121,7 @@ class Session:
 
     async def _run_connection(self, dialer: Dialer) -> None:
         try:
-            async with dialer.connect(self.at) as (reader, writer):
+            async with dialer.connect(self.at, turn=self.turn) as (reader, writer):
                 session_timeout_s = await self._handshake(reader, writer)
                 self._writer = writer
                 self._opened.set()

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, TypeVar
 
@@ -83,6 +85,20 @@ class Loop:
         await asyncio.gather(*rest, return_exceptions=True)
 
 
+@dataclass
+class LastSearch:
+    """What remains of the search behind one address (`backends.py`).
+
+    `kept`: a session for each server, if there are several
+    `closed_ids`: the ids of its other sessions
+    `ended_at`: by the monotonic clock; None if it found no server
+    """
+
+    kept: list[Session] = field(default_factory=list)
+    closed_ids: set[str] = field(default_factory=set)
+    ended_at: float | None = None
+
+
 class Sessions:
     """The sessions of a run or a watch, by server. Use it with `with`.
 
@@ -112,6 +128,7 @@ class Sessions:
         self._opened = opened
         self._timeout_s = timeout_s
         self._by_server: dict[HostPort, Session] = {}
+        self.searches: dict[HostPort, LastSearch] = {}
         self._ids: set[str] = set()
         self._unclosed: list[Session] = []
         self.own_expired = 0
@@ -143,7 +160,7 @@ class Sessions:
         if kept and kept.alive:
             kept.kept = True
             return kept
-        session = await self._open_session(Session, at, self._keyring_for(at), dialer)
+        session = await self.open_another(at, dialer)
         other = self._by_server.get(at)
         if other and other.alive:
             await session.close()
@@ -151,12 +168,24 @@ class Sessions:
         self._by_server[at] = session
         return session
 
+    async def open_another(self, at: HostPort, dialer: Dialer, turn: int = 0) -> Session:
+        """A new session to `at`, which the caller closes. `turn`: see `Dialer.connect`. Raises `Unanswered`."""
+        return await self._open_session(Session, at, self._keyring_for(at), dialer, turn)
+
+    async def begin_search(self, at: HostPort) -> LastSearch:
+        """Close and forget the sessions of the last search, whose ids would pile up in a watch."""
+        last = self.searches.get(at, LastSearch())
+        await asyncio.gather(*(session.close() for session in last.kept))
+        self._ids -= last.closed_ids
+        self.searches[at] = LastSearch()
+        return self.searches[at]
+
     async def commit_in_new_session(self, at: HostPort, dialer: Dialer) -> None:
         """Open another session to `at`, cause a transaction that changes nothing, and close it. Raises `Unanswered`.
 
         Opening a session is a transaction too, but not with `localSessionsEnabled`. Call it on the loop's thread only.
         """
-        session = await self._open_session(Session, at, self._keyring_for(at), dialer)
+        session = await self.open_another(at, dialer)
         try:
             await session.commit_nothing()
         except BaseException:
@@ -181,8 +210,9 @@ class Sessions:
     def _keyring_for(self, at: HostPort) -> Keyring:
         return self._demanded.get(at, self._keyring)
 
-    async def _open_session(self, kind: type[S], at: HostPort, keyring: Keyring, dialer: Dialer) -> S:
+    async def _open_session(self, kind: type[S], at: HostPort, keyring: Keyring, dialer: Dialer, turn: int = 0) -> S:
         session = kind(at, self._timeout_s, keyring)
+        session.turn = turn
         try:
             await session.open(dialer)
         finally:
@@ -254,8 +284,10 @@ class Sessions:
 
     async def end_all(self) -> None:
         """Close all sessions and connections. Call it on the loop's thread only."""
-        await asyncio.gather(self.long_answers.end(), *(s.close() for s in self._by_server.values()))
+        kept = itertools.chain(self._by_server.values(), *(search.kept for search in self.searches.values()))
+        await asyncio.gather(self.long_answers.end(), *(session.close() for session in kept))
         self._by_server.clear()
+        self.searches.clear()
         for connection in self._admin.values():
             await connection.end()
         self._admin.clear()

@@ -110,13 +110,13 @@ async def _survey(request: SurveyRequest, timeout_s: float, clock: Callable[[], 
         sessions=request.want_sessions, words=request.words, discover=request.discover, dependents=request.dependents
     )
     questions = Questions(request.sessions, timeout_s, scope)
-    servers, local_ends = await questions.ask(request.targets)
+    servers, shared, local_ends = await questions.ask(request.targets)
     own = request.sessions.own_ids | frozenset(request.own_sessions)
     took = time.monotonic() - started
     servers = tuple(_without_own(s, own, local_ends) for s in servers)
     if debug_log.is_on():
         _log_survey(request.ensemble, servers, took)
-    return Survey(request.ensemble, began, round(took, 3), servers, dependents=tuple(request.dependents))
+    return Survey(request.ensemble, began, round(took, 3), servers, dependents=tuple(request.dependents), shared=shared)
 
 
 def _log_survey(ensemble: str, servers: Sequence[ServerFacts], took_s: float) -> None:

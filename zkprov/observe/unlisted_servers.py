@@ -9,9 +9,11 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable, Iterator, Mapping
 
-from zkprov.model.cluster.server import HostPort
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import HostPort, loopback
 from zkprov.model.host.disk_facts import Peer
 from zkprov.model.survey.facts import CONNECTED, ServerFacts
+from zkprov.model.survey.own_line import means_itself
 from zkprov.observe.target import Target
 
 USUAL_PORT = 2181
@@ -23,6 +25,8 @@ WITHIN_S = 1.0
 does not wait for it in each survey.
 """
 CLIENT = "client of "
+BEHIND = "behind "
+"""Begins `known_as` of a member behind a load balancer, asked at a guessed client port."""
 OF_SEVERAL = 2
 """With how many servers an address must have a session before it is asked."""
 MOST_CALLERS = 8
@@ -59,12 +63,29 @@ def callers(cons: Mapping[str, Iterable[str]], known: frozenset[str], ports: Ite
         yield from _guesses(address, ports, f"{CLIENT}{names}")
 
 
+def behind_balancer(members: Members, balancer: HostPort, reported_port: str) -> Iterator[Target]:
+    """Where members without a client port in their lines may serve: at 2181, and at the `clientPort` of one of them.
+
+    The balancer's own port is tried in any case. On this machine, 2181 is more likely to be another ensemble.
+    """
+    for server in members.servers:
+        if server.client is not None or means_itself(server, members):
+            continue
+        host = server.address.host
+        ports = set() if loopback(host) else {USUAL_PORT}
+        if reported_port.isdecimal() and 0 < int(reported_port) < 65536:
+            ports.add(int(reported_port))
+        for port in sorted(ports - {balancer.port}):
+            at = HostPort(host, port)
+            yield Target(str(at), at, known_as=(f"{BEHIND}{balancer}",))
+
+
 def only_connected(facts: ServerFacts) -> bool:
-    return bool(facts.known_as) and all(k.startswith((CONNECTED, CLIENT)) for k in facts.known_as)
+    return bool(facts.known_as) and all(k.startswith((CONNECTED, CLIENT, BEHIND)) for k in facts.known_as)
 
 
 def only_client(facts: ServerFacts) -> bool:
-    return bool(facts.known_as) and all(k.startswith(CLIENT) for k in facts.known_as)
+    return bool(facts.known_as) and all(k.startswith((CLIENT, BEHIND)) for k in facts.known_as)
 
 
 def belongs_in_survey(facts: ServerFacts) -> bool:

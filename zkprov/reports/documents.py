@@ -11,6 +11,7 @@ import msgspec
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.cluster.releases import table_age_notes
+from zkprov.checks.cluster.shared_addresses import shared_address_notes
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import Incident, Shape
@@ -127,7 +128,7 @@ class RetiredRow(msgspec.Struct, frozen=True):
 class StatusDocument(msgspec.Struct, frozen=True):
     """`zkprov status` and `zkprov check`. `time`: when the look was begun, RFC 3339. `trees`: with `--trees`.
 
-    `notes`: about zkprov itself; they never change the verdict.
+    `notes`: about zkprov itself, and how it found the servers; they never change the verdict.
     """
 
     ensemble: EnsembleRow
@@ -177,7 +178,7 @@ def status_document(health: Health, trees: Compared | None = None, here: RunsHer
         time=rfc3339(survey.began),
         trees=trees,
         dependents=dependent_rows(topology),
-        notes=table_age_notes(survey.began),
+        notes=shared_address_notes(survey) + table_age_notes(survey.began),
     )
 
 

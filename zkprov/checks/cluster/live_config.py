@@ -73,8 +73,8 @@ def _rank(members: Members, holders: Sequence[ServerFacts], survey: Survey) -> _
 
 
 def _newest_without_session(survey: Survey) -> Members | None:
-    """The newest configuration that `conf` shows, or that is on the disk of one of its own members."""
-    candidates = []
+    """The newest configuration behind a shared address, in `conf`, or on the disk of one of its own members."""
+    candidates = [facts.config.value for shared in survey.shared for facts in shared.unreached if facts.config.value]
     for facts in survey.servers:
         shown = config_by_conf(facts)
         if shown and shown.servers:

@@ -25,6 +25,7 @@ from zkprov.checks.cluster.server_reports import (
     same_server,
     two_histories,
 )
+from zkprov.checks.cluster.shared_addresses import doubts_behind
 from zkprov.checks.cluster.time_limits import SYNC_LIMIT, TICK_S, number_of, tick_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
@@ -41,8 +42,8 @@ from zkprov.checks.verdict import (
 )
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import Remedy
-from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts, Survey
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.facts import AVOID_BALANCER, FactOutcome, Mode, ServerFacts, Survey
 
 UNRELATED = frozenset({ServerStanding.STRANGER, ServerStanding.DOWN})
 """The standings of a server whose leadership is not that of our ensemble."""
@@ -319,6 +320,8 @@ def one_leader(
 ) -> GateResult:
     """The gate. `doubted_s`: for how long more than one server has claimed to lead, in seconds."""
     leaders = our_leaders(leaders_of(topology, earlier))
+    if len(leaders) < 2 and (hidden := doubts_behind(topology.survey)):
+        return _result(Verdict.UNKNOWN, str(hidden[0]), hidden, manual_step(AVOID_BALANCER))
     if not leaders:
         return _judge_no_leader(topology, purpose)
     if len(leaders) == 1:

@@ -15,6 +15,7 @@ from zkprov.checks.cluster.server_reports import (
     reported_release,
     reports_mode,
 )
+from zkprov.checks.cluster.shared_addresses import doubts_behind, other_ensembles_behind
 from zkprov.checks.cluster.standalone import lone_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
@@ -35,7 +36,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.cluster.server_ids import EXTENDED_TYPES, HIGHEST_WITH_TTL, has_extended_types
 from zkprov.model.release.release import TABLE, Release
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts, ZabState
+from zkprov.model.survey.facts import AVOID_BALANCER, FactOutcome, Mode, ServerFacts, ZabState
 
 
 def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
@@ -317,20 +318,23 @@ def _upgrade_target(running: Iterable[str]) -> Release:
 
 
 def no_rogue(topology: Topology, purpose: Purpose) -> GateResult:
-    """Whether no server outside the configuration has our identity, or names our members."""
+    """Whether no server outside the configuration has our identity, names our members, or shares an address with them."""
     rogues = [Evidence(facts.name, topology.why[facts.name]) for facts in topology.with_standing(ServerStanding.ROGUE)]
     unclear = [Evidence(name, topology.why[name]) for name in sorted(topology.unclear)]
+    mixed = other_ensembles_behind(topology)
+    hidden = doubts_behind(topology.survey)
 
     passed = "no server outside the configuration claims to be ours"
     if unrelated := [facts.name for facts in topology.with_standing(ServerStanding.STRANGER)]:
         passed += f"; unrelated servers: {', '.join(unrelated)}"
+    compare = Suggestion("zkprov heal --plan", f"compare the sides; keep clients away from {names_in(rogues)}")
     return gate_result(
         Gate.NO_ROGUE,
-        failed=rogues,
-        unknown=unclear if topology.live else [NO_CONFIG],
+        failed=rogues or mixed,
+        unknown=hidden + (unclear if topology.live else [NO_CONFIG]),
         passed=passed,
         sources=("all servers ever known",),
         unsafe=True,
-        if_failed=Suggestion("zkprov heal --plan", f"compare the sides; keep clients away from {names_in(rogues)}"),
-        if_unknown=REPEAT,
+        if_failed=compare if rogues else manual_step(f"let {names_in(mixed)} lead only to members of one ensemble"),
+        if_unknown=manual_step(AVOID_BALANCER) if hidden else REPEAT,
     )

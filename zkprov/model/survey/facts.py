@@ -32,6 +32,11 @@ MARKED_ABSENT = "marked absent"
 """An entry of `known_as` for a host with `zkprov_state: absent`."""
 BEYOND_REPLICAS = "beyond replicas"
 """An entry of `known_as`, besides `MARKED_ABSENT`, for a pod that its StatefulSet no longer wants."""
+AVOID_BALANCER = (
+    "give each member an address that leads only to it, and works from this machine: "
+    "--connect ADDRESS:PORT,ADDRESS:PORT,…, or zkprov_address in the inventory; on Kubernetes, use --statefulset NAME"
+)
+"""What to do if an address is several servers."""
 
 
 class FactOutcome(StrEnum):
@@ -396,11 +401,27 @@ class Reach(msgspec.Struct, frozen=True):
     problem: str = ""
 
 
+class SharedAddress(msgspec.Struct, frozen=True):
+    """An address at which several servers answer, such as that of a load balancer.
+
+    `name`: the inventory's name for it, otherwise `host:port`
+    `asked`: the names of the servers behind it that the survey has also reached at addresses of their own
+    `unreached`: the other servers behind it, with what a session has shown
+    """
+
+    name: str
+    client: HostPort
+    is_in_inventory: bool
+    asked: tuple[str, ...]
+    unreached: tuple[ServerFacts, ...]
+
+
 class Survey(msgspec.Struct, frozen=True):
     """One look at all known servers at once.
 
     `began`: seconds since 1970 by this machine's clock. `took`: seconds.
     `dependents`: the systems whose state was read on each server, in the order of its answer.
+    `shared`: the addresses that are several servers. Their mixed answers are not in `servers`.
     """
 
     ensemble: str
@@ -409,6 +430,7 @@ class Survey(msgspec.Struct, frozen=True):
     servers: tuple[ServerFacts, ...]
     format: int = 1
     dependents: tuple[Dependent, ...] = ()
+    shared: tuple[SharedAddress, ...] = ()
 
     def by_name(self, name: str) -> ServerFacts | None:
         return next((s for s in self.servers if s.name == name), None)

@@ -114,7 +114,7 @@ def _release_in_inventory(ensemble: Ensemble, health: Health) -> Release | None:
 def _survey_at_present_addresses(ensemble: Ensemble, health: Health) -> Health:
     """From now on, surveys look for each member that must move where it still is. Returns `health` itself if none must."""
     topology = health.topology
-    if topology.live is None:
+    if topology.live is None or topology.survey.shared:  # no member may move to the address of a load balancer
         return health
     members = hosted_members(topology, topology.live, ensemble.inventory.hosts)
     moves = compare(topology, ensemble.inventory, members, release=None).moved

@@ -21,7 +21,7 @@ START = "export ZOO_MY_ID=$((${HOSTNAME##*-} + 1)); exec /docker-entrypoint.sh z
 LONG_AGO_S = 1
 """When the data was written: as long ago as its oldest znode, so that no server is a newcomer."""
 MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-SRVR = """Zookeeper version: 3.9.5-293c, built on 2026-02-11 20:18 UTC
+SRVR = """Zookeeper version: 3.9.7-293c, built on 2026-02-11 20:18 UTC
 Latency min/avg/max: 0/0.0/0
 Received: 1
 Sent: 0
@@ -45,7 +45,7 @@ def statefulset(replicas: int, members: int | None = None) -> Document:
     """Like those of the common charts, with a sidecar before ZooKeeper."""
     zookeeper = {
         "name": "server",
-        "image": "zookeeper:3.9.5",
+        "image": "zookeeper:3.9.7",
         "command": ["bash", "-c", START],
         "env": [
             {"name": "ZOO_SERVERS", "value": " ".join(server_lines(members or replicas))},

@@ -73,6 +73,11 @@ def _firewall(rule: str, hook: str = "input") -> tuple[str, str]:
     return f'nft "table inet latent {{ {chain}; }}"', "nft delete table inet latent"
 
 
+def _drop_in(section: str, line: str) -> tuple[str, str]:
+    write = f"mkdir -p $UNIT.d; printf '[{section}]\\n{line}\\n' >$UNIT.d/latent.conf"
+    return f"{write}; systemctl daemon-reload", "rm $UNIT.d/latent.conf; systemctl daemon-reload"
+
+
 def _overwrite(files: str, at: int) -> str:
     return f"for file in {files}; do printf junk | dd of=$file bs=1 seek={at} conv=notrunc status=none; done"
 
@@ -83,6 +88,8 @@ STATIC_LIST = (
 )
 NEW_AUTHORITY = "cp -r $TLS $KEPT && $PYTHON -c 'import sys, pathlib, zkprov.lab.certificates as c; c.make(pathlib.Path(sys.argv[1]))' $TLS"
 SLOW_LOG = (f"printf 'flushDelay=700\\nmaxWriteQueuePollTime=700\\n' >>{ZOO_CFG}", f"sed -i /=700$/d {ZOO_CFG}")
+JAVA_SECURITY = "/etc/java-*/security/java.security"
+JAR = "/opt/zookeeper/current/lib/metrics-core-4.1.12.1.jar"
 LISTEN = (
     "$PYTHON -c 'import socket, sys, time; s = socket.create_server((sys.argv[1], int(sys.argv[2]))); time.sleep(900)'"
 )
@@ -95,6 +102,28 @@ FAULTS = {
     "Java refuses an option": Fault("the JVM", *_flag("-XX:+UseConcMarkSweepGC"), "refuses its options"),
     "the unit has a mistyped heap": Fault(
         "the JVM", *_edit("$UNIT", "sed -i s/-Xmx128m/-Xmx128mb/ $UNIT"), "refuses its options", Where.HOSTS
+    ),
+    "Java's security settings cannot be read": Fault(
+        "the JVM",
+        f"chmod 600 {JAVA_SECURITY}",
+        f"chmod 644 {JAVA_SECURITY}",
+        "fails for the server's user",
+        Where.HOSTS,
+    ),
+    "a jar is truncated": Fault(
+        "the JVM", f"mv {JAR} $KEPT; head -c 999 $KEPT >{JAR}", f"mv $KEPT {JAR}", "is damaged", Where.HOSTS
+    ),
+    "the unit requires a removed service": Fault(
+        "systemd", *_drop_in("Unit", "Requires=gone.service"), "requires gone.service", Where.HOSTS
+    ),
+    "a condition of the unit is not met": Fault(
+        "systemd", *_drop_in("Unit", "ConditionPathIsMountPoint=/srv"), "is not met", Where.HOSTS
+    ),
+    "the sandbox forbids compiling": Fault(
+        "systemd", *_drop_in("Service", "MemoryDenyWriteExecute=yes"), "in the sandbox", Where.HOSTS
+    ),
+    "the sandbox hides the data": Fault(
+        "systemd", *_drop_in("Service", "ReadWritePaths="), "is not writable", Where.HOSTS
     ),
     "an agent is gone": Fault("the JVM", *_flag("-javaagent:/gone/jmx.jar"), "/gone/jmx.jar does not exist"),
     # -- the start: the configuration
@@ -120,8 +149,8 @@ FAULTS = {
     "the logs were deleted": Fault("FileTxnLog.append", "rm $LOGS/version-2/log.*", NEW_DATA, "was deleted"),
     "a snapshot is among the logs": Fault(
         "FileTxnSnapLog.checkLogDir",
-        "touch $LOGS/version-2/snapshot.0",
-        "rm $LOGS/version-2/snapshot.0",
+        "touch $LOGS/version-2/snapshot.0.bak",
+        "rm $LOGS/version-2/snapshot.0.bak",
         "ZooKeeper refuses",
     ),
     "currentEpoch is empty": Fault(
@@ -196,6 +225,14 @@ FAULTS = {
         Where.HOSTS,
         stopped=Who.LEADER,
     ),
+    "root has left acceptedEpoch.tmp": Fault(
+        "QuorumPeer.setAcceptedEpoch",
+        "touch $DATA/version-2/acceptedEpoch.tmp",
+        "rm $DATA/version-2/acceptedEpoch.tmp",
+        "acceptedEpoch.tmp",
+        Where.HOSTS,
+        stopped=Who.LEADER,
+    ),
     # -- the sync
     "the leader takes no new followers": Fault(
         "Learner.connectToLeader", *_firewall("tcp dport 2888 drop"), "quorum port", Where.HOSTS, Who.LEADER
@@ -232,8 +269,8 @@ FAULTS = {
 
 UNCHECKED = {
     "QuorumAuthServer: the logins that the running servers have loaded": "loaded SASL logins",
-    "the unit: its sandbox, and the limits of its control group": "the sandbox and limits of units",
-    "ServerCnxnFactory: firewalls and proxies before the client port": "the clients' route to each server",
+    "the unit: the commands that it runs before the server": "ExecStartPre",
+    "ServerCnxnFactory: firewalls and proxies before the client port": "the clients' routes",
     "LearnerHandler.syncFollower: a link that is too slow for a snapshot within initLimit": "the bandwidth for a sync",
 }
 """Condition → its words in each plan. A full disk, a heap for the data and `initLimit` have their own rules and tests."""

@@ -76,8 +76,8 @@ def logical_lines(text: str) -> "List[str]":
     return [*lines, begun.strip()]
 
 
-def unit_settings(unit: str, without: "Sequence[str]" = ()) -> "Dict[str, List[str]]":
-    """The raw values of each setting in `[Service]`, in their order. An empty value resets the list.
+def unit_settings(unit: str, without: "Sequence[str]" = (), section: str = "Service") -> "Dict[str, List[str]]":
+    """The raw values of each setting in a section, in their order. An empty value resets the list.
 
     `without`: file names of drop-ins to leave out. Raises OSError if a file cannot be read.
     """
@@ -89,12 +89,12 @@ def unit_settings(unit: str, without: "Sequence[str]" = ()) -> "Dict[str, List[s
     for path in filter(os.path.exists, [fragment, *drop_ins]):
         with open(path, "rb") as file:
             lines = logical_lines(file.read(1_000_000).decode("utf-8", "replace"))
-        section = ""
+        heading = ""
         for line in lines:
             key, equals, value = (part.strip() for part in line.partition("="))
             if line.startswith("["):
-                section = line
-            elif equals and section == "[Service]":
+                heading = line
+            elif equals and heading == "[%s]" % section:
                 earlier = settings.get(key, [])
                 settings[key] = [*earlier, value] if value else []
     return settings

@@ -10,6 +10,7 @@ import sys
 
 from ..files.history import list_data_files
 from ..files.safe_files import OPEN_FILE, Place, Refused, allows, open_file, user_groups
+from ..files.zoo_cfg import settings_in
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -69,12 +70,18 @@ def needed_files(zoo_cfg: str, folders: "Optional[Tuple[str, str]]") -> "List[Tu
     if folders is None:
         return [(zoo_cfg, MAY_READ)]
     snapshots, logs = folders
+    dynamic_file = settings_in(zoo_cfg).get("dynamicConfigFile", "")
     needed = [(zoo_cfg, MAY_READ), (snapshots, MAY_CHANGE), (logs, MAY_CHANGE)]
     needed += [(os.path.join(snapshots, name), MAY_READ) for name in EPOCH_FILES]
-    for folder, prefix in ((snapshots, b"snapshot."), (logs, b"log.")):
-        files = list_data_files(folder, prefix)
-        if files:
-            needed.append((os.fsdecode(files[-1].path), MAY_READ))
+    needed += [(path, MAY_READ) for path in (os.path.dirname(snapshots) + "/myid", dynamic_file) if path]
+    # ZooKeeper replaces a file by writing NAME.tmp first, and fails if it cannot overwrite one that was left
+    needed += [(os.path.join(snapshots, name + ".tmp"), MAY_CHANGE) for name in EPOCH_FILES]
+
+    newest = list_data_files(snapshots, b"snapshot.")[-1:]
+    all_logs = list_data_files(logs, b"log.")
+    later = [log for log in all_logs if newest and log.zxid > newest[0].zxid]
+    replayed = all_logs[-len(later) - 1 :]
+    needed += [(os.fsdecode(file.path), MAY_READ) for file in newest + replayed]
     return [(path, access) for path, access in dict.fromkeys(needed) if os.path.lexists(path)]
 
 

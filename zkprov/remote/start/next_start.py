@@ -31,11 +31,13 @@ from ..software.start_software import (
     server_jars_of,
 )
 from ..software.unit_command import JavaStart, files_named_by, start_of_command, start_of_unit, unit_variables
-from ..software.unit_files import fragment_of, service_name, unit_settings
+from ..software.unit_files import drop_ins_of, fragment_of, service_name, unit_settings
 from .access import MAY_READ, account_of_process, account_of_unit, data_folders_in, needed_files, why_closed
 from .data import read_data
-from .options import limiting_options, running_options, runs_program, testable, why_refused
+from .options import limiting_options, running_options, runs_program, start_time, testable
 from .ports import listeners_beside, open_by
+from .trial import Trial, any_changed, files_of_java
+from .unit_job import why_no_job
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -44,6 +46,7 @@ if TYPE_CHECKING:
     from .access import Account
 
 
+RUNNING_SYSTEMD = "/run/systemd/system"
 MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
 UNKNOWN_OPTION = re.compile(r"(?:-|-D|-X(?!log)[^=]*|@.*|-Djute\.maxbuffer=.*)?" + UNKNOWN)
 CLASS_SETTINGS = {
@@ -63,6 +66,7 @@ class StartSurvey:
         self.server = next(servers_on(self.zoo_cfg, users), None)
         self.pid = self.server.pid if self.server else 0
         self.start = JavaStart()
+        self.unit = ""
         self.account: "Optional[Account]" = None
         self.java_files = []  # type: List[str]
         self.opened = open_by(self.pid) if self.pid else None
@@ -79,7 +83,7 @@ class StartSurvey:
     def read(self) -> "Dict[str, Any]":
         parts = [self.read_software, self.read_ports, self.read_access, self.read_history]
         if self.server:
-            parts += [self.read_options, self.read_settings]
+            parts += [self.read_unit, self.read_options, self.read_settings]
         for read_part in parts:
             try:
                 read_part()
@@ -144,6 +148,7 @@ class StartSurvey:
         return False
 
     def start_by_unit(self, unit: str) -> "Optional[JavaStart]":
+        self.unit = unit
         own_settings = unit_settings(unit, without=[RELEASE_DROP_IN])
         self.settings = own_settings if self.wanted["as_before_adoption"] else unit_settings(unit)
         if any(own_settings.get(key) for key in MOUNT_SETTINGS):
@@ -250,12 +255,36 @@ class StartSurvey:
         if former != limiting_options(options):
             self.facts["limits"] = {"next": limiting_options(options), "running": former, "memory_kb": memory_kb()}
 
-        if running is None or testable(running) != testable(options) or not runs_program(self.pid, start.java_path):
-            why = why_refused(start.java_path, testable(options), self.account)
+        started = start_time(self.server)
+        has_other_options = running is None or testable(running) != testable(options)
+        has_other_java = not runs_program(self.pid, start.java_path) or any_changed(
+            files_of_java(start.java_path), started
+        )
+        has_other_unit = bool(self.unit) and any_changed(
+            iter([fragment_of(self.unit), *drop_ins_of(self.unit)]), started
+        )
+        if has_other_options or has_other_java or has_other_unit:
+            jars = [jar for entry in start.classpath for jar in jars_of_entry(entry) if os.path.isfile(jar)]
+            knows_jars = start.complete and self.facts.get("same_jar")
+            self.try_start(
+                Trial(start.java_path, testable(options), jars if knows_jars else (), self.account), has_other_unit
+            )
+
+    def try_start(self, trial: Trial, in_sandbox: bool) -> None:
+        why = trial.why_java_fails()
+        if why is None:
+            self.add_unknown("Java cannot be asked whether it accepts its options")
+        elif not why and in_sandbox:
+            why = trial.why_sandbox_fails(self.settings, data_folders_in(settings_in(self.zoo_cfg)) or ())
             if why is None:
-                self.add_unknown("Java cannot be asked whether it accepts its options")
-            elif why:
-                self.add_obstacle("settings", "{} refuses its options: {}".format(start.java_path, why))
+                self.add_unknown("its unit has changed since its start, and its sandbox cannot be tried")
+        if why:
+            self.add_obstacle("settings", why)
+
+    def read_unit(self) -> None:
+        if self.unit and os.path.isdir(RUNNING_SYSTEMD) and not self.wanted["new_options"]:
+            for why in why_no_job(self.unit):
+                self.add_obstacle("settings", why)
 
     def read_settings(self) -> None:
         if self.wanted["new_zoo_cfg"]:
@@ -325,7 +354,7 @@ def had_server_jar(opened: "Optional[Set[str]]") -> bool:
 
 def manager_environment() -> "Dict[str, str]":
     """The variables that systemd gives to all units."""
-    if not os.path.isdir("/run/systemd/system"):
+    if not os.path.isdir(RUNNING_SYSTEMD):
         return {}
     return unit_variables(systemctl("show-environment"))
 

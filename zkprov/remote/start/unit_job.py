@@ -1,0 +1,46 @@
+"""Asks systemd whether it would begin to start a unit: with its dependencies and its conditions."""
+
+from ..process.programs import run_program
+from ..process.systemd import parse_properties, systemctl
+from ..software.unit_files import service_name, unit_settings
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Iterator
+
+
+DEPENDENCIES = ("Requires", "Requisite", "BindsTo")
+UNUSABLE = ("not-found", "masked", "bad-setting", "error")
+ANALYZE_S = 20.0
+
+
+def why_no_job(unit: str) -> "Iterator[str]":
+    """A sentence for each reason why `systemctl start` would not run the unit's command. Raises `Problem`."""
+    name = service_name(unit)
+    own = parse_properties(systemctl("show", "--property=LoadState," + ",".join(DEPENDENCIES), name))
+    if own.get("LoadState") in ("bad-setting", "error"):
+        yield "systemd rejects {0}: see systemctl status {0}".format(name)
+
+    needed = " ".join(own.get(kind, "") for kind in DEPENDENCIES).replace('"', "").replace("\\\\", "\\").split()
+    answers = systemctl("show", "--property=Id,LoadState", "--", *needed).split("\n\n") if needed else []
+    for other in map(parse_properties, answers):
+        if other.get("LoadState") in UNUSABLE:
+            yield "{} requires {}, which is {}".format(name, other.get("Id"), other["LoadState"])
+
+    for condition in unmet_conditions(unit):
+        yield "{} has {}, which is not met".format(name, condition)
+
+
+def unmet_conditions(unit: str) -> "Iterator[str]":
+    """zkprov's own condition, and those that depend on others or on the unit's name, are left out."""
+    for key, values in unit_settings(unit, section="Unit").items():
+        for value in values if key.startswith(("Condition", "Assert")) else ():
+            condition = "{}={}".format(key, value)
+            is_plain = not value.startswith("|") and "%" not in value and not value.endswith("/disabled")
+            # before 243, systemd cannot be asked, and no condition seems to be met
+            if is_plain and not is_met(condition) and is_met("ConditionPathExists=/"):
+                yield condition
+
+
+def is_met(condition: str) -> bool:
+    return run_program(["systemd-analyze", "condition", condition], ANALYZE_S).returncode == 0

@@ -39,9 +39,11 @@ _REFUSALS = {
     "Reason": _Parameter(1, "what"),
     "LastVoterReason": _Parameter(1, "what"),
     "DangerReason": _Parameter(1, "what"),
+    "Risk": _Parameter(2, "what"),
+    "_link_risks": _Parameter(1, "what"),
     "Violation": _Parameter(2, "reason"),
 }
-"""Class → its text. Each of them takes its rule first."""
+"""Class or function → its text. Each of them takes its rule first."""
 _ERROR_CLASSES = (
     "BadInput",
     "NotHealthyError",
@@ -60,7 +62,7 @@ _ERRORS = {
 }
 """Class or function → its text. Only texts that name a rule count."""
 _GATE_CONSTRUCTORS = ("GateResult", "gate_result", "failed_gate", "unknown_gate", "SecurityGate")
-_MAY_REFUSE = re.compile(r"(Refusal|Reason|Violation)\(|\bR\d")
+_MAY_REFUSE = re.compile(r"(Refusal|Reason|Risk|Violation)\(|\bR\d")
 """Files without a match are not parsed."""
 _LAST = (99,)
 """Sorts the messages without a rule after all others."""

@@ -10,10 +10,12 @@ import msgspec
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import check_health
+from zkprov.checks.readiness.risks import Readiness
 from zkprov.engine.steps.readiness import measure_for_steps
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.hosts.host_files import read_jvms
 from zkprov.ensemble.surveys.brokers import check_brokers
+from zkprov.ensemble.surveys.readiness import why_not_during_run
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.differences import differences_from_members
 from zkprov.operations.capacity import check_capacity
@@ -83,7 +85,10 @@ def _check_readiness(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     if HANDLERS[plan.kind].create_quorumless_run is not None:
         return plan
     topology = topology_of(ensemble.surveys.last or ensemble.survey())
-    readiness = measure_for_steps(ensemble, topology, plan, plan.steps)
+    why_not = why_not_during_run(topology)
+    readiness = (
+        Readiness(why_unmeasured=why_not) if why_not else measure_for_steps(ensemble, topology, plan, plan.steps)
+    )
     return plan if readiness is None else with_readiness(plan, topology, readiness, traits_of(plan).command(plan))
 
 

@@ -26,7 +26,7 @@ from zkprov.plan.refusals import AGAIN
 from zkprov.plan.step import Step, StepKind
 
 TAKING_VOTE = frozenset({StepKind.HAND_OVER, StepKind.DEMOTE, StepKind.REMOVE})
-JOINING = frozenset({StepKind.ADMIT, StepKind.PROMOTE})
+JOINING = frozenset({StepKind.ADMIT, StepKind.PROMOTE, StepKind.MOVE})
 
 
 def takes_voter_away(step: Step) -> bool:
@@ -35,7 +35,7 @@ def takes_voter_away(step: Step) -> bool:
 
 
 def joiners_in(plan: Plan, steps: Iterable[Step]) -> dict[str, Server]:
-    """Host → the final line of each server that these steps add, or give a vote."""
+    """Host → the final line of each server that these steps add, move, or give a vote."""
     lines = {step.host: plan.final.get(step.server) for step in steps if step.kind in JOINING}
     return {host: server for host, server in lines.items() if server is not None}
 
@@ -47,7 +47,7 @@ def writes_files(plan: Plan) -> bool:
 def risks_of_step(topology: Topology, readiness: Readiness, plan: Plan, step: Step) -> list[Risk]:
     """Also those that the operator has waived."""
     if step.kind in JOINING:
-        return risks_of_joining(readiness, step.server, step.host, plan.final)
+        return risks_of_joining(topology, readiness, step.server, step.host, plan.final)
     if step.kind in TAKING_VOTE:
         return risks_of_leaving(topology, readiness, {step.server}, step.after)
     if step.kind is StepKind.RESTART:

@@ -11,7 +11,6 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.readiness.risks import (
-    NEXT_START,
     Readiness,
     Risk,
     risks_of_leaving,
@@ -21,6 +20,7 @@ from zkprov.checks.readiness.risks import (
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import suggestion_lines
+from zkprov.model.survey.facts import FactOutcome
 
 ABOUT_HOSTS = (Gate.SAME_CONFIG, Gate.NEXT_START, Gate.VOTING, Gate.CERTIFICATES, Gate.SASL, Gate.DISK_SPACE)
 """The gates of a change that compare what the members have in memory and on their disks."""
@@ -31,6 +31,7 @@ def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ())
     stopped = [leaver for leaver in answer.leavers if leaver.is_member and leaver.up]
     readiness = health.readiness or Readiness()
     risks = risks_of_stop(health.topology, readiness, {leaver.id for leaver in stopped if leaver.id is not None})
+    risks += _risks_of_unread(health, [leaver.name for leaver in stopped])
     gates = _gates_about_hosts(health) if stopped else []
 
     notes = []
@@ -41,6 +42,25 @@ def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ())
         notes += [f"cannot determine whether {leaver.name} would start again: {why}" for why in start.unknown]
     answer = msgspec.structs.replace(answer, notes=(*answer.notes, *notes))
     return _completed(answer, health, gates, risks, accepted)
+
+
+def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Risk]:
+    """If zkprov can read other hosts, a host that it fails to read is no matter of access, and may have any fault."""
+    members = health.topology.members
+    if not any(facts.disk.value for facts in members):
+        return []
+    failed = [facts for facts in members if facts.disk.outcome not in (FactOutcome.OK, FactOutcome.NOT_ASKED)]
+    return [
+        Risk(
+            Rule.ASK_EVERY_SERVER,
+            Gate.NEXT_START,
+            f"cannot determine what {facts.name} would start with",
+            (str(facts.disk),),
+            (),
+        )
+        for facts in failed
+        if facts.name in names
+    ]
 
 
 def complete_removal(answer: Leave, health: Health) -> Leave:
@@ -74,10 +94,8 @@ def _completed(
     has_access = all(facts.disk.value is not None for facts in health.topology.members if facts.serving)
     unknown = [gate for gate in gates if gate.verdict is Verdict.UNKNOWN]
 
-    reasons = list(answer.reasons)
+    reasons = [*answer.reasons, *(_reason_of_gate(gate) for gate in gates if gate.verdict is Verdict.FAIL)]
     waived: list[Reason] = []
-    for gate in (gate for gate in gates if gate.verdict is Verdict.FAIL):
-        (waived if NEXT_START in accepted else reasons).append(_reason_of_gate(gate))
     for risk in risks:
         reason = Reason(risk.rule, risk.what, risk.evidence[:MOST_EVIDENCE], suggestion_lines(risk.next))
         (waived if risk.is_waived(accepted, overrides=()) else reasons).append(reason)

@@ -56,6 +56,9 @@ class StartVerdict(msgspec.Struct, frozen=True):
         others = tuple(obstacle for obstacle in self.obstacles if obstacle.part not in parts)
         return msgspec.structs.replace(self, obstacles=others)
 
+    def only(self, *parts: StartPart) -> StartVerdict:
+        return self.without(*(part for part in StartPart if part not in parts))
+
     @property
     def fatal(self) -> StartVerdict:
         """Without the obstacles despite which it starts: with another release, or in another way than zkprov starts it."""

@@ -2,34 +2,41 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.readiness.risks import Readiness, risks_of_stop, unmeasured
+from zkprov.checks.readiness.risks import CHECK_DISK, Readiness, risks_of_stop, unmeasured
 from zkprov.checks.verdict import Evidence, GateResult, gate_result
-
-SOURCES = {
-    Gate.LINKS: ("connections from each host to the election and quorum ports",),
-    Gate.PACE: ("mntr, before and after a transaction that changes nothing",),
-}
 
 
 def readiness_gates(topology: Topology, readiness: Readiness) -> list[GateResult]:
     risks = [risk for server in topology.live_servers for risk in risks_of_stop(topology, readiness, {server.id})]
     unknown = unmeasured(topology, readiness)
+    of_links = [risk for risk in risks if risk.gate is Gate.LINKS]
+    of_pace = [risk for risk in risks if risk.gate is Gate.PACE]
 
-    def result(gate: Gate, passed: str) -> GateResult:
-        own = [risk for risk in risks if risk.gate is gate]
-        return gate_result(
-            gate,
-            failed=[Evidence("", line) for line in dict.fromkeys(line for risk in own for line in risk.evidence)],
-            unknown=[Evidence("", line) for line in unknown[gate]],
-            passed=passed,
-            sources=SOURCES[gate],
-            required=False,
-            if_failed=tuple(dict.fromkeys(remedy for risk in own for remedy in risk.next)),
-        )
-
-    pace = result(Gate.PACE, "after any stop, a quorum logs as fast as now")
+    links = gate_result(
+        Gate.LINKS,
+        failed=_evidence(line for risk in of_links for line in risk.evidence),
+        unknown=_evidence(unknown[Gate.LINKS]),
+        passed=f"{len(readiness.links)} connections to election and quorum ports work",
+        sources=("connections from each host to the election and quorum ports",),
+        required=False,
+        if_failed=tuple(dict.fromkeys(remedy for risk in of_links for remedy in risk.next)),
+    )
+    pace = gate_result(
+        Gate.PACE,
+        failed=_evidence(line for risk in of_pace for line in risk.evidence),
+        unknown=_evidence(unknown[Gate.PACE]),
+        passed="after any stop, a quorum logs as fast as now",
+        sources=("mntr, before and after a transaction that changes nothing",),
+        required=False,
+        if_failed=CHECK_DISK,
+    )
     slow = [Evidence(topology.name_of(server_id), why) for server_id, why in sorted(readiness.pace.slow.items())]
-    links = result(Gate.LINKS, f"{len(readiness.links)} connections to election and quorum ports work")
-    return [links, pace if pace.stops else pace.with_warnings(slow)]
+    return [links, pace if of_pace else pace.with_warnings(slow)]
+
+
+def _evidence(lines: Iterable[str]) -> list[Evidence]:
+    return [Evidence("", line) for line in dict.fromkeys(lines)]

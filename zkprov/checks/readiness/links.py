@@ -16,7 +16,7 @@ from typing import NamedTuple
 from zkprov.checks.cluster.observer_masters import has_observer_masters
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
-from zkprov.model.host.certificates import quorum_tls, tls_settings
+from zkprov.model.host.certificates import Stores, quorum_tls, tls_settings
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerState, Outcome, PortKind, Protocol
 from zkprov.model.inventory.hosts import InventoryHost
@@ -35,6 +35,7 @@ class Peer(NamedTuple):
 
     `server`: its line, with the role that it has or will get
     `host`: None if zkprov cannot run programs in the server's network; `why_untried` then says why
+    `former`: its present line, if `server` has other addresses
     `gets_files`: whether it gets the inventory's files before its next start
     """
 
@@ -45,7 +46,19 @@ class Peer(NamedTuple):
     disk: Disk | None = None
     runs: bool = True
     leads: bool = False
+    former: Server | None = None
     gets_files: bool = False
+
+    @property
+    def has_election_port(self) -> bool:
+        """Whether its server listens at the election port of `server` now."""
+        present = self.former or self.server
+        return self.runs and present.address.election_port == self.server.address.election_port
+
+    @property
+    def keeps_line(self) -> bool:
+        """Whether the disks of the members have its addresses."""
+        return self.runs and self.former is None
 
 
 class Link(NamedTuple):
@@ -89,11 +102,12 @@ def _test_of(peer: Peer, host: InventoryHost, attempts: Sequence[Attempt]) -> Li
     # a leader has the port itself, but the attempt still shows whether its address is on its host
     if peer.server.votes:
         listens[PortKind.QUORUM] = _own_places(peer, host, PortKind.QUORUM)
-    if not peer.runs:
+    if not peer.has_election_port:
         listens[PortKind.ELECTION] = _own_places(peer, host, PortKind.ELECTION)
 
-    keys = disk.stores.quorum_keys if disk else None
-    trust = disk.stores.quorum_trust if disk else None
+    on_disk = disk.stores if disk and not (peer.gets_files and host.key_store) else Stores()
+    keys = on_disk.quorum_keys
+    trust = on_disk.quorum_trust
     return LinkTest(
         host=host,
         pid=disk.process.pid if disk and disk.process else 0,
@@ -116,16 +130,18 @@ def _line_known_to(peer: Peer, server: Server) -> Server:
 
 
 def _own_places(peer: Peer, host: InventoryHost, port: PortKind) -> tuple[tuple[str, int], ...]:
-    settings = peer.disk.effective if peer.disk and peer.runs else host.effective
+    settings = peer.disk.effective if peer.disk and peer.runs else {}
+    if peer.gets_files or not peer.runs:
+        settings = settings | host.effective
     # a joiner may get that setting from the members
     is_everywhere = settings.get("quorumListenOnAllIPs", "false" if peer.runs else "true").strip().lower() == "true"
-    places = _places(_line_known_to(peer, peer.server), port)
+    places = _places(_line_known_to(peer, peer.server) if peer.keeps_line else peer.server, port)
     return tuple(dict.fromkeys(("" if is_everywhere or at.host in WILDCARDS else at.host, at.port) for at in places))
 
 
 def _attempts(source: Peer, target: Peer, port: PortKind) -> list[Attempt]:
-    protocol = _protocol(source, target) if port is PortKind.ELECTION and target.runs else Protocol.NONE
-    line = _line_known_to(source, target.server) if target.runs else target.server
+    protocol = _protocol(source, target) if port is PortKind.ELECTION and target.has_election_port else Protocol.NONE
+    line = _line_known_to(source, target.server) if target.keeps_line else target.server
     return [Attempt(target.name, port, at, protocol) for at in _places(line, port)]
 
 
@@ -185,7 +201,7 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
         why = ABOUT_FILES[Outcome(outcome)].format(source=source.name, target=target.name)
         return link._replace(verdict=Verdict.FAIL, why=why, is_about_files=True)
 
-    server_listens = target.runs and (link.port is PortKind.ELECTION or target.leads)
+    server_listens = target.has_election_port if link.port is PortKind.ELECTION else target.leads and target.keeps_line
     if outcome == Outcome.REFUSED and not server_listens and listener.state is not ListenerState.LISTENED:
         return link._replace(why=f"zkprov could not listen on {target.name} ({listener.detail or listener.state})")
 

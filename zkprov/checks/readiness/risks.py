@@ -25,7 +25,7 @@ from zkprov.model.suggestion import Suggestions, manual_step
 
 NEXT_START = "next-start"
 """The word for `--accept` with which a server is stopped or added although zkprov expects that it would not serve."""
-IN_ELECTIONS = frozenset({StartPart.DATA, StartPart.HISTORY, StartPart.PORT})
+IN_ELECTIONS = (StartPart.DATA, StartPart.HISTORY, StartPart.PORT)
 """These obstacles also strike a running server in an election: it stores the epoch, may load its data again, or listens."""
 NEVER_CHECKED = "never checked: loaded SASL logins, ExecStartPre, the bandwidth for a sync, and the clients' routes"
 
@@ -79,7 +79,8 @@ def risks_of_stop(
     stopped = running & ids
     if members is None or not stopped:
         return []
-    readiness = readiness._replace(links=_among(readiness.links, members))
+    links = tuple(link for link in readiness.links if {link.source, link.target} <= members.ids)
+    readiness = readiness._replace(links=links)
     risks = risks_of_leaving(topology, readiness, stopped, members)
     for server_id in sorted(stopped):
         risks += _risks_of_return(topology, readiness, server_id, is_leader_kept=_leader_of(topology) not in stopped)
@@ -91,7 +92,7 @@ def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], af
     names = topology.names_of(ids)
     # a voter that is no member yet will have joined by then
     joined = after.voters - {server.id for server in topology.live_servers}
-    staying = (serving_voters(topology) | joined) & after.voters - ids
+    staying = (serving_voters(topology) | joined) & (after.voters - ids)
     risks = []
 
     slow = {server_id: why for server_id, why in readiness.pace.slow.items() if server_id in staying}
@@ -102,37 +103,40 @@ def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], af
 
     if _leader_of(topology) in ids:
         # ZooKeeper chooses the next leader, so each voter must be able to lead
-        what = f"without {names}, the others might find no leader"
         for server_id in sorted(staying):
-            risks += _risks_of_leading(topology, readiness, server_id, after.ids - ids, what)
+            risks += _risks_of_leading(topology, readiness, server_id, staying, names)
+
+        def is_of_observer(link: Link) -> bool:
+            return link.source in after.observers - ids and link.target in staying and not link.is_about_files
+
+        stranded = f"without {names}, an observer might not reach the next leader"
+        risks += _link_risks(Rule.ASK_EVERY_SERVER, stranded, readiness, is_of_observer)
     return _merged(risks)
 
 
-def risks_of_joining(readiness: Readiness, server_id: int, name: str, final: Members) -> list[Risk]:
-    """Why a server must not be added or get a vote. `final`: the configuration at the end of the change."""
+def risks_of_joining(topology: Topology, readiness: Readiness, server_id: int, name: str, final: Members) -> list[Risk]:
+    """Why a server must not be added, get a vote or get a new address. `final`: the configuration at the end of the change."""
 
     def is_needed(link: Link) -> bool:
-        return link.source == server_id or (link.target == server_id and not link.is_about_files)
+        if link.source == server_id:
+            return link.target in final.ids or link.target == _leader_of(topology)
+        return link.target == server_id and link.source in final.ids and not link.is_about_files
 
-    readiness = readiness._replace(links=_among(readiness.links, final))
-    return _link_risks(readiness, is_needed, Rule.ASK_EVERY_SERVER, f"{name} and the members cannot reach each other")
-
-
-def _among(links: Iterable[Link], members: Members) -> tuple[Link, ...]:
-    return tuple(link for link in links if {link.source, link.target} <= members.ids)
+    return _link_risks(Rule.ASK_EVERY_SERVER, f"a connection between {name} and a member fails", readiness, is_needed)
 
 
 def _risks_of_leading(
-    topology: Topology, readiness: Readiness, server_id: int, followers: Set[int], what: str
+    topology: Topology, readiness: Readiness, server_id: int, followers: Set[int], without: str
 ) -> Iterator[Risk]:
-    """Why the voter could not win an election, or could not lead these `followers`."""
+    """Why the voter could not win an election, or could not lead these `followers`. `without`: names the leader that leaves."""
+    what = f"without {without}, the others might find no leader"
 
     def is_needed(link: Link) -> bool:
         return link.target == server_id and link.source in followers and not link.is_about_files
 
-    yield from _link_risks(readiness, is_needed, Rule.SPARE_VOTER, what)
+    yield from _link_risks(Rule.SPARE_VOTER, what, readiness, is_needed)
     name = topology.name_of(server_id)
-    start = readiness.starts.get(name, StartVerdict()).without(*set(StartPart) - IN_ELECTIONS)
+    start = readiness.starts.get(name, StartVerdict()).only(*IN_ELECTIONS)
     if start.obstacles:
         evidence = tuple(f"{name}: {obstacle.text}" for obstacle in start.obstacles)
         yield Risk(Rule.SPARE_VOTER, Gate.NEXT_START, what, evidence, start.next)
@@ -148,7 +152,7 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
         is_call_back = link.port is PortKind.ELECTION and link.source > server_id
         return link.target == server_id and is_call_back and not link.is_about_files
 
-    risks = _link_risks(readiness, is_needed, Rule.ASK_EVERY_SERVER, f"{name} could not join the others again")
+    risks = _link_risks(Rule.ASK_EVERY_SERVER, f"{name} could not join the others again", readiness, is_needed)
     start = readiness.starts.get(name, StartVerdict()).fatal
     if start.obstacles:
         evidence = tuple(obstacle.text for obstacle in start.obstacles)
@@ -158,7 +162,7 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
     return risks
 
 
-def _link_risks(readiness: Readiness, is_needed: Callable[[Link], bool], rule: Rule, what: str) -> list[Risk]:
+def _link_risks(rule: Rule, what: str, readiness: Readiness, is_needed: Callable[[Link], bool]) -> list[Risk]:
     failed = [link for link in readiness.links if link.verdict is Verdict.FAIL and is_needed(link)]
     remedies = [MATCH_TLS if link.is_about_files else OPEN_LINKS for link in failed]
     return _merged(

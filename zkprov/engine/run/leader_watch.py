@@ -248,7 +248,7 @@ class LeaderWatch:
         # a stop may bring no leader if another host is left out, and the hooks have taken time
         if hosts.keys() != names.keys() or self._other_serves(watched):
             return
-        watched.notes.append(f"what zkprov did: {acts}")
+        watched.notes.append(f"rescue: {acts}")
         for number in sorted(rescue.stop):
             with _noting_errors(names[number], watched.notes):
                 hosts[number].service.stop(STOP_S)

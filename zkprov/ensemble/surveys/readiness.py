@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
+from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
@@ -34,6 +35,13 @@ def judge_starts(ensemble: Ensemble, topology: Topology, names: Collection[str])
     return dict(zip(names, at_once(ensemble.tasks, judge, list(names)), strict=True))
 
 
+def why_not_during_run(topology: Topology) -> str:
+    """Empty unless a run is active. The test of the links takes the quorum ports for a moment, which its handover may need."""
+    ledger = ledger_of(topology.survey)
+    is_changing = ledger is not None and ledger.open_run is not None and ledger.open_run.running
+    return "a run is changing the ensemble" if is_changing else ""
+
+
 def try_links(
     ensemble: Ensemble, topology: Topology, joiners: Mapping[str, Server] | None = None, *, gets_files: bool = False
 ) -> tuple[Link, ...]:
@@ -50,10 +58,8 @@ def try_links(
     links = _try_once(ensemble, peers)
     if any(link.verdict is Verdict.FAIL for link in links):
         sleep(ensemble.clock, AGAIN_S)
-        second = _try_once(ensemble, peers)
-        links = tuple(
-            again if link.verdict is Verdict.FAIL else link for link, again in zip(links, second, strict=True)
-        )
+        attempts = zip(links, _try_once(ensemble, peers), strict=True)
+        links = tuple(second if second.verdict is Verdict.PASS else first for first, second in attempts)
     return links
 
 
@@ -61,6 +67,9 @@ def _peer(ensemble: Ensemble, topology: Topology, name: str, server: Server) -> 
     facts = topology.survey.by_name(name)
     runs = facts is not None and facts.up
     peer = Peer(name, server, disk=topology.survey.disk(name), runs=runs, leads=facts is not None and leads(facts))
+    present = topology.live_server(server.id)
+    if present is not None and present.addresses != server.addresses:
+        peer = peer._replace(former=present)
     host = ensemble.inventory.host(name)
     if host is not None and host.has_image:
         return peer._replace(why_untried="zkprov runs no test inside containers")
@@ -81,8 +90,10 @@ def measure_pace(ensemble: Ensemble, topology: Topology) -> Pace:
     voters = {topology.member_id(facts): facts for facts in topology.members if facts.serving}
     voters = {server_id: facts for server_id, facts in voters.items() if server_id in topology.live_voters}
     at = next((facts.client for facts in voters.values() if not facts.accepts_no_clients), None)
-    if live is None or at is None or len(voters) < 2:
+    if live is None or len(voters) < 2:
         return Pace()
+    if at is None:
+        return Pace(unknown=dict.fromkeys(voters, "no voter accepts a client"))
 
     reporting = {server_id: facts for server_id, facts in voters.items() if log_counters(facts.mntr.value)}
     began = ensemble.clock.monotonic()

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveys.readiness import judge_starts, measure_pace, try_links
+from zkprov.ensemble.surveys.readiness import judge_starts, measure_pace, try_links, why_not_during_run
 
 MAX_AGE_S = 300.0
 MAX_AGE_OF_FAULT_S = 30.0
@@ -52,12 +51,7 @@ class RecentReadiness:
 
 
 def _why_not_now(topology: Topology) -> str:
-    """The test of the links takes the quorum ports for a moment, so it must not coincide with a change of the leader."""
-    if sum(map(leads, topology.members)) != 1:
-        return "that needs one leader"
-    ledger = ledger_of(topology.survey)
-    is_changing = ledger is not None and ledger.open_run is not None and ledger.open_run.running
-    return "a run is changing the ensemble" if is_changing else ""
+    return why_not_during_run(topology) if sum(map(leads, topology.members)) == 1 else "that needs one leader"
 
 
 def _has_fault(readiness: Readiness) -> bool:

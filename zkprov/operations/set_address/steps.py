@@ -19,6 +19,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
+from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import agreement_text, live_of, send_reconfig
 from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, await_serving, log_advice
 from zkprov.ensemble.hosts.reachability import listening_places
@@ -70,8 +71,9 @@ def _reconfigure(run: ActiveRun, step: Step, moved: Moved) -> Health:
     samples = run.plan.options.samples
     run.gates.always_excused = excused_ids(run.plan, step.number)
     locate_moved_members(run.ensemble, run.plan, run.ledger.live())
+    readiness = ReadinessGate(run, step)
     while True:
-        health = run.gates.wait_until_passed(samples=samples)
+        health = run.gates.wait_until_passed(samples=samples, also=readiness)
         samples = 1
         live = live_of(health)
         if _has_new_line(live, step, moved):

@@ -33,7 +33,6 @@ if TYPE_CHECKING:
 
 TICK_S = 0.005
 EVERYWHERE = ""
-STATES = {errno.EADDRINUSE: "in use", errno.EADDRNOTAVAIL: "no such address"}
 
 
 class Listener:
@@ -90,14 +89,19 @@ def listen(request: "dict[str, Any]", say_ready: "Callable[[], None]") -> "dict[
         return {"state": "failed", "detail": "its server has a network of its own"}
     with contextlib.ExitStack() as opened:
         sockets = []
+        missing = ""
         for host, port in request["places"]:
             try:
                 sockets.append(open_port(host, port, opened))
-            except socket.gaierror as error:
-                return {"state": "no such address", "detail": f"{host}: {error_text(error)}"}
             except (OSError, UnicodeError) as error:
-                state = STATES.get(getattr(error, "errno", 0), "failed")
-                return {"state": state, "detail": f"{host or '*'}:{port}: {error_text(error)}"}
+                why = "{}:{}: {}".format(host or "*", port, error_text(error))
+                code = getattr(error, "errno", 0)
+                if not isinstance(error, socket.gaierror) and code != errno.EADDRNOTAVAIL:
+                    return {"state": "in use" if code == errno.EADDRINUSE else "failed", "detail": why}
+                missing = why
+        # a server with several addresses needs only one of them
+        if not sockets:
+            return {"state": "no such address", "detail": missing}
         say_ready()
         return {"state": Listener(request).serve(sockets), "detail": sockets[0].getsockname()[0]}
 

@@ -8,6 +8,7 @@ from itertools import islice
 
 from ..process.server_owner import become_writer
 from ..secrets.disclosure import public_text
+from .access import account_of_unit
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -72,7 +73,9 @@ class Trial:
 
     def why_sandbox_fails(self, settings: "Dict[str, List[str]]", folders: "Sequence[str]") -> "Optional[str]":
         """Like `why_java_fails`, in a transient unit with these settings. The server must be able to write into `folders`."""
-        if os.geteuid() != 0 or not settings.get("User") or not self.account[0]:
+        # a unit that starts as root would run the Java and the jars of the server's user as root
+        account = account_of_unit(settings)
+        if os.geteuid() != 0 or account is None or not account[0]:
             return None
         lines = ["{}={}".format(key, value) for key in filter(SANDBOX.fullmatch, settings) for value in settings[key]]
         # these settings give the server further folders, which a trial must not create
@@ -81,10 +84,8 @@ class Trial:
         ):
             return None
 
-        script = ["echo " + BEGAN]
-        for folder in folders:
-            complaint = shlex.quote(folder + " is not writable")
-            script.append("test -w {} || {{ echo {}; exit 1; }}".format(shlex.quote(folder), complaint))
+        script = ["echo " + shlex.quote(BEGAN)]
+        script += map(check_of_folder, folders)
         script.append("exec " + " ".join(map(shlex.quote, [self.java, *self.options, *HARMLESS, *self.program])))
         command = ["systemd-run", "--quiet", "--wait", "--pipe", "--collect", "--description=zkprov: trial of a start"]
         command += ["--property=" + line for line in [*lines, "RuntimeMaxSec=%d" % (2 * JAVA_S)]]
@@ -98,8 +99,12 @@ class Trial:
         return None
 
 
+def check_of_folder(folder: str) -> str:
+    return f"test -w {shlex.quote(folder)} || {{ echo {shlex.quote(folder)} is not writable; exit 1; }}"
+
+
 def run(command: "List[str]", **more: object) -> "Optional[subprocess.CompletedProcess[bytes]]":
-    """None if it cannot be run, or takes too long."""
+    """None if it cannot be run, or takes too long. It gets a session of its own, so that it cannot use our terminal."""
     try:
         return subprocess.run(  # type: ignore[call-overload, no-any-return]
             command,
@@ -109,6 +114,7 @@ def run(command: "List[str]", **more: object) -> "Optional[subprocess.CompletedP
             cwd="/",
             timeout=JAVA_S,
             check=False,
+            start_new_session=True,
             **more,
         )
     except (OSError, subprocess.SubprocessError):

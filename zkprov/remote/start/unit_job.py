@@ -19,7 +19,7 @@ def why_no_job(unit: str) -> "Iterator[str]":
     name = service_name(unit)
     own = parse_properties(systemctl("show", "--property=LoadState," + ",".join(DEPENDENCIES), name))
     if own.get("LoadState") in ("bad-setting", "error"):
-        yield "systemd rejects {0}: see systemctl status {0}".format(name)
+        yield "systemd rejects the settings of " + name
 
     needed = " ".join(own.get(kind, "") for kind in DEPENDENCIES).replace('"', "").replace("\\\\", "\\").split()
     answers = systemctl("show", "--property=Id,LoadState", "--", *needed).split("\n\n") if needed else []

@@ -36,11 +36,11 @@ def test_the_ensemble_is_degraded() -> None:
     assert prove_survey(health.topology.survey).notes == (told,)
 
 
-def test_ok_to_stop_says_no_unless_the_risk_is_accepted() -> None:
+def test_ok_to_stop_says_no_and_like_a_restart_accepts_no_such_risk() -> None:
     health = having(healthy(3), 2, EVERYWHERE).health()
     (reason,) = complete_stop(ok_to_stop(health, ["zk2"]), health).reasons
     assert reason.evidence == ("zk2: would not start again: zoo.cfg:6: tickTime must not be 0",)
-    assert complete_stop(ok_to_stop(health, ["zk2"]), health, ["next-start"]).ok
+    assert not complete_stop(ok_to_stop(health, ["zk2"]), health, ["next-start"]).ok
 
 
 def test_no_change_is_made_while_a_member_would_not_start_again() -> None:

@@ -14,6 +14,7 @@ from zkprov.checks.readiness.risks import Readiness, risks_of_joining, risks_of_
 from zkprov.checks.verdict import Verdict
 from zkprov.model.host.links import PortKind
 from zkprov.model.host.start_facts import Obstacle, StartPart
+from zkprov.model.survey.facts import FactOutcome
 
 
 def closed(source, target, port, **more):
@@ -64,10 +65,22 @@ def test_a_server_that_cannot_lead_may_be_removed_but_the_leader_may_not():
     assert (may_remove("zk2"), may_remove("zk5"), may_remove("zk5", "zk2")) == (True, False, True)
 
 
-def test_a_joiner_needs_no_link_to_the_server_that_it_replaces():
-    readiness = closed(4, 2, "quorum")
-    assert risks_of_joining(readiness, 4, "zk4", members([1, 2, 3, 4]))
-    assert not risks_of_joining(readiness, 4, "zk4", members([1, 3, 4]))
+@pytest.mark.parametrize(
+    ("target", "final", "is_refused"), [(2, [1, 2, 3, 4], True), (2, [1, 3, 4], False), (3, [1, 2, 4], True)]
+)
+def test_a_joiner_needs_the_server_that_it_replaces_only_if_that_leads(target, final, is_refused):
+    risks = risks_of_joining(healthy(3).topology, closed(4, target, "quorum"), 4, "zk4", members(final))
+    assert bool(risks) is is_refused
+
+
+def test_the_link_of_an_observer_does_not_endanger_the_quorum():
+    (risk,) = risks_of_stop(healthy(3, observers=[4]).topology, closed(4, 1, "quorum"), {3})
+    assert risk.rule == "R8"
+
+
+def test_a_host_that_alone_cannot_be_read_is_not_stopped():
+    health = healthy(3).having(1, disk=FactOutcome.TIMEOUT).health()
+    assert [complete_stop(ok_to_stop(health, [name]), health).ok for name in ("zk1", "zk2")] == [False, True]
 
 
 def test_accepting_a_failed_start_does_not_risk_the_quorum():

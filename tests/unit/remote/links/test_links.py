@@ -66,6 +66,12 @@ def test_the_listener_ends_by_itself(port):
     assert connect(HERE, port, 60) == "refused"
 
 
+def test_one_of_several_addresses_is_enough(port):
+    elsewhere = ["192.0.2.1", port]
+    assert listen(request(port, places=[elsewhere], expected=0), lambda: None)["state"] == "no such address"
+    assert listen(request(port, places=[elsewhere, [HERE, port]], expected=0), lambda: None)["state"] == "listened"
+
+
 def test_a_port_in_use_is_left_alone():
     with socket.create_server((HERE, 0)) as server:
         port = server.getsockname()[1]

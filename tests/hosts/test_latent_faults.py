@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+from collections.abc import Iterator
 from pathlib import Path
 
 import msgspec
@@ -39,7 +40,7 @@ def named_members(machines_to_cut: Machines, zookeeper_archive, tmp_path_factory
 
 
 @pytest.fixture
-def ground(named_members: Machines, zookeeper_archive, tmp_path: Path) -> Ground:
+def ground(named_members: Machines, zookeeper_archive, tmp_path: Path) -> Iterator[Ground]:
     machines = named_members
     _boot(machines, DISKS)
     operator = Operator(machines, zookeeper_archive, tmp_path, BRIEF)
@@ -51,7 +52,10 @@ def ground(named_members: Machines, zookeeper_archive, tmp_path: Path) -> Ground
     def run(host, command: str) -> None:
         machines[host.name].shell(command)
 
-    return Ground(zkprov, members, joiner, run, lambda host: run(host, "systemctl stop zookeeper"), VARIABLES)
+    yield Ground(zkprov, members, joiner, run, lambda host: run(host, "systemctl stop zookeeper"), VARIABLES)
+    # a machine's network outlasts its disks
+    for machine in machines:
+        machine.shell("nft delete table inet latent || true")
 
 
 @pytest.mark.timeout(600)

@@ -9,6 +9,7 @@ The commands run on the host of the server `on`, with the variables of `Ground.s
 
 from __future__ import annotations
 
+import re
 import shlex
 from collections.abc import Callable, Sequence
 from enum import StrEnum
@@ -37,7 +38,7 @@ NEW_DATA = ""
 
 
 class Fault(NamedTuple):
-    """`source`: where ZooKeeper fails. `said`: names the cause. `stopped`: the member whose stop would bring the fault out.
+    """`source`: where ZooKeeper fails. `said`: a pattern for the cause. `stopped`: the member whose stop would bring the fault out.
 
     `stopped` is None for a fault of the joiner. `restarts`: whether `plant` and `repair` need a restart to take effect.
     """
@@ -160,18 +161,18 @@ FAULTS = {
     ),
     # -- the election
     "a firewall drops the election port": Fault(
-        "QuorumCnxManager.connectOne", *_firewall("tcp dport 3888 drop"), "election port", Where.HOSTS, Who.LEADER
+        "QuorumCnxManager.connectOne", *_firewall("tcp dport 3888 drop"), ":3888", Where.HOSTS, Who.LEADER
     ),
     "a name resolves to another host": Fault(
         "QuorumCnxManager.connectOne",
         *_edit("/etc/hosts", 'sed -i "s/^.* $LEADER$/$SPARE_ADDRESS $LEADER/" /etc/hosts'),
-        "cannot reach the election port",
+        "election port|different addresses",
         Where.HOSTS,
     ),
     "a name no longer resolves": Fault(
         "QuorumCnxManager.connectOne",
         *_edit("/etc/hosts", 'sed -i "/ $LEADER$/d" /etc/hosts'),
-        "the name does not resolve",
+        "does not resolve",
         Where.HOSTS,
     ),
     "TLS was switched on in the files": Fault(
@@ -192,17 +193,17 @@ FAULTS = {
     ),
     # -- a new leader
     "a firewall drops the quorum port": Fault(
-        "Learner.connectToLeader", *_firewall("tcp dport 2888 drop"), "quorum port", Where.HOSTS, stopped=Who.LEADER
+        "Learner.connectToLeader", *_firewall("tcp dport 2888 drop"), ":2888", Where.HOSTS, stopped=Who.LEADER
     ),
     "a firewall rejects the quorum port": Fault(
         "Learner.connectToLeader",
         *_firewall("tcp dport 2888 reject with tcp reset"),
-        "(refused)",
+        ":2888 .refused",
         Where.HOSTS,
         stopped=Who.LEADER,
     ),
     "a firewall rejects the joiner's quorum port": Fault(
-        "Learner.connectToLeader", *_firewall("tcp dport 2888 reject"), "quorum port", Where.HOSTS, Who.JOINER, None
+        "Learner.connectToLeader", *_firewall("tcp dport 2888 reject"), ":2888", Where.HOSTS, Who.JOINER, None
     ),
     "its own name resolves to loopback": Fault(
         "Leader.createServerSocket",
@@ -235,12 +236,12 @@ FAULTS = {
     ),
     # -- the sync
     "the leader takes no new followers": Fault(
-        "Learner.connectToLeader", *_firewall("tcp dport 2888 drop"), "quorum port", Where.HOSTS, Who.LEADER
+        "Learner.connectToLeader", *_firewall("tcp dport 2888 drop"), ":2888", Where.HOSTS, Who.LEADER
     ),
     "the server's user may not connect": Fault(
         "Learner.connectToLeader",
         *_firewall("meta skuid zookeeper tcp dport 2888 reject", hook="output"),
-        "quorum port",
+        ":2888",
         Where.HOSTS,
     ),
     "large packets are lost": Fault(
@@ -343,7 +344,7 @@ def try_fault(ground: Ground, fault: Fault, quick: Sequence[str]) -> None:
         refused = {name for name, done in answers.items() if done.code}
         assert refused >= ({"check", "ok-to-stop", "restart"} if fault.stopped else {"add-node"}), answers
         for name in refused:
-            assert answers[name].code in (3, 4) and fault.said in answers[name].said, answers[name]
+            assert answers[name].code in (3, 4) and re.search(fault.said, answers[name].said), answers[name]
             assert name in ("check", "ok-to-stop") or "Refused" in answers[name].said, answers[name]
         assert ground.all_serve()
 

@@ -4,6 +4,7 @@
 """
 
 import json
+import math
 import os
 import re
 import shlex
@@ -47,6 +48,8 @@ if TYPE_CHECKING:
 
 
 RUNNING_SYSTEMD = "/run/systemd/system"
+NEEDED_LIBRARIES = ("zookeeper-jute", "slf4j-api", "metrics-core", "snappy-java", "commons-io")
+"""A release that has loaded one of these does not start without it."""
 MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
 UNKNOWN_OPTION = re.compile(r"(?:-|-D|-X(?!log)[^=]*|@.*|-Djute\.maxbuffer=.*)?" + UNKNOWN)
 CLASS_SETTINGS = {
@@ -208,16 +211,17 @@ class StartSurvey:
             return
         self.facts["jars"] = [{"path": jar, "release": release_of_jar(jar)} for jar in jars]
         self.facts["same_jar"] = self.opened is not None and self.opened.issuperset(jars)
-        beside = jars_of_entry(os.path.dirname(jars[0]) + "/*")
-        # since 3.5.5, the classes of the protocol have a jar of their own
-        had_jute = any("/zookeeper-jute-" in path for path in self.opened or ())
-        named = [jar for entry in start.classpath for jar in jars_of_entry(entry)]
-        if had_jute and self.facts["same_jar"] and not any("/zookeeper-jute" in jar for jar in beside + named):
-            self.add_obstacle("jars", "zookeeper-jute is missing in " + os.path.dirname(jars[0]))
+        named = {os.path.realpath(jar) for entry in start.classpath for jar in jars_of_entry(entry)}
         in_use = {path.replace(" (deleted)", "") for path in self.opened or ()}
-        for jar in sorted(in_use.intersection(map(os.path.realpath, named))):
-            self.java_files.append(jar)
-            if is_damaged_jar(jar):
+        present = " ".join([*named, *jars_of_entry(os.path.dirname(jars[0]) + "/*")])
+        for library in NEEDED_LIBRARIES if self.facts["same_jar"] else ():
+            if any("/" + library + "-" in path for path in in_use) and "/" + library not in present:
+                self.add_obstacle("jars", "{} is missing in {}".format(library, os.path.dirname(jars[0])))
+
+        self.java_files += sorted(named & in_use)
+        started = start_time(self.server) if self.server else math.inf
+        for jar in sorted(named):
+            if (jar in in_use or any_changed([jar], started)) and is_damaged_jar(jar):
                 self.add_obstacle("jars", jar + " is damaged")
 
     def note_no_jar(self, start: "JavaStart") -> None:
@@ -260,9 +264,7 @@ class StartSurvey:
         has_other_java = not runs_program(self.pid, start.java_path) or any_changed(
             files_of_java(start.java_path), started
         )
-        has_other_unit = bool(self.unit) and any_changed(
-            iter([fragment_of(self.unit), *drop_ins_of(self.unit)]), started
-        )
+        has_other_unit = bool(self.unit) and any_changed([fragment_of(self.unit), *drop_ins_of(self.unit)], started)
         if has_other_options or has_other_java or has_other_unit:
             jars = [jar for entry in start.classpath for jar in jars_of_entry(entry) if os.path.isfile(jar)]
             knows_jars = start.complete and self.facts.get("same_jar")

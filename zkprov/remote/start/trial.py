@@ -12,7 +12,7 @@ from .access import account_of_unit
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Dict, Iterator, List, Optional, Sequence
+    from typing import Dict, Iterable, Iterator, List, Optional, Sequence
 
     from .access import Account
 
@@ -141,6 +141,6 @@ def files_of_java(java: str) -> "Iterator[str]":
     return islice(paths, MOST_FILES)
 
 
-def any_changed(paths: "Iterator[str]", since: float) -> bool:
+def any_changed(paths: "Iterable[str]", since: float) -> bool:
     """Whether the content, the mode or the owner of a file has changed after that time."""
     return any(os.path.exists(path) and os.stat(path).st_ctime > since for path in paths)

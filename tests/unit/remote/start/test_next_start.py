@@ -65,8 +65,12 @@ def write_jar(host: Host, name: str, member: str, content: str = "") -> None:
 
 
 @pytest.fixture
-def server_port(host: Host) -> Iterator[int]:
-    """A process with the command line of the server, which has its jar open and listens at this port."""
+def server_port(host: Host, monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
+    """A process with the command line of the server, which has its jar open and listens at this port.
+
+    All files count as older than the process, whenever the test writes them.
+    """
+    monkeypatch.setattr("zkprov.remote.start.options.START_UNCERTAIN_S", 3600)
     jar = host.root / "zk/lib/zookeeper-3.8.6.jar"
     zoo_cfg = host.root / "zk/conf/zoo.cfg"
     command = [sys.executable, "-c", HOLDS_JAR_AND_PORT, jar, MAIN, zoo_cfg]
@@ -229,6 +233,17 @@ def test_a_truncated_jar_of_the_running_server_is_an_obstacle(host: Host) -> Non
     assert read(host, BY_SCRIPT).obstacles == ()
     os.truncate(host.root / "zk/lib/zookeeper-3.8.6.jar", 40)
     assert obstacles(host, read(host)) == ["jars: ROOT/zk/lib/zookeeper-3.8.6.jar is damaged"]
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_jar_and_a_unit_that_are_newer_than_the_server_are_tried(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("zkprov.remote.start.options.START_UNCERTAIN_S", -3600)
+    monkeypatch.setattr(next_start, "runs_program", lambda *_: True)
+    host.write("zk/lib/replaced.jar", "junk")
+    facts = read(host, BY_SCRIPT)
+    assert obstacles(host, facts) == ["jars: ROOT/zk/lib/replaced.jar is damaged"]
+    assert "DigestAuthenticationProvider" in (host.root / "asked").read_text()
+    assert facts.unknown == ("its unit has changed since its start, and its sandbox cannot be tried",)
 
 
 @pytest.mark.usefixtures("server_port")

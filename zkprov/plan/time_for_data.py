@@ -13,14 +13,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import ceil
 
-import msgspec
-
 from zkprov.checks.changes.data_size import DataSize, sync_s, write_s
+from zkprov.checks.cluster.init_limit import InitLimit, init_limit_in, present_init_limit, shorter_than
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
-from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.commands import with_override
 from zkprov.plan.next_start import NextStart
@@ -42,36 +40,6 @@ TAKES_LEADERSHIP = frozenset({StepKind.RESTART, StepKind.HAND_OVER, StepKind.DEM
 STARTING = frozenset({StepKind.START, StepKind.RETURN, StepKind.RESTART, StepKind.MOVE})
 
 
-class InitLimit(msgspec.Struct, frozen=True):
-    """initLimit and tickTime of one server."""
-
-    ticks: int
-    tick_ms: int
-
-    @property
-    def seconds(self) -> float:
-        return self.ticks * self.tick_ms / 1000
-
-    def __str__(self) -> str:
-        return f"initLimit {self.ticks} × tickTime {self.tick_ms} ms = {short_duration(self.seconds)}"
-
-
-def init_limit_in(settings: Mapping[str, str]) -> InitLimit | None:
-    """None unless both settings are numbers above 0."""
-    texts = [settings.get(name, "").strip() for name in ("initLimit", "tickTime")]
-    if not all(text.isdecimal() and int(text) > 0 for text in texts):
-        return None
-    return InitLimit(*map(int, texts))
-
-
-def present_init_limit(facts: ServerFacts) -> InitLimit | None:
-    """The limit that the server reports, otherwise the one on its disk."""
-    for source in (facts.conf.value, facts.disk.value):
-        if source and (limit := init_limit_in(source.settings)):
-            return limit
-    return None
-
-
 class Timing:
     """The limits that are in force at each step of a plan. A server that the plan starts has its new limit from then on."""
 
@@ -85,7 +53,7 @@ class Timing:
         """Why a step could not finish within the limits. `command`: what to type again."""
         needed_s = write_s(self._size.at_least)
         for step in self._plan.steps:
-            short = _shorter_than(needed_s, self._limits_after(step))
+            short = shorter_than(needed_s, self._limits_after(step))
             refusal = self._refuse_election(step, short, command) or self._refuse_sync(step, short, command)
             if refusal:
                 return refusal
@@ -125,7 +93,7 @@ class Timing:
         if len(limits) < 2:
             return
 
-        if short := _shorter_than(needed_s, limits):
+        if short := shorter_than(needed_s, limits):
             shortest = _shortest(short)
             problem = f"{self._names(short)}: {shortest}, but a sync by snapshot takes about {short_duration(needed_s)}"
             yield f"{problem}; {self._set_limit(shortest)}, then run zkprov restart --config"
@@ -176,10 +144,6 @@ class Timing:
 
     def _names(self, ids: Iterable[int]) -> str:
         return ", ".join(map(self._plan.name_of, sorted(ids)))
-
-
-def _shorter_than(seconds: float, limits: Mapping[int, InitLimit | None]) -> dict[int, InitLimit]:
-    return {server_id: limit for server_id, limit in limits.items() if limit and limit.seconds < seconds}
 
 
 def _shortest(limits: Mapping[int, InitLimit]) -> InitLimit:

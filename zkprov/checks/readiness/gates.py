@@ -6,8 +6,9 @@ from collections.abc import Iterable
 
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.readiness.risks import CHECK_DISK, Readiness, risks_of_stop, unmeasured
+from zkprov.checks.readiness.risks import Readiness, Risk, risks_of_stop, unmeasured
 from zkprov.checks.verdict import Evidence, GateResult, gate_result
+from zkprov.model.suggestion import Suggestions
 
 
 def readiness_gates(topology: Topology, readiness: Readiness) -> list[GateResult]:
@@ -23,7 +24,7 @@ def readiness_gates(topology: Topology, readiness: Readiness) -> list[GateResult
         passed=f"{len(readiness.links)} connections to election and quorum ports work",
         sources=("connections from each host to the election and quorum ports",),
         required=False,
-        if_failed=tuple(dict.fromkeys(remedy for risk in of_links for remedy in risk.next)),
+        if_failed=_remedies(of_links),
     )
     pace = gate_result(
         Gate.PACE,
@@ -32,7 +33,7 @@ def readiness_gates(topology: Topology, readiness: Readiness) -> list[GateResult
         passed="after any stop, a quorum logs as fast as now",
         sources=("mntr, before and after a transaction that changes nothing",),
         required=False,
-        if_failed=CHECK_DISK,
+        if_failed=_remedies(of_pace),
     )
     slow = [Evidence(topology.name_of(server_id), why) for server_id, why in sorted(readiness.pace.slow.items())]
     return [links, pace if of_pace else pace.with_warnings(slow)]
@@ -40,3 +41,7 @@ def readiness_gates(topology: Topology, readiness: Readiness) -> list[GateResult
 
 def _evidence(lines: Iterable[str]) -> list[Evidence]:
     return [Evidence("", line) for line in dict.fromkeys(lines)]
+
+
+def _remedies(risks: Iterable[Risk]) -> Suggestions:
+    return tuple(dict.fromkeys(remedy for risk in risks for remedy in risk.next))

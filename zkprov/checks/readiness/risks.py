@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from typing import NamedTuple
 
+from zkprov.checks.cluster.init_limit import present_init_limit, shorter_than
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
@@ -22,6 +23,7 @@ from zkprov.model.host.links import PortKind
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestions, manual_step
+from zkprov.model.text.durations import short_duration
 
 NEXT_START = "next-start"
 """The word for `--accept` with which a server is stopped or added although zkprov expects that it would not serve."""
@@ -31,6 +33,7 @@ NEVER_CHECKED = "never checked: loaded SASL logins, ExecStartPre, the bandwidth 
 
 OPEN_LINKS = manual_step("correct the firewall, the route or the name between these hosts")
 MATCH_TLS = manual_step("give it the TLS settings and the stores that the running servers accept")
+RAISE_INIT_LIMIT = manual_step("raise initLimit of all members, and restart them, the leader last")
 CHECK_DISK = manual_step("find out why its transaction log is slow (iostat -x on its host; flushDelay)")
 
 
@@ -38,19 +41,21 @@ class Readiness(NamedTuple):
     """What was measured beyond a survey.
 
     `starts`: host → the verdict on its next start
+    `snapshot_s`: how long a new leader takes to write its snapshot; 0 for a plan, which judges that with its new settings
     `why_unmeasured`: why neither links nor pace were measured; empty if they were
     """
 
     starts: Mapping[str, StartVerdict] = {}
     links: tuple[Link, ...] = ()
     pace: Pace = Pace()
+    snapshot_s: float = 0.0
     why_unmeasured: str = ""
 
 
 class Risk(NamedTuple):
     """A latent fault that an act would bring out.
 
-    `rule`: R4 if the ensemble might not carry on; R8 if the server itself would not serve
+    `rule`: R4 or R15 if the ensemble might not carry on; R8 if the server itself would not serve
     `gate`: the gate of `zkprov check` that shows the fault
     """
 
@@ -105,6 +110,7 @@ def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], af
         # ZooKeeper chooses the next leader, so each voter must be able to lead
         for server_id in sorted(staying):
             risks += _risks_of_leading(topology, readiness, server_id, staying, names)
+        risks += _risks_of_slow_election(topology, readiness.snapshot_s, after)
 
         def is_of_observer(link: Link) -> bool:
             return link.source in after.observers - ids and link.target in staying and not link.is_about_files
@@ -140,6 +146,19 @@ def _risks_of_leading(
     if start.obstacles:
         evidence = tuple(f"{name}: {obstacle.text}" for obstacle in start.obstacles)
         yield Risk(Rule.SPARE_VOTER, Gate.NEXT_START, what, evidence, start.next)
+
+
+def _risks_of_slow_election(topology: Topology, snapshot_s: float, voting: Members) -> Iterator[Risk]:
+    """R15: a follower gives up after its own initLimit."""
+    limits = {topology.member_id(facts): present_init_limit(facts) for facts in topology.members}
+    short = shorter_than(snapshot_s, limits)
+    if len(voting.voters) > 1 and not voting.quorums.contains_quorum(voting.voters - short.keys()):
+        needed = f"a snapshot takes about {short_duration(snapshot_s)}"
+        evidence = tuple(
+            f"{topology.name_of(server_id)} has {limit}, but {needed}" for server_id, limit in short.items()
+        )
+        what = "a new leader could not write its snapshot within initLimit"
+        yield Risk(Rule.LEADER_READY_IN_TIME, Gate.PACE, what, evidence, (RAISE_INIT_LIMIT,))
 
 
 def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *, is_leader_kept: bool) -> list[Risk]:

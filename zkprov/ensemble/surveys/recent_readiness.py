@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from zkprov.checks.changes.data_size import data_size, write_s
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.readiness.risks import Readiness
@@ -47,7 +48,9 @@ class RecentReadiness:
         starts = judge_starts(ensemble, topology, [facts.name for facts in topology.members])
         if why_not:
             return Readiness(starts, why_unmeasured=why_not)
-        return Readiness(starts, try_links(ensemble, topology), measure_pace(ensemble, topology))
+        size = data_size(topology.survey)
+        snapshot_s = write_s(size.at_least) if size else 0.0
+        return Readiness(starts, try_links(ensemble, topology), measure_pace(ensemble, topology), snapshot_s)
 
 
 def _why_not_now(topology: Topology) -> str:

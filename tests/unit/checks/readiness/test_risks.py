@@ -43,6 +43,8 @@ SLOW = Readiness(pace=Pace(slow={1: "is slow"}))
         (3, unstartable(StartPart.STARTER), {}),
         (3, SLOW, {2: "R4", 3: "R4"}),
         (5, SLOW, {}),
+        (3, Readiness(snapshot_s=19), {}),
+        (3, Readiness(snapshot_s=21), {3: "R15"}),
     ],
 )
 def test_check_and_ok_to_stop_object_to_the_same_stops(voters, readiness, forbidden):

@@ -66,6 +66,7 @@ class Link(NamedTuple):
 
     `why`: for a failure, a sentence that names both; for an unknown result, the reason
     `is_about_files`: whether only the files with which `source` would start cause the failure
+    `is_about_address`: whether `target` would not listen at its address, which also concerns its next start
     """
 
     source: int
@@ -74,6 +75,7 @@ class Link(NamedTuple):
     verdict: Verdict
     why: str = ""
     is_about_files: bool = False
+    is_about_address: bool = False
 
 
 def needed_links(peers: Sequence[Peer]) -> Iterator[tuple[Peer, Peer, PortKind]]:
@@ -192,7 +194,8 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
 ) -> Link:
     listener = of_target.listener
     if target.runs and listener.state is ListenerState.NO_SUCH_ADDRESS:
-        return link._replace(verdict=Verdict.FAIL, why=f"{target.name} cannot listen at its address {listener.detail}")
+        why = f"{target.name} cannot listen at its address {listener.detail}"
+        return link._replace(verdict=Verdict.FAIL, why=why, is_about_address=True)
     if outcome == Outcome.OPEN:
         return link._replace(verdict=Verdict.PASS)
     if outcome == Outcome.CERTIFICATES_NOT_TRIED:
@@ -205,7 +208,8 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
     if outcome == Outcome.REFUSED and not server_listens and listener.state is not ListenerState.LISTENED:
         return link._replace(why=f"zkprov could not listen on {target.name} ({listener.detail or listener.state})")
 
-    why = f"{source.name} cannot reach the {link.port} port of {target.name}, {at} ({outcome})"
     if listener.state is ListenerState.LISTENED and loopback(listener.detail) and not loopback(at.host):
         why = f"{target.name} would listen only at {listener.detail}, because {at.host} resolves to that on its host"
+        return link._replace(verdict=Verdict.FAIL, why=why, is_about_address=True)
+    why = f"{source.name} cannot reach the {link.port} port of {target.name}, {at} ({outcome})"
     return link._replace(verdict=Verdict.FAIL, why=why)

@@ -169,7 +169,7 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
         if link.source == server_id:
             return link.port is PortKind.ELECTION or link.target == leader or not is_leader_kept
         is_call_back = link.port is PortKind.ELECTION and link.source > server_id
-        return link.target == server_id and is_call_back and not link.is_about_files
+        return link.target == server_id and (link.is_about_address or (is_call_back and not link.is_about_files))
 
     risks = _link_risks(Rule.ASK_EVERY_SERVER, f"{name} could not join the others again", readiness, is_needed)
     start = readiness.starts.get(name, StartVerdict()).fatal

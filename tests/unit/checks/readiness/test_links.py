@@ -67,6 +67,7 @@ def test_a_name_that_means_loopback_on_its_own_host_is_named():
     link = judged(
         peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED, ListenerReport(ListenerState.LISTENED, "127.0.1.1")
     )
+    assert link.is_about_address
     assert link.why == "zk2 would listen only at 127.0.1.1, because 10.0.0.2 resolves to that on its host"
 
 

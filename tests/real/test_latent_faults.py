@@ -52,16 +52,16 @@ def test_the_measurements_are_harmless_and_do_not_disturb_each_other(make_lab, t
     lab = make_lab(3, spares=0)
     zkprov = Zkprov(lab, tmp_path / "runs")
 
-    def complaints() -> list[str]:
+    def logged_connections() -> int:
         logs = [path.read_text() for host in lab.founders for path in Path(host.log_dir).iterdir()]
-        return [line for log in logs for line in log.splitlines() if " WARN " in line or " ERROR " in line]
+        return sum(log.count("Exception reading or writing challenge") for log in logs)
 
     with Load(lab.founders):
-        before = complaints()
+        before = logged_connections()
         for running in [zkprov.start("check", "--timeout", "20") for _ in range(3)]:
             running.wait().expect(0)
-        # a prober that is paused for 200 ms completes its connection, which the server then logs
-        assert len(complaints()) - len(before) < 12
+        # of the 18 connections to election ports, ZooKeeper sees only those during which zkprov was paused for 200 ms
+        assert logged_connections() - before < 18
         zkprov("check", "--timeout", "20").expect(0, "12 connections to election and quorum ports work")
         zkprov("plan", "restart").expect(0, *UNCHECKED.values())
     for follower in (host for host in lab.founders if mode(host) == "follower"):

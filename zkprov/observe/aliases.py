@@ -77,7 +77,7 @@ def _with_answers_of(host: ServerFacts, own: ServerFacts | None) -> ServerFacts:
     if own is None:
         srvr = Fact[Srvr]("srvr", detail="its address leads to several servers")
         return ServerFacts(host.name, host.client, host.known_as, srvr=srvr)
-    return msgspec.structs.replace(own, name=host.name, known_as=host.known_as, disk=host.disk, start=host.start)
+    return msgspec.structs.replace(own, name=host.name, known_as=host.known_as, disk=host.disk)
 
 
 def _shared_address(

@@ -208,8 +208,9 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
     if outcome == Outcome.REFUSED and not server_listens and listener.state is not ListenerState.LISTENED:
         return link._replace(why=f"zkprov could not listen on {target.name} ({listener.detail or listener.state})")
 
-    if listener.state is ListenerState.LISTENED and loopback(listener.detail) and not loopback(at.host):
+    is_at_loopback = listener.state is ListenerState.LISTENED and loopback(listener.detail) and not loopback(at.host)
+    if is_at_loopback:
         why = f"{target.name} would listen only at {listener.detail}, because {at.host} resolves to that on its host"
-        return link._replace(verdict=Verdict.FAIL, why=why, is_about_address=True)
-    why = f"{source.name} cannot reach the {link.port} port of {target.name}, {at} ({outcome})"
-    return link._replace(verdict=Verdict.FAIL, why=why)
+    else:
+        why = f"{source.name} cannot reach the {link.port} port of {target.name}, {at} ({outcome})"
+    return link._replace(verdict=Verdict.FAIL, why=why, is_about_address=is_at_loopback)

@@ -6,14 +6,14 @@ from tests.simulation.scene import Scene
 
 
 def test_status_names_a_member_that_is_marked_absent():
-    outcome = Scene("healthy 4", "absent zk1").play("status")
+    outcome = Scene("healthy 4", "release 3.9.7", "absent zk1").play("status")
     assert outcome.exit_code == 0
     assert [row.note for row in outcome.status.servers] == ["marked absent", "", "", ""]
     assert outcome.status.next == ["zkprov plan sync    shows the removal of zk1 (zkprov_state: absent)"]
 
 
 def test_status_neither_counts_nor_lists_a_removed_host_that_is_switched_off():
-    status = Scene("healthy 4", "absent zk1", "remove zk1", "power off zk1").play("status").status
+    status = Scene("healthy 4", "release 3.9.7", "absent zk1", "remove zk1", "power off zk1").play("status").status
     assert [row.name for row in status.servers] == ["zk2", "zk3", "zk4"]
     assert (status.ensemble.asked, status.ensemble.answered) == (3, 3)
     assert status.ensemble.took_s < 1

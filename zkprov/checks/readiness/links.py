@@ -200,6 +200,8 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
         return link._replace(verdict=Verdict.PASS)
     if outcome == Outcome.CERTIFICATES_NOT_TRIED:
         return link._replace(why="zkprov can try only certificates in PEM files without a password")
+    if outcome == Outcome.RESET:
+        return link._replace(why=f"{target.name} reset the connection before it showed its TLS mode")
     if outcome in ABOUT_FILES:
         why = ABOUT_FILES[Outcome(outcome)].format(source=source.name, target=target.name)
         return link._replace(verdict=Verdict.FAIL, why=why, is_about_files=True)

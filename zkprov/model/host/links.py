@@ -55,6 +55,8 @@ class Outcome(StrEnum):
     OPEN = "open"
     REFUSED = "refused"
     NO_ANSWER = "no answer"
+    RESET = "reset"
+    """The connection was made, but it ended before the server showed whether it uses TLS."""
     WITHOUT_TLS = "runs without TLS"
     TLS_ONLY = "runs with TLS only"
     REJECTS_CERTIFICATE = "rejects the certificate"

@@ -33,6 +33,8 @@ def try_plain_text(connection: socket.socket) -> str:
         connection.recv(1)
     except socket.timeout:
         return "open"
+    except ConnectionError:
+        pass
     return "runs with TLS only"
 
 
@@ -49,9 +51,15 @@ def try_tls(connect_and: "Callable[[Callable[[socket.socket], str]], str]", key_
 
 
 def provoke_alert(connection: socket.socket) -> str:
-    connection.sendall(BROKEN_RECORD)
-    connection.shutdown(socket.SHUT_WR)
-    return "open" if connection.recv(1) == ALERT else "runs without TLS"
+    """A server without TLS reads to the end, and then closes in order. So a reset without an alert shows neither mode."""
+    try:
+        connection.sendall(BROKEN_RECORD)
+        # a quick server has already sent its alert, and has reset the connection
+        with contextlib.suppress(OSError):
+            connection.shutdown(socket.SHUT_WR)
+        return "open" if connection.recv(1) == ALERT else "runs without TLS"
+    except ConnectionError:
+        return "reset"
 
 
 def context_of(key_store: str, trust_store: str) -> "ssl.SSLContext":

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import os
+import select
 import socket
+import struct
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -12,6 +14,7 @@ import pytest
 
 from zkprov.remote.links.connect import connect, try_links
 from zkprov.remote.links.listen import listen
+from zkprov.remote.links.quorum_tls import ALERT, provoke_alert, try_plain_text
 from zkprov.remote.start.ports import listeners_beside
 
 HERE = "127.0.0.1"
@@ -78,3 +81,32 @@ def test_a_port_in_use_is_left_alone():
         assert listen(request(port), lambda: pytest.fail("it listens"))["state"] == "in use"
         assert connect(HERE, port, 60) == "open"
         assert port in [row["port"] for row in listeners_beside(os.getpid(), None)]
+
+
+class SlowCaller(socket.socket):
+    """Continues after it has sent something only when `server` has read it, has answered, and has reset the connection."""
+
+    server: socket.socket
+    answer: bytes
+
+    def sendall(self, data):
+        super().sendall(data)
+        self.server.recv(len(data))
+        self.server.sendall(self.answer)
+        self.server.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        self.server.close()
+        ended = select.poll()
+        ended.register(self, select.POLLHUP)
+        ended.poll()
+
+
+@pytest.mark.parametrize(
+    ("talk", "answer", "outcome"),
+    [(provoke_alert, ALERT, "open"), (provoke_alert, b"", "reset"), (try_plain_text, b"", "runs with TLS only")],
+)
+def test_a_server_that_resets_the_connection_was_reached(talk, answer, outcome):
+    with socket.create_server((HERE, 0)) as port, SlowCaller() as caller:
+        caller.connect(port.getsockname())
+        caller.server = port.accept()[0]
+        caller.answer = answer
+        assert talk(caller) == outcome

@@ -29,6 +29,7 @@ from zkprov.hosts.transport import FenceHolder
 SAMPLES = 3
 INTERVAL_S = 0.5
 SAMPLING_S = (SAMPLES - 1) * INTERVAL_S
+SERVES_WITHIN_S = 600.0
 GAPS = 2
 MEMORY_MB = 120
 
@@ -130,7 +131,10 @@ def script(made) -> tuple[float, float, float, float]:
 
 
 def await_mode(port: int, mode: bytes) -> None:
+    deadline = time.monotonic() + SERVES_WITHIN_S
     while mode not in word(port, b"srvr"):
+        if time.monotonic() > deadline:
+            raise SystemExit(f"the server at port {port} does not serve; see its log")
         time.sleep(0.01)
 
 

@@ -1,6 +1,6 @@
 """Compares `zkprov add-node` and `zkprov restart` with bare scripts on a busy ensemble of three servers.
 
-The goals: no false stop, no lost write, and less than 100 MB of memory. From 1,000,000 znodes on, `add-node` may take 1.25 times as
+The goals: no false stop, no lost write, and less than 100 MB of memory. From 1,000,000 znodes on, `add-node` may take 1.1 times as
 long as the script. zkprov's time is that of the whole command, without `--settle` and without the repeated healthy checks.
 """
 
@@ -25,7 +25,7 @@ from zkprov.lab.busy.record import SHORTEST_PAUSE_S
 from zkprov.lab.lab import Lab
 
 SIZES = (100_000, 1_000_000)
-ADD_RATIO = 1.25
+ADD_RATIO = 1.1
 ADD_RATIO_FROM_ZNODES = 1_000_000
 MEMORY_MB = 100
 _MEASURE = """

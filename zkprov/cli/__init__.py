@@ -256,6 +256,8 @@ def main(around: Surroundings | None = None) -> None:
     on_signal(signal.SIG_IGN)
     if code == INTERRUPTED:
         exit_interrupted()
+    # or Python would spend 0.3 s on collecting objects during its exit
+    gc.freeze()
     sys.exit(code)
 
 

@@ -28,6 +28,11 @@ ABOUT_FILES = {
     Outcome.NOT_TRUSTED: "{source} would start with a trust store that rejects the running {target}",
 }
 """The outcomes that concern only the next start of the source, in words."""
+UNDECIDED = {
+    Outcome.CERTIFICATES_NOT_TRIED: "zkprov can try only certificates in PEM files without a password",
+    Outcome.RESET: "{target} reset the connection before it showed its TLS mode",
+}
+"""The outcomes of a connection that was made, but does not show whether TLS would work."""
 
 
 class Peer(NamedTuple):
@@ -198,10 +203,8 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
         return link._replace(verdict=Verdict.FAIL, why=why, is_about_address=True)
     if outcome == Outcome.OPEN:
         return link._replace(verdict=Verdict.PASS)
-    if outcome == Outcome.CERTIFICATES_NOT_TRIED:
-        return link._replace(why="zkprov can try only certificates in PEM files without a password")
-    if outcome == Outcome.RESET:
-        return link._replace(why=f"{target.name} reset the connection before it showed its TLS mode")
+    if outcome in UNDECIDED:
+        return link._replace(why=UNDECIDED[Outcome(outcome)].format(target=target.name))
     if outcome in ABOUT_FILES:
         why = ABOUT_FILES[Outcome(outcome)].format(source=source.name, target=target.name)
         return link._replace(verdict=Verdict.FAIL, why=why, is_about_files=True)

@@ -63,6 +63,8 @@ class Moment(NamedTuple):
     config: Members | None
     working: frozenset[int]
     is_safe: bool
+    is_stalled: bool
+    """Whether clients cannot write while a firewall closes a quorum port."""
 
     @property
     def spare(self) -> int:
@@ -106,7 +108,13 @@ class CheckedStage(SimulatedStage):
 
     def _now(self) -> Moment:
         world = self.world
-        return Moment(live_config(world), truth.working_servers(world), not two_leaders_are_possible(world))
+        has_closed_port = any(machine.quorum_port_closed for machine in world.machines.values())
+        return Moment(
+            config=live_config(world),
+            working=truth.working_servers(world),
+            is_safe=not two_leaders_are_possible(world),
+            is_stalled=has_closed_port and not truth.can_write(world),
+        )
 
     def cause(self, fault: Fault) -> None:
         of_newcomers = fault.servers == (NEWCOMERS,)
@@ -212,7 +220,8 @@ class CheckedStage(SimulatedStage):
         # with fewer than three voters, each restart ends the quorum, and the plan says so
         # a server that was started with an overwritten zoo.cfg cannot rejoin, and the plan announces the outage
         is_reuniting = purpose == "adopt" and self._has_started_overwritten()
-        if before.spare >= 0 > after.spare and len(after.config.voters) > 2 and not is_reuniting:
+        has_lost_quorum = before.spare >= 0 > after.spare and not before.is_stalled
+        if has_lost_quorum and len(after.config.voters) > 2 and not is_reuniting:
             return Promise.QUORUM_KEPT
         if act != "reconfig":
             return None

@@ -147,6 +147,17 @@ def test_tls_settings_in_jvm_flags_are_checked(make_lab, tmp_path: Path) -> None
     assert speaks_tls(one.secure_client_port, files) and not speaks_tls(one.election_port, files)
 
 
+@pytest.mark.matrix(keep=1, of="certificates", among="long changes")
+def test_no_upgrade_to_a_release_that_would_reject_the_certificates(make_lab, tmp_path: Path) -> None:
+    """3.9.5 ignores that the certificates have only a name, while the server lines have its address."""
+    lab: Lab = make_lab(3, posture=TlsMode.QUORUM, release="3.9.5", also=["3.9.7"], spares=0, start=False)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    certificates.make(lab.folder / "tls", address="localhost")
+    lab.up()
+    zkprov("upgrade", "--to", "3.9.7", "--yes").expect(4, "3.9.7 would reject", "does not cover 127.0.0.1")
+    assert all(b"3.9.5" in word(host.client_port, b"srvr") for host in lab.hosts)
+
+
 @pytest.fixture(scope="module")
 def calm(software: None, tmp_path_factory: pytest.TempPathFactory):
     """Three servers with TLS that no test here changes."""

@@ -1,17 +1,21 @@
-"""Fits a plan to the members' settings: refuses it if the lock cannot be taken, and gives delayed observers their time."""
+"""Fits a plan to the members' settings: refuses it if they forbid the lock or the release, and gives observers their time."""
 
 from __future__ import annotations
 
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.security.certificates import certificates_with_release
+from zkprov.checks.verdict import Verdict
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.server_settings import OBSERVER_DELAYS, UPGRADING, forbids_ephemeral_znodes, observer_delay_s
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.refusals import AGAIN
+from zkprov.plan.restarts import target_release
 
 NOTICEABLE_S = 2.0
 """A shorter delay of observers fits into every time limit."""
@@ -19,7 +23,11 @@ NOTICEABLE_S = 2.0
 
 def with_server_settings(plan: Plan, topology: Topology, command: str) -> Plan | Refusal:
     """The plan with a time limit that fits the members, or why it is refused. `command`: what to type again."""
-    return _refuse_without_lock(plan, topology, command) or _with_time_for_observers(plan, topology)
+    return (
+        _refuse_without_lock(plan, topology, command)
+        or _refuse_rejected_certificates(plan, topology, command)
+        or _with_time_for_observers(plan, topology)
+    )
 
 
 def _refuse_without_lock(plan: Plan, topology: Topology, command: str) -> Refusal | None:
@@ -37,6 +45,21 @@ def _refuse_without_lock(plan: Plan, topology: Topology, command: str) -> Refusa
             Suggestion(f"zkprov ok-to-stop {names[0]}"),
             Suggestion(command, AGAIN),
         ),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
+
+
+def _refuse_rejected_certificates(plan: Plan, topology: Topology, command: str) -> Refusal | None:
+    """The first server with the new release could then not connect to the others."""
+    release = Release.read(target_release(plan))
+    gate = certificates_with_release(topology, release) if release else None
+    if gate is None or gate.verdict is not Verdict.FAIL:
+        return None
+    return Refusal(
+        rule=Rule.ASK_EVERY_SERVER,
+        headline=f"servers with {release} would reject a member's certificate.",
+        evidence=tuple(map(str, gate.evidence)),
+        next=(*gate.next, Suggestion("zkprov restart", "so that the members load it"), Suggestion(command, AGAIN)),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 

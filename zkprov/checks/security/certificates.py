@@ -43,6 +43,7 @@ from zkprov.model.host.certificates import (
 )
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
+from zkprov.model.security.sasl import in_fips_mode
 from zkprov.model.suggestion import manual_step
 from zkprov.model.text.shell import shell_command
 
@@ -66,16 +67,25 @@ class RequiredNames(msgspec.Struct, frozen=True):
 
     `addresses`: by which others reach the server; None if no server checks them
     `strictly`: whether a missing address is a failure; otherwise it is a warning
+    `by_lookup`: whether the name that an address resolves to may be accepted for it
     """
 
     addresses: tuple[str, ...] | None
     strictly: bool
+    by_lookup: bool = False
 
 
 def certificates(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
     """Checks the members whose disks could be read, at the time of the survey."""
     servers, unread = secured_members(topology, excused)
     return _gate_result(servers, unread, topology.survey.began, required=purpose is Purpose.CHANGE)
+
+
+def certificates_with_release(topology: Topology, release: Release) -> GateResult:
+    """Checks the members as if all ran `release`, which may compare names that their present release ignores."""
+    servers, unread = secured_members(topology)
+    upgraded = [msgspec.structs.replace(server, release=release) for server in servers]
+    return _gate_result(upgraded, unread, topology.survey.began)
 
 
 def joiner_certificates(
@@ -170,9 +180,12 @@ def _store_findings(servers: Sequence[ServerSecurity], now_s: float) -> Iterator
 def _names_for_peers(server: ServerSecurity, servers: Sequence[ServerSecurity]) -> RequiredNames:
     """What the other servers require of this one's certificate."""
     peers = [other for other in servers if other is not server] or [server]
+    comparing = [peer for peer in peers if peer.compares_names]
     return RequiredNames(
         addresses=server.addresses if any(peer.wants_names for peer in peers) else None,
-        strictly=server.new or any(peer.compares_names for peer in peers),
+        strictly=server.new or bool(comparing),
+        # in FIPS mode, Java compares the names, and it looks nothing up (measured on 3.9.7)
+        by_lookup=not server.new and not any(in_fips_mode(peer.settings, peer.release) for peer in comparing),
     )
 
 
@@ -246,10 +259,10 @@ def _check_names(server: ServerSecurity, leaf: Certificate, path: str, required:
         yield Finding(server.label, what, remedy, fails=required.strictly)
     elif missing:
         what = f"{_certificate_label(leaf, path)} does not cover {', '.join(missing)}, by which other servers reach it"
-        # outside FIPS mode, ZooKeeper tries the address first, then the name that it resolves to
-        may_match_by_lookup = any(leaf.names if ip_in(address) else leaf.addresses for address in missing)
+        has_other_kind = any(leaf.names if ip_in(address) else leaf.addresses for address in missing)
+        may_match_by_lookup = required.by_lookup and has_other_kind
         what = f"{what}; its SANs are {listed(leaf.sans)}"
-        yield Finding(server.label, what, remedy, fails=required.strictly and (server.new or not may_match_by_lookup))
+        yield Finding(server.label, what, remedy, fails=required.strictly and not may_match_by_lookup)
 
 
 def _certificate_label(leaf: Certificate, path: str) -> str:

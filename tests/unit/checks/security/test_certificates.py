@@ -15,12 +15,18 @@ from tests.support.authorities import NOW, PKCS1, YEAR, Authority, key, key_pem,
 from tests.support.secured_hosts import CA, DAY, OTHER, Hosts, gate, hosts
 from tests.support.surveys import FakeSurvey, disk_of, healthy, host, server
 from zkprov.checks.security.certificate_chain import leads_to
-from zkprov.checks.security.certificates import certificates, day, founders_certificates, joiner_certificates
+from zkprov.checks.security.certificates import (
+    certificates,
+    certificates_with_release,
+    day,
+    founders_certificates,
+    joiner_certificates,
+)
 from zkprov.checks.verdict import Purpose, Verdict, first_stop
 from zkprov.model.config.jvm_flags import Flags, flags_of
 from zkprov.model.host.certificates import KeyForm, Stores, tls_settings
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.release.release import TABLE
+from zkprov.model.release.release import TABLE, Release
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.observe.host.key_stores import certificates_of, inventory_stores, unread_stores
 from zkprov.reports.documents import status_document
@@ -116,6 +122,14 @@ REFUSED: list[tuple[dict[str, Any], str, str]] = [
     ({"trusts": CA.pem[:200]}, "trust.pem: line 1: a block that does not end", "a complete PEM file"),
     ({"name": "keys.crt"}, "so that ZooKeeper knows its type", "rename it, for example to ….pem"),
 ]
+
+
+def test_in_fips_mode_a_name_does_not_stand_for_an_address(hosts: Hosts) -> None:
+    made = hosts.three(sans=("zk2.example",))
+    newer = Release(3, 9, 7)
+    assert gate(made).verdict is Verdict.PASS
+    assert certificates_with_release(made.topology, newer).verdict is Verdict.FAIL
+    assert certificates_with_release(comparing(made).topology, newer).verdict is Verdict.PASS
 
 
 @pytest.mark.parametrize(("odd", "what", "remedy"), REFUSED)

@@ -155,7 +155,7 @@ def test_no_upgrade_to_a_release_that_would_reject_the_certificates(make_lab, tm
     certificates.make(lab.folder / "tls", address="localhost")
     lab.up()
     zkprov("upgrade", "--to", "3.9.7", "--yes").expect(4, "3.9.7 would reject", "does not cover 127.0.0.1")
-    assert all(b"3.9.5" in word(host.client_port, b"srvr") for host in lab.hosts)
+    assert all("3.9.5" in word(host) for host in lab.hosts)
 
 
 @pytest.fixture(scope="module")

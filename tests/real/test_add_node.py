@@ -202,6 +202,7 @@ def test_nothing_is_done_without_a_yes(three: Zkprov) -> None:
     plan = three("add-node", "zk4", "--dry-run", "--output", "json").expect(0).json
     assert [s["kind"] for s in plan["plan"]["steps"]] == ["start", "admit", "promote", "settle"]
     assert all(p["verdict"] == "safe" for s in plan["plan"]["steps"] for p in s["proofs"])
+    assert [found["what"] for found in plan["plan"]["differences"] if "jvm_flags" in found["what"]] == []
     with client(three.lab.host(1)) as session:
         assert session.exists("/zkprov") is None
     touched.nothing()

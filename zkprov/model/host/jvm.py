@@ -16,11 +16,13 @@ class Jvm(msgspec.Struct, frozen=True):
         None if no server was seen. A heap of the default size is left out
     `memory_kb`: memory of the host; 0 if unknown
     `own_unit`: whether the host has a unit that zkprov did not write, which decides the flags there
+    `digests`: of all flags without passwords, also of those that suit only this host
     """
 
     flags: tuple[str, ...] | None = None
     memory_kb: int = 0
     own_unit: bool = False
+    digests: tuple[str, ...] = ()
 
     @property
     def was_read(self) -> bool:

@@ -1,6 +1,7 @@
 """Prints the flags of the Java process that runs this host's server, as far as they suit a server on another host."""
 
 import glob
+import hashlib
 import json
 import os
 import re
@@ -26,17 +27,27 @@ UNSUITABLE = re.compile(
 
 
 def flags_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[List[str]]:
-    """The suitable flags; None if no server is seen on this zoo.cfg."""
+    """None if no server is seen on this zoo.cfg."""
     server = command_of_server(zoo_cfg, user, folders)
     if server is None:
         return None
-    return suitable([flag for word in server.arguments for flag in expanded(word)])
+    return [flag for word in server.arguments for flag in expanded(word)]
 
 
 def suitable(flags: List[str]) -> List[str]:
     default = "-Xmx" + heap_of(memory_kb())
     fitting = [flag for flag in flags if SUITABLE.fullmatch(flag) and not UNSUITABLE.search(flag)]
     return [flag for flag in fitting if flag != default and not names_password(flag)]
+
+
+def digest_of(flag: str) -> str:
+    return hashlib.sha256(os.fsencode(flag)).hexdigest()
+
+
+def describe_flags(flags: Optional[List[str]]) -> Dict[str, Any]:
+    """The fields `flags` and `digests` of `zkprov.model.host.jvm.Jvm`."""
+    digests = [digest_of(flag) for flag in flags or () if not names_password(flag)]
+    return {"flags": flags and suitable(flags), "digests": digests}
 
 
 def has_own_unit(unit: str) -> bool:
@@ -56,9 +67,9 @@ def answer(request: Dict[str, Any]) -> Dict[str, Any]:
         from ..container.java import java_in
 
         java = java_in(request["container"])
-        return {"flags": java.flags and suitable(java.flags), "memory_kb": java.memory_kb, "own_unit": True}
+        return {**describe_flags(java.flags), "memory_kb": java.memory_kb, "own_unit": True}
     flags = flags_of_server(zoo_cfg_in_use(request), request["user"], request["folders"])
-    return {"flags": flags, "memory_kb": memory_kb(), "own_unit": has_own_unit(request["unit"])}
+    return {**describe_flags(flags), "memory_kb": memory_kb(), "own_unit": has_own_unit(request["unit"])}
 
 
 if "ARGUMENTS" in globals():

@@ -12,22 +12,16 @@ from pathlib import Path
 
 import pytest
 
-from tests.drawing import SEED, Matrix, left_out, left_out_with_file
+from tests.drawing import SEED, Matrix, left_out, needs_servers
 from tests.pace import VARIABLE, patient, set_pace
 
 CI = bool(os.environ.get("CI"))
 LIMIT_S = 120.0
-LONGEST_S = 450.0
-"""The default time limit of a test, and the highest limit in a sample, on two idle cores.
-
-A test that is marked `long` may have twice as much. `tests/suites.py` waits longer than that before it treats a suite
-as hung.
-"""
+"""The default time limit of a test on two idle cores. `tests/suites.py` waits longer before it treats a suite as hung."""
 MARKERS = (
-    "matrix(keep, of, among): of the parameters of this test, or of all tests with the same `of`, draw `keep` unless --whole",
-    "always: in a suite whose files are drawn, this test runs even if its file is not drawn",
+    "matrix(keep, of): of the parameters of this test, or of all tests with the same `of`, draw `keep` unless --whole",
+    "always: this test is in the sample, although it needs servers",
     "changes(*kinds): this test runs plans of these kinds to their end",
-    "long: this test keeps its own time limit in a sample too",
     "slow: `make check` leaves this test out",
 )
 
@@ -37,6 +31,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--whole", action="store_true", help="whole matrices and many examples, instead of a sample")
     group.addoption("--seed", type=int, help=f"draws the sample (default: $ZKPROV_SEED, else {SEED})")
     group.addoption("--tally", metavar="FILE", help="append what becomes of each test to FILE, as JSON lines")
+    group.addoption("--leave-out", metavar="FILE", help="do not run the tests in FILE, which has one on each line")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -75,13 +70,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     """Keeps the sample of the seed, and gives each test a limit for this machine."""
     if not config.option.whole:
         _deselect(config, items, _not_drawn_from_matrices(items, config.option.seed))
-        _deselect(config, items, _in_files_not_drawn(items, config))
+        _deselect(config, items, _only_for_whole_runs(items, config))
+    if config.option.leave_out:
+        _deselect(config, items, set(Path(config.option.leave_out).read_text().splitlines()))
     for item in items:
         mark = item.get_closest_marker("timeout")
-        limit_s = mark.args[0] if mark else LIMIT_S
-        if not config.option.whole and not item.get_closest_marker("long"):
-            limit_s = min(limit_s, LONGEST_S)
-        item.add_marker(pytest.mark.timeout(patient(limit_s)), append=False)
+        item.add_marker(pytest.mark.timeout(patient(mark.args[0] if mark else LIMIT_S)), append=False)
 
 
 def _not_drawn_from_matrices(items: list[pytest.Item], seed: int) -> set[str]:
@@ -90,15 +84,15 @@ def _not_drawn_from_matrices(items: list[pytest.Item], seed: int) -> set[str]:
     for item in items:
         if mark := item.get_closest_marker("matrix"):
             name = mark.kwargs.get("of") or item.nodeid.partition("[")[0]
-            cases[item.nodeid] = Matrix(name, mark.kwargs["keep"], mark.kwargs.get("among", ""))
+            cases[item.nodeid] = Matrix(name, mark.kwargs["keep"])
     return left_out(cases, seed)
 
 
-def _in_files_not_drawn(items: list[pytest.Item], config: pytest.Config) -> set[str]:
+def _only_for_whole_runs(items: list[pytest.Item], config: pytest.Config) -> set[str]:
     """A file that the command line names is never left out."""
     named = {(config.invocation_params.dir / argument.partition("::")[0]).resolve() for argument in config.args}
     optional = [item for item in items if item.path.resolve() not in named and not item.get_closest_marker("always")]
-    return left_out_with_file([item.nodeid for item in optional], config.option.seed)
+    return {item.nodeid for item in optional if needs_servers(item.nodeid)}
 
 
 def _deselect(config: pytest.Config, items: list[pytest.Item], dropped: set[str]) -> None:
@@ -152,6 +146,13 @@ class _OutcomeRecorder:
     def pytest_report_header(self) -> str:
         what = "whole matrices" if self.config.option.whole else "a sample of each matrix"
         return f"zkprov: {what}, --seed {self.config.option.seed}"
+
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        self._record("", "collected", count=len(session.items))
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_xdist_node_collection_finished(self, ids: list[str]) -> None:
+        self._record("", "collected", count=len(ids))
 
     def pytest_runtest_logstart(self, nodeid: str) -> None:
         self._record(nodeid, "started")

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import json
 import os
-import random
 import shutil
 import signal
 import subprocess
@@ -14,19 +12,25 @@ import sys
 import tempfile
 import time
 from collections import Counter
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 from tests.drawing import SEED
 from tests.pace import set_pace
+from tests.tally import Code, continue_tally, read_code, read_tally
 
 ROOT = Path(__file__).resolve().parent.parent
 CI = bool(os.environ.get("CI"))
 LIMIT_MINUTES = 80.0
 """For all suites together. CI gives a run 90 minutes; set-up and lint come before them."""
-HANG_MINUTES = 32.0
+HANG_MINUTES = 25.0
 """A suite hangs when no test has begun or ended for so long. Each test has a limit of its own below that; see `tests/conftest.py`."""
 GRACE_S = 20.0
+PROGRESS_S = 60.0
+REMEMBERED = ".test-all"
+"""The folder with the tallies of `--whole`."""
 NO_TESTS_COLLECTED = 5
 """An exit code of pytest."""
 MARK = "ZKPROV_TEST_RUN"
@@ -34,116 +38,156 @@ MARK = "ZKPROV_TEST_RUN"
 
 
 class Suite(NamedTuple):
-    """`minutes` and `whole_minutes`: how long it should take on two idle cores. A longer run is reported, and never stopped for it.
+    """`minutes`: how long it takes on two idle cores. A longer run is reported, and never stopped for it.
 
-    A suite of 0 minutes has no sample: it runs with `--whole` only.
+    `folders`: below `tests/`; by default the one of its name
     """
 
     name: str
     minutes: float
-    whole_minutes: float
     workers: int
     dist: tuple[str, ...] = ("load",)
+    folders: tuple[str, ...] = ()
 
 
-_CORES = os.cpu_count() or 1
 # A real test starts three to seven servers of 100 MB, each with its own start-up load: no more of them at once than cores.
+_WORKERS = min(os.cpu_count() or 1, 4)
 # Tests of one file share servers, so a file stays on one worker (xdist 3.8 does not see its own groups with pytest 9.2).
 _BY_FILE = ("loadscope", "--no-loadscope-reorder")
-SUITES = (
-    Suite("unit", 6.5, 20, min(_CORES, 4)),
-    Suite("cases", 0.25, 10, min(_CORES, 4)),
-    Suite("simulation", 3, 30, min(_CORES, 4)),
-    Suite("real", 10.5, 120, min(_CORES, 4), _BY_FILE),
-    Suite("faults", 0.75, 90, min(_CORES, 4)),
-    Suite("hosts", 17, 240, min(_CORES, 4)),
-    Suite("incidents", 1.0, 30, min(_CORES, 4)),
-    Suite("dependents", 0, 15, 1),
-    Suite("containers", 0, 45, 1),
-    Suite("kubernetes", 0, 20, 1),
-    Suite("soak", 0, 12, 1),
+SAMPLE = (
+    Suite("unit", 4, _WORKERS),
+    Suite("cases", 0.25, _WORKERS),
+    Suite("simulation", 1.5, _WORKERS),
+    # together, so that no worker idles beside the one long test on hosts
+    Suite("servers", 6, _WORKERS, _BY_FILE, folders=("hosts", "real")),
+)
+WHOLE = (
+    Suite("unit", 20, _WORKERS),
+    Suite("cases", 1, _WORKERS),
+    Suite("simulation", 6, _WORKERS),
+    Suite("real", 55, _WORKERS, _BY_FILE),
+    Suite("faults", 15, _WORKERS),
+    Suite("hosts", 60, _WORKERS),
+    Suite("incidents", 15, _WORKERS),
+    Suite("dependents", 15, 1),
+    Suite("containers", 45, 1),
+    Suite("kubernetes", 20, 1),
+    Suite("soak", 12, 1),
 )
 
 
+class Run(NamedTuple):
+    """What all suites of a run share.
+
+    `base`: a temporary folder
+    `code`: the present code if the run is whole; None for a sample
+    `end`: on the monotonic clock
+    """
+
+    base: Path
+    seed: int
+    code: Code | None
+    hang_s: float
+    end: float
+
+
 class Result(NamedTuple):
-    """`failed` names tests, or says what else was wrong; `skipped` is (test, reason)."""
+    """`failed` names tests, or says what else was wrong; `skipped` is (test, reason).
+
+    `earlier`: how many of the `passed` tests did so in an earlier run
+    """
 
     suite: Suite
     passed: int = 0
     failed: tuple[str, ...] = ()
     skipped: tuple[tuple[str, str], ...] = ()
     seconds: float = 0.0
+    earlier: int = 0
 
 
-class Tally(NamedTuple):
-    """What pytest has recorded of a suite so far. `running`: tests that have begun and not ended."""
-
-    passed: int
-    failed: list[str]
-    skipped: list[tuple[str, str]]
-    running: list[str]
-
-
-def run(suite: Suite, base: Path, *, seed: int, whole: bool, hang_s: float, end: float) -> Result:
-    """Runs one suite in a pytest of its own. Stops it when it hangs, or at `end` of the monotonic clock; both are failures.
+def run_suite(suite: Suite, run: Run) -> Result:
+    """Runs one suite in a pytest of its own. Stops it when it hangs, or at the end of the run; both are failures.
 
     Processes that it leaves behind are ended, and are a failure too.
     """
-    folder = ROOT / "tests" / suite.name
-    if not any(folder.rglob("test_*.py")):
-        return Result(suite, failed=(f"{folder.name}: there is no test in it",))
-    tally = base / f"{suite.name}.tally"
-    tally.touch()
-    command = _pytest_command(suite, base, tally, seed=seed, whole=whole)
+    tally, earlier = _open_tally(suite, run)
     began = time.monotonic()
-    environment = {**os.environ, MARK: str(base)}
+    command = _pytest_command(suite, run, tally, earlier)
+    environment = {**os.environ, MARK: str(run.base)}
     with subprocess.Popen(
         command, cwd=ROOT, start_new_session=True, stdin=subprocess.DEVNULL, env=environment
     ) as pytest:
         try:
-            stopped = wait(pytest, tally, hang_s, end)
+            stopped = wait(pytest, tally, run, partial(_print_progress, suite, tally, len(earlier), began))
         finally:
             _end(pytest)
     seconds = time.monotonic() - began
-    passed, failed, skipped, running = read_tally(tally)
+
+    passed, failed, skipped, running, _ = read_tally(tally)
     if stopped:
         failed.append(f"{suite.name}: {stopped}; running then: {', '.join(running) or 'no test'}")
     elif pytest.returncode == NO_TESTS_COLLECTED:
-        failed.append(f"{suite.name}: no test ran")
+        if not earlier and not skipped:
+            failed.append(f"{suite.name}: no test ran")
     elif pytest.returncode and not failed and not (CI and skipped):
         failed.append(f"{suite.name}: pytest ended with exit code {pytest.returncode}")
-    failed += [f"{suite.name}: left running: {what}" for what in _end_leftovers(base)]
+    failed += [f"{suite.name}: left running: {what}" for what in _end_leftovers(run.base)]
     if CI:
         failed += [f"{test} (skipped: {why})" for test, why in skipped]
-    return Result(suite, passed=passed, failed=tuple(failed), skipped=tuple(skipped), seconds=seconds)
+    return Result(suite, len(passed), tuple(failed), tuple(skipped), seconds=seconds, earlier=len(earlier))
 
 
-def _pytest_command(suite: Suite, base: Path, tally: Path, *, seed: int, whole: bool) -> list[str]:
-    command = [sys.executable, "-m", "pytest", f"tests/{suite.name}", "-q", "--color=no", "--durations=5"]
-    command += [f"--basetemp={base / suite.name}", f"--tally={tally}", f"--seed={seed}"]
-    if whole:
+def _open_tally(suite: Suite, run: Run) -> tuple[Path, list[str]]:
+    """The tally of the suite, and the tests that have passed in an earlier run."""
+    folder = run.base if run.code is None else ROOT / REMEMBERED
+    folder.mkdir(exist_ok=True)
+    tally = folder / f"{suite.name}.tally"
+    tally.touch()
+    return tally, [] if run.code is None else continue_tally(tally, run.code, run.seed)
+
+
+def _pytest_command(suite: Suite, run: Run, tally: Path, left_out: list[str]) -> list[str]:
+    command = [sys.executable, "-m", "pytest", "-q", "--color=no", "--durations=5"]
+    command += [f"tests/{folder}" for folder in suite.folders or (suite.name,)]
+    command += [f"--basetemp={run.base / suite.name}", f"--tally={tally}", f"--seed={run.seed}"]
+    if run.code is not None:
         command.append("--whole")
+    if left_out:
+        listed = run.base / f"{suite.name}.passed"
+        listed.write_text("\n".join(left_out))
+        command.append(f"--leave-out={listed}")
     if suite.workers > 1:
         command += ["-n", str(suite.workers), "--dist", *suite.dist]
     return command
 
 
-def wait(pytest: subprocess.Popen[bytes], tally: Path, hang_s: float, end: float) -> str:
+def _print_progress(suite: Suite, tally: Path, earlier: int, began: float) -> None:
+    so_far = read_tally(tally)
+    ended = len(so_far.passed) + len(so_far.failed) + len(so_far.skipped)
+    tests = f"{ended:,} of {so_far.to_run + earlier:,} tests, {len(so_far.failed)} failed"
+    minutes = (time.monotonic() - began) / 60
+    print(f"\n{suite.name}: {tests}, after {minutes:.0f} of about {suite.minutes:g} min", flush=True)
+
+
+def wait(pytest: subprocess.Popen[bytes], tally: Path, run: Run, print_progress: Callable[[], None]) -> str:
     """Waits for the end of a suite. Returns why it must be stopped instead, or nothing."""
     size = 0
-    changed = time.monotonic()
+    changed = printed = time.monotonic()
     while True:
         with contextlib.suppress(subprocess.TimeoutExpired):
-            pytest.wait(min(1.0, hang_s / 10))
+            pytest.wait(min(1.0, run.hang_s / 10))
             return ""
         now = time.monotonic()
         written = tally.stat().st_size
         if written != size:
             size = written
             changed = now
-        if now - changed > hang_s:
-            return f"stopped, no test has begun or ended for {hang_s / 60:.3g} minutes"
-        if now > end:
+        if now - printed >= PROGRESS_S:
+            printed = now
+            print_progress()
+        if now - changed > run.hang_s:
+            return f"stopped, no test has begun or ended for {run.hang_s / 60:.3g} minutes"
+        if now > run.end:
             return "stopped, the time for all suites is over"
 
 
@@ -156,29 +200,6 @@ def _end(pytest: subprocess.Popen[bytes]) -> None:
     with contextlib.suppress(ProcessLookupError):
         os.killpg(pytest.pid, signal.SIGKILL)
     pytest.wait()
-
-
-def read_tally(path: Path) -> Tally:
-    """A test has failed when any part of it has, set-up and clean-up included."""
-    worst: dict[str, str] = {}
-    why: dict[str, str] = {}
-    running: dict[str, None] = {}
-    rank = ("passed", "skipped", "failed")
-    for line in path.read_text().splitlines():
-        record = json.loads(line)
-        test = record["test"]
-        outcome = record["outcome"]
-        if outcome == "started":
-            running[test] = None
-        elif outcome == "ended":
-            running.pop(test, None)
-        else:
-            worst[test] = max(worst.get(test, "passed"), outcome, key=rank.index)
-            why[test] = record["why"] or why.get(test, "")
-    failed = [test for test, outcome in worst.items() if outcome == "failed"]
-    skipped = [(test, why[test]) for test, outcome in worst.items() if outcome == "skipped"]
-    passed = sum(outcome == "passed" for outcome in worst.values())
-    return Tally(passed=passed, failed=failed, skipped=skipped, running=list(running))
 
 
 def _end_leftovers(base: Path) -> list[str]:
@@ -209,11 +230,13 @@ def _leftovers(base: Path) -> dict[int, str]:
     return leftovers
 
 
-def print_table(results: list[Result], slowness: float, *, whole: bool) -> None:
+def print_table(results: list[Result], slowness: float) -> None:
     print(f"\n{'suite':10} {'passed':>7} {'failed':>7} {'skipped':>8} {'time':>9}")
     for result in results:
-        usual = result.suite.whole_minutes if whole else result.suite.minutes
+        usual = result.suite.minutes
         note = f"  longer than usual ({usual:g} min)" if result.seconds > 60 * usual else ""
+        if result.earlier:
+            note += f"  {result.earlier} passed in an earlier run"
         counts = f"{result.passed:>7} {len(result.failed):>7} {len(result.skipped):>8}"
         print(f"{result.suite.name:10} {counts} {result.seconds:>7.0f} s{note}")
     minutes = sum(result.seconds for result in results) / 60
@@ -232,28 +255,28 @@ def print_table(results: list[Result], slowness: float, *, whole: bool) -> None:
 
 def _parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog=".ci/test", description=__doc__)
-    names = [suite.name for suite in SUITES]
-    parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"of {', '.join(names)}; by default all")
-    parser.add_argument("--whole", action="store_true", help="whole matrices and many examples, without a time limit")
+    sample = ", ".join(suite.name for suite in SAMPLE)
+    whole = ", ".join(suite.name for suite in WHOLE)
+    parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"of {sample}; with --whole of {whole}")
     parser.add_argument(
-        "--seed", type=int, help=f"draws the sample (default: $ZKPROV_SEED, else {SEED}; with --whole a random one)"
+        "--whole", action="store_true", help=f"every test that has not passed on this code (see {REMEMBERED}/)"
+    )
+    parser.add_argument(
+        "--seed", type=int, help=f"default: $ZKPROV_SEED, else {SEED}; with --whole it follows from the code"
     )
     arguments = parser.parse_args()
-    if unknown := set(arguments.suites) - set(names):
-        parser.error(f"there is no suite {', '.join(sorted(unknown))}; there are {', '.join(names)}")
+    known = WHOLE if arguments.whole else SAMPLE
+    if unknown := set(arguments.suites) - {suite.name for suite in known}:
+        parser.error(f"there is no suite {', '.join(sorted(unknown))}; there are {sample}, and with --whole {whole}")
+    arguments.suites = [suite for suite in known if suite.name in arguments.suites] or known
     return arguments
 
 
-def _default_seed(*, whole: bool) -> int:
+def _default_seed(code: Code | None) -> int:
+    """A whole run has another seed after each change of the code, but keeps it when it continues."""
     if from_environment := os.environ.get("ZKPROV_SEED"):
         return int(from_environment)
-    return random.SystemRandom().randrange(1_000_000) if whole else SEED
-
-
-def _select_suites(names: list[str], *, whole: bool) -> list[Suite]:
-    if names:
-        return [suite for suite in SUITES if suite.name in names]
-    return [suite for suite in SUITES if suite.minutes or whole]
+    return SEED if code is None else int(code.shared, 16) % 1_000_000
 
 
 def _print_totals(results: list[Result], *, seed: int, whole: bool) -> int:
@@ -265,8 +288,8 @@ def _print_totals(results: list[Result], *, seed: int, whole: bool) -> int:
         failed += 1
         print("FAILED no test ran")
     if failed:
-        target = "test-all" if whole else "test"
-        print(f"ZKPROV_SEED={seed} make {target} repeats this run")
+        again = "test-all repeats the tests that have not passed" if whole else "test repeats this run"
+        print(f"ZKPROV_SEED={seed} make {again}")
 
     totals = f"{passed} passed, {failed} failed"
     if skipped and not CI:
@@ -278,32 +301,35 @@ def _print_totals(results: list[Result], *, seed: int, whole: bool) -> int:
 def main() -> int:
     arguments = _parse_arguments()
     whole = arguments.whole
-    seed = _default_seed(whole=whole) if arguments.seed is None else arguments.seed
-    extent = "whole matrices" if whole else "a sample of each matrix"
-    print(f"{extent}, seed {seed}", flush=True)
-
+    code = read_code(ROOT) if whole else None
     slowness = set_pace()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    base = Path(tempfile.mkdtemp(prefix="zkprov-tests-"))
-    end = float("inf") if whole else time.monotonic() + 60 * LIMIT_MINUTES
-    hang_s = 60 * HANG_MINUTES * slowness * (3 if whole else 1)
+    run = Run(
+        base=Path(tempfile.mkdtemp(prefix="zkprov-tests-")),
+        seed=_default_seed(code) if arguments.seed is None else arguments.seed,
+        code=code,
+        hang_s=60 * HANG_MINUTES * slowness * (3 if whole else 1),
+        end=float("inf") if whole else time.monotonic() + 60 * LIMIT_MINUTES,
+    )
+    print(f"{'all tests' if whole else 'a sample of the tests'}, seed {run.seed}", flush=True)
 
     results = []
     try:
-        for suite in _select_suites(arguments.suites, whole=whole):
-            print(f"\n{suite.name}", flush=True)
-            results.append(run(suite, base, seed=seed, whole=whole, hang_s=hang_s, end=end))
-            if time.monotonic() > end:
+        for number, suite in enumerate(arguments.suites):
+            left = sum(later.minutes for later in arguments.suites[number:])
+            print(f"\n{suite.name}: about {suite.minutes:g} of the remaining {left:g} min on two cores", flush=True)
+            results.append(run_suite(suite, run))
+            if time.monotonic() > run.end:
                 break
     except KeyboardInterrupt:
-        _end_leftovers(base)
-        print("stopped", file=sys.stderr)
+        _end_leftovers(run.base)
+        print("stopped; the same command continues" if whole else "stopped", file=sys.stderr)
         return 130
     finally:
-        shutil.rmtree(base, ignore_errors=True)
+        shutil.rmtree(run.base, ignore_errors=True)
 
-    print_table(results, slowness, whole=whole)
-    return _print_totals(results, seed=seed, whole=whole)
+    print_table(results, slowness)
+    return _print_totals(results, seed=run.seed, whole=whole)
 
 
 if __name__ == "__main__":

@@ -13,6 +13,7 @@ import pytest
 from tests import pace, suites
 from tests.drawing import Matrix, left_out
 from tests.pace import paced
+from tests.tally import Code, code_of, read_tally
 from tests.unit.project.repository import ROOT, run_python
 
 # Hypothesis takes a second to import, and none of these tests has a property.
@@ -69,12 +70,6 @@ def test_another_seed_draws_others() -> None:
     assert {len(sample) for sample in samples} == {4} and len(set(samples)) > 3
 
 
-def test_one_of_several_competing_matrices_is_drawn_whatever_their_sizes() -> None:
-    cases = {f"a[{n}]": Matrix("a", 1, "long") for n in range(9)} | {b: Matrix(b, 1, "long") for b in ("b", "c")}
-    samples = [frozenset(test.partition("[")[0] for test in drawn(cases, seed)) for seed in range(6)]
-    assert {len(sample) for sample in samples} == {1} and len(set(samples)) > 1
-
-
 SKIPS = """
 import pytest
 def test_passes(): pass
@@ -98,15 +93,16 @@ def run_suite(
     ci: bool = False,
     hang_s: float = 600,
     minutes: float = 1.0,
+    code: Code | None = None,
 ) -> suites.Result:
     """The result of a suite with one test file, run in a tree of its own that has this project's conftest."""
-    (folder / "tests" / "made").mkdir(parents=True)
+    (folder / "tests" / "unit").mkdir(parents=True, exist_ok=True)
     for name in ("conftest.py", "drawing.py", "pace.py"):
         (folder / "tests" / name).write_text((ROOT / "tests" / name).read_text())
     (folder / "pytest.ini").write_text(f"[pytest]\naddopts = {' '.join(PLAIN)}\n")
     if text:
-        (folder / "tests" / "made" / "test_it.py").write_text(text)
-    (folder / "base").mkdir()
+        (folder / "tests" / "unit" / "test_it.py").write_text(text)
+    (folder / "base").mkdir(exist_ok=True)
     monkeypatch.setattr(suites, "ROOT", folder)
     monkeypatch.setattr(suites, "CI", ci)
     monkeypatch.setattr(suites, "GRACE_S", 5.0)
@@ -114,8 +110,8 @@ def run_suite(
         monkeypatch.setenv("CI", "true")
     else:
         monkeypatch.delenv("CI", raising=False)
-    suite = suites.Suite("made", minutes, minutes, 1)
-    return suites.run(suite, folder / "base", seed=1, whole=False, hang_s=hang_s, end=float("inf"))
+    run = suites.Run(folder / "base", seed=1, code=code, hang_s=hang_s, end=float("inf"))
+    return suites.run_suite(suites.Suite("unit", minutes, 1), run)
 
 
 COUNTED = """
@@ -136,17 +132,20 @@ def test_a_suite_is_counted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
     assert [f.partition("::")[2] for f in result.failed] == ["test_b", "test_c"]
 
 
-def test_a_suite_that_hangs_is_stopped_and_names_the_test(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    text = "import time\ndef test_slow(): time.sleep(600)\n"
+def test_a_suite_that_hangs_shows_its_progress_and_is_stopped(tmp_path, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(suites, "PROGRESS_S", 0)
+    text = "import time\ndef test_quick(): pass\ndef test_slow(): time.sleep(600)\n"
     result = run_suite(tmp_path, monkeypatch, text, hang_s=paced(4))
-    assert re.fullmatch(r"made: stopped, no test has begun or ended for .*/test_it\.py::test_slow", result.failed[0])
+    assert re.fullmatch(r"unit: stopped, no test has begun or ended for .*/test_it\.py::test_slow", result.failed[0])
+    assert "unit: 1 of 2 tests, 0 failed" in capsys.readouterr().out
 
 
 def test_a_suite_is_stopped_when_the_time_for_all_is_over(tmp_path: Path) -> None:
     tally = tmp_path / "tally"
     tally.touch()
     with subprocess.Popen(["sleep", "600"]) as suite:
-        assert suites.wait(suite, tally, hang_s=1, end=0) == "stopped, the time for all suites is over"
+        run = suites.Run(tmp_path, seed=1, code=None, hang_s=paced(10), end=0)
+        assert suites.wait(suite, tally, run, print) == "stopped, the time for all suites is over"
         suite.kill()
 
 
@@ -154,7 +153,7 @@ def test_a_suite_that_takes_longer_than_usual_passes_with_a_note(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     result = run_suite(tmp_path, monkeypatch, "def test_a(): pass\n", minutes=0)
-    suites.print_table([result], 1.0, whole=False)
+    suites.print_table([result], 1.0)
     assert (result.passed, result.failed) == (1, ())
     assert "longer than usual (0 min)" in capsys.readouterr().out
 
@@ -171,7 +170,44 @@ def test_what_a_suite_has_done_is_read_from_its_tally(tmp_path: Path) -> None:
     records = [("a", "started"), ("b", "started"), ("a", "passed"), ("a", "ended"), ("c", "started"), ("c", "failed")]
     tally = tmp_path / "tally"
     tally.write_text("".join(json.dumps({"test": t, "outcome": o, "why": ""}) + "\n" for t, o in records))
-    assert suites.read_tally(tally) == (1, ["c"], [], ["b", "c"])
+    assert read_tally(tally) == (["a"], ["c"], [], ["b", "c"], 0)
+
+
+INTERRUPTED = """
+import os, pathlib, pytest
+def note(name):
+    with open("ran", "a") as ran: ran.write(name)
+@pytest.fixture
+def killed_in_clean_up():
+    yield
+    if not pathlib.Path("repaired").exists(): os._exit(1)
+def test_a(): note("a")
+def test_b(): note("b"); assert pathlib.Path("repaired").exists()
+def test_c(killed_in_clean_up): note("c")
+def test_d(): note("d")
+"""
+
+
+def test_a_whole_run_continues_with_what_has_not_passed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    code = Code("product", {})
+    assert run_suite(tmp_path, monkeypatch, INTERRUPTED, code=code).failed
+    (tmp_path / "repaired").touch()
+    for earlier in (1, 4):
+        result = run_suite(tmp_path, monkeypatch, INTERRUPTED, code=code)
+        assert (result.passed, result.earlier, result.failed) == (4, earlier, ())
+    assert (tmp_path / "ran").read_text() == "abc" + "bcd"
+    assert run_suite(tmp_path, monkeypatch, INTERRUPTED, code=Code("changed", {})).earlier == 0
+
+
+@pytest.mark.parametrize(
+    ("changed", "still_passed"),
+    [("tests/test_a.py", "bc"), ("tests/test_c.py", ""), ("zkprov/x.py", ""), ("tests/test_new.py", "abc")],
+)
+def test_a_pass_counts_until_something_changes_that_the_test_may_use(changed: str, still_passed: str) -> None:
+    files = {f"tests/test_{name}.py": b"" for name in "ac"} | {"tests/test_b.py": b"from tests.test_c import x"}
+    before = code_of(files)
+    after = code_of(files | {changed: b"# new"})
+    assert "".join(name for name in "abc" if after.is_same_for(f"tests/test_{name}.py::x", before)) == still_passed
 
 
 def test_leftover_processes_are_killed_and_fail_the_suite(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -202,4 +238,4 @@ def test_a_skip_in_a_suite_counts_as_a_failure_in_ci(tmp_path: Path, monkeypatch
 
 
 def test_the_suites_keep_their_limit_on_a_machine_of_half_the_speed() -> None:
-    assert 2 * sum(suite.minutes for suite in suites.SUITES) <= suites.LIMIT_MINUTES
+    assert 2 * sum(suite.minutes for suite in suites.SAMPLE) <= suites.LIMIT_MINUTES

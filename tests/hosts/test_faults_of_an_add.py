@@ -1,5 +1,6 @@
-"""A fault occurs in any phase of `add-node`. The run ends in time, and its advice leads to the planned or the former
-state.
+"""A fault occurs during `add-node`. The run ends in time, and its advice leads to the planned or the former state.
+
+`tests/simulation/scenarios/hosts.txt` has these faults in other phases.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from tests.faults.scene import Instant, instants
+from tests.faults.scene import Instant
 from tests.hosts.cuts import LIMIT_S, QUICK, Phase, Scene
 
 pytestmark = [
@@ -18,14 +19,7 @@ pytestmark = [
     pytest.mark.matrix(keep=1, of="faults on hosts", among="stories on hosts"),
 ]
 NEW = "zk4"
-PLAYS: tuple[Phase, ...] = tuple(
-    f"{when} {play}" for play in ("install", "configure", "start") for when in ("before", "in")
-)
-PHASES: tuple[Phase, ...] = (
-    Instant(1, "gates"),  # before the preflight
-    *PLAYS,
-    *instants("2 gates\n2 act\n2 answer\n3 sample\n3 gates\n3 act\n3 answer"),
-)
+BEFORE_PROMOTION = Instant(3, "act")
 
 
 @pytest.fixture
@@ -39,8 +33,9 @@ def add(scene: Scene, phase: Phase) -> Any:
     return running
 
 
-@pytest.mark.parametrize("healed", ["while it waits", "afterwards"])
-@pytest.mark.parametrize("phase", PHASES, ids=str)
+@pytest.mark.parametrize(
+    ("phase", "healed"), [("in install", "afterwards"), (BEFORE_PROMOTION, "while it waits")], ids=str
+)
 def test_a_run_can_be_ended_after_a_partition(scene: Scene, phase: Phase, healed: str) -> None:
     running = add(scene, phase)
     scene.cut_off()
@@ -53,13 +48,11 @@ def test_a_run_can_be_ended_after_a_partition(scene: Scene, phase: Phase, healed
     scene.carried_on(done, NEW)
 
 
-@pytest.mark.parametrize("whose", ["joiner", "follower", "leader"])
-@pytest.mark.parametrize("phase", PHASES, ids=str)
+@pytest.mark.parametrize(("phase", "whose"), [("in configure", "joiner"), (BEFORE_PROMOTION, "leader")], ids=str)
 def test_a_run_can_be_ended_after_a_power_cut(scene: Scene, phase: Phase, whose: str) -> None:
     leader = scene.leader()
-    follower = next(h.name for h in scene.founders if h.name != leader)
     running = add(scene, phase)
-    scene.power_cut({"joiner": NEW, "follower": follower, "leader": leader}[whose])
+    scene.power_cut({"joiner": NEW, "leader": leader}[whose])
     scene.go(running)
     if scene.rng.random() < 0.5:
         scene.a_while(running, 8)
@@ -69,16 +62,14 @@ def test_a_run_can_be_ended_after_a_power_cut(scene: Scene, phase: Phase, whose:
     scene.carried_on(done, NEW)
 
 
-@pytest.mark.parametrize("phase", PHASES, ids=str)
-def test_a_run_can_be_ended_after_zkprov_and_its_children_were_killed(scene: Scene, phase: Phase) -> None:
-    running = add(scene, phase)
+def test_a_run_can_be_ended_after_zkprov_and_its_children_were_killed(scene: Scene) -> None:
+    running = add(scene, "in start")
     scene.kill(running, everything=True)
     scene.release()
     scene.carried_on(None, NEW)
 
 
-@pytest.mark.parametrize("released", ["at once", "afterwards"])
-@pytest.mark.parametrize("phase", PLAYS, ids=str)
+@pytest.mark.parametrize(("phase", "released"), [("before start", "at once"), ("in configure", "afterwards")])
 def test_orphans_of_a_killed_zkprov_do_no_harm(scene: Scene, phase: Phase, released: str) -> None:
     """What it has started goes on without it: at once, or when somebody else has carried on and is done."""
     running = add(scene, phase)

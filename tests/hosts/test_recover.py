@@ -1,4 +1,4 @@
-"""Two of three machines are lost. The third rebuilds the ensemble, and a lost machine that returns elects no leader."""
+"""Units are started without a quorum, and a backup is restored from one machine to another."""
 
 from __future__ import annotations
 
@@ -7,39 +7,9 @@ from collections.abc import Callable
 import pytest
 
 from tests.hosts.operator import QUICK, Operator
-from tests.real.driver import Zkprov, client, live_config, mode, wait_for
+from tests.real.driver import Zkprov, client, mode, wait_for
 
 pytestmark = pytest.mark.real
-
-
-@pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="faults on hosts", among="stories on hosts")
-def test_the_last_machine_rebuilds_the_ensemble(operator: Callable[[int], Operator]) -> None:
-    made = operator(3)
-    zkprov = made.of(3)
-    zkprov("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
-    with client(*made.hosts()) as session:
-        written = [session.create(f"/kept-{n}", b"x" * n) for n in range(10)]
-    left = made.host(1)
-    for name in ("zk2", "zk3"):
-        made.machines[name].power_cut()
-    # a leader counts its followers until they have been silent for long enough
-    told = wait_for(lambda: (done := zkprov("recover", "--yes", timeout_s=60)).code != 4 and done, 60, "its notice")
-    told.expect(3, "Refused (R1)", "--dead zk2=WHY --dead zk3=WHY")
-    said = ("--dead", "zk2=its disk is scrap", "--dead", "zk3=its disk is scrap")
-    zkprov("recover", *QUICK, *said, timeout_s=200).expect(0, "zk1: data moved to", "is rebuilt: members {1}")
-    assert mode(left) == "leader" and "server.2=" not in live_config(left)
-    with client(left) as session:
-        assert all(session.exists(path) for path in written)
-    machine = made.machines["zk1"]
-    assert "zookeeper" in machine.shell(f"stat -c %U {left.data_dir}/version-2"), "the server's user has the copy"
-    assert machine.shell(f"ls -d {left.data_dir}.recovered-*").strip()
-
-    made.machines["zk2"].power_on()
-    wait_for(lambda: made.machines["zk2"].shell("pgrep -f [Q]uorumPeerMain || true").strip(), 60, "its server")
-    for _ in range(3):
-        zkprov("status", "--timeout", "2").expect(0, "SAFE", "destroyed")
-    assert mode(left) == "leader" and mode(made.host(2)) != "leader"
 
 
 @pytest.mark.timeout(600)

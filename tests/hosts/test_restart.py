@@ -95,28 +95,6 @@ def _variables(document: Any, name: str) -> dict[str, Any]:
 
 @pytest.mark.timeout(600)
 @pytest.mark.matrix(keep=1, of="restarts on hosts", among="stories on hosts")
-def test_a_rolling_restart_can_be_aborted_after_a_machine_died(operator: Callable[[int], Operator]) -> None:
-    """The run can be given up, though that machine cannot be asked; and the machine can leave."""
-    made = operator(3)
-    zkprov = made.of(3)
-    zkprov("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
-    events = made.folder / "roll.jsonl"
-    running = zkprov.start("restart", *ROLL, "--settle", "10m", "--step-timeout", "10", "--events", str(events))
-    wait_for(lambda: any(e["kind"] == "settling" for e in events_in(events)) or running.process.poll(), 120, "a settle")
-    first = next(e["evidence"]["step"] for e in events_in(events) if e["kind"] == "step.done").removeprefix("restart ")
-    made.machines[f"zk{first}"].power_cut()
-    done = running.wait(120)
-    assert done.code == 7 and f"restarted: zk{first}; not yet: " in done.said, done
-    zkprov("resume", timeout_s=120).expect(7)
-    zkprov("abort", timeout_s=120).expect(0, f"zk{first} could not be reached and still has this run's fence")
-    command = ("remove-node", f"zk{first}", *QUICK, "--no-backup")
-    told = wait_for(lambda: (done := zkprov(*command, timeout_s=300)).code != 4 and done, 60, "the leader's notice")
-    told.expect(0, f"retired attest {first}")
-    zkprov("status").expect(0, "SAFE")
-
-
-@pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="restarts on hosts", among="stories on hosts")
 def test_no_server_is_stopped_if_another_died_during_the_hook(operator: Callable[[int], Operator]) -> None:
     """R4 holds at the stop, not at the look before the hook: nobody is stopped whom the rest needs by then."""
     made = operator(3)

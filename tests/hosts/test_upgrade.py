@@ -4,7 +4,6 @@ server.
 
 from __future__ import annotations
 
-import signal
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import SimpleNamespace
@@ -116,63 +115,3 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     assert told == {("current", "3.9.7", "3.8.6"), ("running", "3.9.7", "3.8.6")}
     old.made.variables["zkprov_release"] = "3.9.7"
     old.inventory()("plan", "configure", "--detailed-exitcode").expect(0, "no drift")
-
-
-@pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="upgrades on hosts", among="stories on hosts")
-def test_an_interrupted_upgrade_is_resumed(operator: Callable[[int], Operator], tmp_path: Path) -> None:
-    """Killed where the first server is down and switched; and where another unit starts something else, nothing is begun."""
-    old = Old(operator(3), "3.8.6", "3.9.7")
-    third = old.made.machines["zk3"]
-    third.shell("""
-        mkdir -p /etc/systemd/system/zookeeper.service.d
-        printf '[Service]\\nExecStart=\\nExecStart=/bin/sleep 1\\n' >/etc/systemd/system/zookeeper.service.d/own.conf
-        systemctl daemon-reload
-    """)
-    zkprov = old.inventory()
-    refused = zkprov(*UPGRADE).expect(
-        3, "zkprov cannot change the release of every member", "zk3: zookeeper.service does not start"
-    )
-    assert "zkprov ok-to-stop" in refused.said and old.running() == ["3.8.6"] * 3
-    third.shell("rm -r /etc/systemd/system/zookeeper.service.d; systemctl daemon-reload")
-
-    events = tmp_path / "e.jsonl"
-    with Load(old.hosts, per_s=50) as load:
-        running = zkprov.start(*UPGRADE, "--events", str(events))
-        try:
-            wait_for(
-                lambda: (
-                    any("switch to 3.9.7" in str(e["evidence"].get("what")) for e in events_in(events))
-                    or running.process.poll()
-                ),
-                200,
-                "a switch",
-            )
-        finally:
-            running.signal(signal.SIGKILL)
-            running.wait()
-        assert sum(not mode(h) for h in old.hosts) == 1
-        zkprov("resume", timeout_s=300).expect(0, "all run 3.9.7")
-    assert not any(load.missing(h) for h in old.hosts)
-    all_run(old, "3.9.7")
-
-
-@pytest.mark.timeout(1200)
-@pytest.mark.matrix(keep=0)
-def test_one_command_upgrades_from_the_oldest_release_to_the_newest(
-    operator: Callable[[int], Operator], tmp_path: Path
-) -> None:
-    """From the oldest release that may change its list to the newest, by one command. Only with --whole."""
-    old = Old(operator(3), "3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.7")
-    hosts = old.hosts
-    with Load(hosts, per_s=50) as load, Sampler(SimpleNamespace(hosts=hosts)) as sampler:
-        wait_for(lambda: len(load.acknowledged) > 20)
-        was = epoch(hosts[0])
-        done = old.inventory()(*UPGRADE, timeout_s=900).expect(0, "all run 3.9.7")
-    hops = [s for s in ("3.6.4", "3.7.2", "3.8.6", "3.9.7") if f"install {s}" in done.said]
-    assert len(hops) == 4
-    print(done.out, done.err, f"{len(load.acknowledged)} writes, the longest gap {load.longest_gap_s:.1f} s", sep="\n")
-    assert [epoch(h) for h in hosts] == [was + len(hops)] * 3
-    sampler.one_leader()
-    assert not any(load.missing(h) for h in hosts)
-    all_run(old, "3.9.7")

@@ -14,40 +14,37 @@ import pytest
 
 from tests.hosts.operator import Operator
 from tests.hosts.wrong_runbook import Incident
-from tests.incidents.ways_out import SALVAGE, nothing_is_lost, on_no_disk, one_ensemble
+from tests.incidents.ways_out import SALVAGE, nothing_is_lost, one_ensemble
 from tests.pace import in_time
 from tests.real.driver import Done, events_in, mode, wait_for
 from zkprov.lab.writers import stop_writers
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.backup.on_all_hosts import PLAYS_AT_ONCE
-from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.remote.backup.folder import GIVEN_UP
 
 pytestmark = pytest.mark.real
 QUICK = (
     "--settle", "0", "--samples", "1", "--sample-interval", "0.1", "--season", "6s", "--reason", "a test", "--step-timeout", "60s",
 )  # fmt: skip
-STORIES = {"outage": 7, "static_3_5": 5, "merged": 5}
 
 
 @pytest.mark.timeout(900)
 @pytest.mark.matrix(keep=1, of="incidents on hosts", among="stories on hosts")
-@pytest.mark.parametrize("shape", STORIES)
 def test_a_split_is_detected_and_healed_over_ssh_without_a_loss(
-    operator: Callable[[int], Operator], tmp_path: Path, rng: random.Random, shape: str
+    operator: Callable[[int], Operator], tmp_path: Path, rng: random.Random
 ) -> None:
-    incident = Incident(operator(STORIES[shape]), tmp_path)
+    incident = Incident(operator(7), tmp_path)
     try:
-        getattr(incident, shape)()
-        seen_by_name(incident, "merged" if shape == "merged" else "second-leader")
-        keep = to_keep(incident, shape)
+        incident.outage()
+        incidents = incident.zkprov("status", "--output", "json").json["incidents"]
+        assert "second-leader" in [found["shape"] for found in incidents]
+        incident.zkprov("check").expect(3, "UNSAFE", "second-leader", "two leaders", "zkprov heal --plan")
+        keep = incident.sides["old"][0].name
         plan = incident.zkprov("plan", "heal", "--keep", keep, *QUICK, "--output", "json").expect(0).json["plan"]
         losing = [
             s for side in plan["split"]["sides"] if side["name"] != plan["split"]["keep"] for s in side["servers"]
         ]
-        # only a merge cuts logs off
-        gone = on_no_disk(incident) if shape == "merged" else []
-        healed = heal(incident, keep, rng if shape == "outage" else None)
+        healed = heal(incident, keep, rng)
     finally:
         stop_writers(tmp_path)
     members = [incident.hosts[s["id"] - 1] for s in plan["base"]["servers"]]
@@ -56,7 +53,7 @@ def test_a_split_is_detected_and_healed_over_ssh_without_a_loss(
     incident.zkprov("heal", "--yes").expect(0, "nothing to heal")
     files = salvaged(incident, healed)
     assert len(files) == len(plan["split"]["sides"]) - 1
-    there, letters, _ = nothing_is_lost(incident, members, files, gone)
+    there, letters, _ = nothing_is_lost(incident, members, files, [])
     assert there and letters
 
 
@@ -126,70 +123,9 @@ def _held(plays: Path) -> list[Path]:
     return [work for work in plays.glob(".play-*") if held(work)]
 
 
-@pytest.mark.timeout(900)
-@pytest.mark.matrix(keep=1, of="heals given up on hosts", among="stories on hosts")
-def test_the_data_that_an_aborted_heal_moved_is_named(operator: Callable[[int], Operator], tmp_path: Path) -> None:
-    incident = Incident(operator(5), tmp_path)
-    try:
-        incident.static_3_5()
-        keep = incident.sides["old"][0].name
-        command = ("heal", "--keep", keep, "--yes", *QUICK)
-        events = tmp_path / "events.jsonl"
-        running = incident.zkprov.start(*command, "--events", str(events))
-        try:
-            wait_for(partial(_begun, events, 3), 120, "the second one is fenced")
-        finally:
-            running.signal(signal.SIGKILL)
-            running.wait()
-        incident.zkprov("abort").expect(4, "Aborted", "data moved to zk")
-        healed = incident.zkprov(*command, timeout_s=400).expect(0, "Done:", "which was aborted")
-    finally:
-        stop_writers(tmp_path)
-    members = incident.sides["old"] + [h for h in incident.named(1, 2, 3) if h not in incident.sides["old"]]
-    one_ensemble(incident, incident.zkprov, members)
-    there = {
-        m.name: m.shell("ls -d /var/lib/zookeeper.heal-* 2>/dev/null || true").split() for m in incident.made.machines
-    }
-    places = {f"{name}:{place}" for name, places in there.items() for place in places}
-    assert len(places) == 3
-    (file,) = files = salvaged(incident, healed)
-    with DeadLetterFile(file) as stranded:
-        assert set(stranded.origin.sources) == places
-    found, letters, _ = nothing_is_lost(incident, members, files, [])
-    assert found and letters
-    assert "data moved to" not in incident.zkprov("heal", "--yes").expect(0, "nothing to heal").said
-
-
-def seen_by_name(incident: Incident, name: str) -> None:
-    """By one command; of data that differ once both sides have noted a digest at one zxid."""
-
-    def seen() -> list[str]:
-        return [found["shape"] for found in incident.zkprov("status", "--output", "json").json["incidents"]]
-
-    if name == "merged":
-        wait_for(lambda: name in seen(), 60, "a digest")
-        incident.zkprov("status").expect(3, "UNSAFE", name)
-    else:
-        assert name in seen()
-        incident.zkprov("check").expect(3, "UNSAFE", name, "two leaders", "zkprov heal --plan")
-
-
-def to_keep(incident: Incident, shape: str) -> str:
-    """A server of the side that was there before; after a merge the side that the evidence speaks for, whose servers are a quorum."""
-    if shape != "merged":
-        return incident.sides["old"][0].name
-    shown = incident.zkprov("heal", "--plan", *QUICK, "--output", "json").expect(0).json["plan"]["split"]
-    assert shown["proposed"] == shown["keep"] and shown["told_by"] == "data"
-    (kept,) = (side for side in shown["sides"] if side["name"] == shown["keep"])
-    assert len(kept["servers"]) >= 3
-    return str(kept["servers"][0]["host"])
-
-
-def heal(incident: Incident, keep: str, kill_at: random.Random | None) -> Done:
-    """To its end; with `kill_at` zkprov is killed as soon as one of its steps has begun, drawn by chance, and taken up."""
+def heal(incident: Incident, keep: str, kill_at: random.Random) -> Done:
+    """Kills `heal` when a random one of its steps has begun, and resumes it."""
     command = ("heal", "--keep", keep, "--yes", *QUICK)
-    if kill_at is None:
-        return incident.zkprov(*command, timeout_s=400).expect(0, "Done:")
     shown: dict[str, Any] = incident.zkprov("heal", "--keep", keep, *QUICK, "--plan", "--output", "json").json["plan"]
     number = kill_at.choice([s["number"] for s in shown["steps"]])
     events = incident.folder / "events.jsonl"

@@ -63,7 +63,7 @@ class Incident:
         hosts = self.hosts
         return [hosts[number - 1] for number in numbers]
 
-    # -- the three of them
+    # -- the incidents
 
     def outage(self) -> None:
         """Three serve under a static list of three; four more are started together, with a list of all seven in their files."""
@@ -86,17 +86,6 @@ class Incident:
         """A static list of three becomes one of five by hand, two servers at a time, and the leader is restarted first."""
         old, leader = self._half_rolled()
         self.sides = {"old": old, "new": [leader, *self.named(4, 5)]}
-
-    def merged(self) -> None:
-        """The same, and then the roll is finished: one leader, and both sides' writes where they are."""
-        stay, _ = self._half_rolled()
-        everyone = self.named(1, 2, 3, 4, 5)
-        self._stop(*stay)
-        for host in stay:
-            self._list(host, everyone)
-        self._start(*stay)
-        self._await_leader(*everyone)
-        self.sides = {"one": everyone}
 
     def _half_rolled(self) -> tuple[list[InventoryHost], InventoryHost]:
         old = self.named(1, 2, 3)

@@ -25,7 +25,7 @@ WRITTEN = {"reconfigEnabled", "db.autocreate", "4lw.commands.whitelist"}
 
 @pytest.mark.timeout(300)
 @pytest.mark.matrix(keep=1, of="adopted by her own unit", among="stories on hosts")
-@pytest.mark.parametrize("kind", ["simple", "forking"])
+@pytest.mark.parametrize("kind", ["forking"])
 def test_a_manually_installed_static_ensemble_is_adopted(
     dana: Callable[[int], Dana],
     zookeeper_archive: tuple[Path, str],

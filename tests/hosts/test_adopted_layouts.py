@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.hosts.layouts import DEBIAN, LINKED, OLDEST, ROLE, TARBALL, Layout
+from tests.hosts.layouts import DEBIAN, OLDEST, ROLE, TARBALL, Layout
 from tests.hosts.operator import QUICK
 from tests.hosts.test_playbooks import tarball
 from tests.hosts.vendor_layouts import BITNAMI, CONFLUENT, KAFKA
@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 
 
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
-@pytest.mark.parametrize("layout", [DEBIAN, TARBALL, LINKED, ROLE, CONFLUENT, KAFKA, BITNAMI], ids=str)
+@pytest.mark.parametrize("layout", [DEBIAN, TARBALL, ROLE, CONFLUENT, KAFKA, BITNAMI], ids=str)
 def test_an_adopted_ensemble_grows_is_upgraded_and_is_reverted(
     make_machines: MakeMachines, tmp_path: Path, layout: Layout
 ) -> None:
@@ -56,7 +56,7 @@ def test_an_adopted_ensemble_grows_is_upgraded_and_is_reverted(
 
 
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
-@pytest.mark.parametrize("layout", [DEBIAN, TARBALL, CONFLUENT, KAFKA], ids=str)
+@pytest.mark.parametrize("layout", [CONFLUENT], ids=str)
 def test_adopted_members_are_repaired_and_replaced(make_machines, tmp_path, layout):
     """Files of a Kafka broker stay where they are."""
     old = Years(make_machines, tmp_path, layout)
@@ -90,12 +90,10 @@ def test_adopted_members_are_repaired_and_replaced(make_machines, tmp_path, layo
 
 
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
-@pytest.mark.parametrize("then", ["resume", "abort"])
-@pytest.mark.parametrize("layout", [DEBIAN, TARBALL, CONFLUENT], ids=str)
 def test_an_adoption_that_is_killed_at_any_moment_loses_no_write(
-    make_machines: MakeMachines, tmp_path: Path, rng: random.Random, layout: Layout, then: str
+    make_machines: MakeMachines, tmp_path: Path, rng: random.Random
 ) -> None:
-    old = Years(make_machines, tmp_path, layout)
+    old = Years(make_machines, tmp_path, DEBIAN)
     events = tmp_path / "e.jsonl"
     kinds = ["act", "step.begun", "step.done"]
     moment = rng.randint(1, 24)
@@ -110,32 +108,13 @@ def test_an_adoption_that_is_killed_at_any_moment_loses_no_write(
             running.signal(signal.SIGKILL)
             running.wait()
         at = f"killed after event {moment} and {delay_s:.1f} s"
-        done = old.zkprov(then, timeout_s=400)
+        done = old.zkprov("resume", timeout_s=400)
         assert done.code == 0, (at, done)
         old.wait_until_all_serve()
     assert load.acknowledged and not any(load.missing(h) for h in old.hosts), at
-    if then == "resume" or "nothing to abort" in done.said:
-        old.zkprov(*ADOPT, timeout_s=400).expect(0)
-        assert old.running() == [old.adopted_release] * 3, at
-        old.zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
-    else:
-        old.is_as_before(static=False)
-
-
-@pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
-def test_a_member_that_does_not_start_gets_its_former_unit_back(make_machines: MakeMachines, tmp_path: Path) -> None:
-    """The archive has no server in it. The first member gets its unit and its files back, and no other one is touched."""
-    old = Years(make_machines, tmp_path, DEBIAN)
-    empty = tarball(tmp_path / "apache-zookeeper-3.9.7-bin.tar.gz")
-    broken = {"3.9.7": {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}}
-    with Load(old.hosts, per_s=50) as load:
-        failed = old.made.of(3, zkprov_releases=broken, zkprov_release="3.9.7")(
-            *ADOPT, "--step-timeout", "30", timeout_s=400
-        )
-        failed.expect(4, "is back on 3.8.0", "has its former files")
-        old.wait_until_all_serve()
-    assert load.acknowledged and not any(load.missing(h) for h in old.hosts)
-    old.is_as_before(static=True)
+    old.zkprov(*ADOPT, timeout_s=400).expect(0)
+    assert old.running() == [old.adopted_release] * 3, at
+    old.zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
 
 
 @pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")

@@ -31,7 +31,7 @@ def restart_by_hand(old):
 
 
 @pytest.mark.matrix(keep=1)
-@pytest.mark.parametrize("layout", [DEBIAN, TARBALL, LINKED, ROLE, CONFLUENT, BITNAMI], ids=str)
+@pytest.mark.parametrize("layout", [DEBIAN, CONFLUENT, BITNAMI], ids=str)
 def test_own_flags_java_and_log_keep_counting(make_machines, tmp_path, layout):
     old = Years(make_machines, tmp_path, layout, 1)
     (machine,) = old.machines

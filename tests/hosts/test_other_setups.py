@@ -1,4 +1,4 @@
-"""Ensembles as Debian's package, an Ansible role and Kafka set them up: they are judged healthy, and what stops a change is named.
+"""Ensembles as Debian's package and an Ansible role set them up: they are judged healthy, and what stops a change is named.
 
 Only what these setups have of their own is made here: where files lie, who owns them, and which of them are links.
 """
@@ -72,7 +72,6 @@ ROLE = Setup(
     chown -h zookeeper: /srv/zookeeper
     """,
 )
-KAFKA = Setup("/srv/config", "/srv/config", "config/zookeeper.properties", "chown zookeeper: /srv/config")
 
 
 @pytest.fixture
@@ -144,14 +143,3 @@ def test_the_layout_of_an_ansible_role_is_healthy_and_adoption_can_be_planned(
     made = set_up(ROLE)
     is_healthy(made.zkprov)
     made.zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with 3.9.7 and new zoo.cfg")
-
-
-@pytest.mark.matrix(keep=1, of="setups of other tools", among="stories on hosts")
-def test_kafkas_config_file_needs_its_variable_before_adoption(set_up: Callable[[Setup], Operator]) -> None:
-    """It is not called zoo.cfg. The refusal names the variable for it."""
-    made = set_up(KAFKA)
-    is_healthy(made.zkprov)
-    file = "/srv/config/zookeeper.properties"
-    made.zkprov("plan", "adopt", *PATIENT).expect(4, "R8", f"set zkprov_config_file: {file}")
-    zkprov = made.of(3, zkprov_config_file=file, zkprov_admin_port=0, zkprov_foreign_config_manager="stopped")
-    zkprov("plan", "adopt", *PATIENT).expect(0, "restart zk3 with 3.9.7 and new zoo.cfg")

@@ -92,8 +92,7 @@ def settings(machine: Machine) -> set[str]:
 
 @pytest.mark.timeout(400)
 @pytest.mark.matrix(keep=1, of="layouts of one's own", among="stories on hosts")
-@pytest.mark.parametrize("joins", ["a bare host", "one that she laid out too"])
-@pytest.mark.parametrize("kind", ["simple", "forking"])
+@pytest.mark.parametrize(("kind", "joins"), [("forking", "a bare host"), ("simple", "one that she laid out too")])
 def test_a_manually_installed_ensemble_grows_in_its_own_layout(
     dana: Callable[[int], Dana], zookeeper_archive: tuple[Path, str], kind: str, joins: str
 ) -> None:

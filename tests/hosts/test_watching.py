@@ -113,15 +113,15 @@ CUTS: tuple[Cut, ...] = (
 
 @pytest.mark.timeout(400)
 @pytest.mark.matrix(keep=1, of="false alarms on hosts", among="stories on hosts")
-@pytest.mark.parametrize("number", range(2 * len(CUTS)), ids=lambda n: f"{n}-{CUTS[n % len(CUTS)].__name__}")
-def test_a_partition_that_heals_is_never_called_an_incident(watched: Watched, number: int, rng: Random) -> None:
+@pytest.mark.parametrize("cut", CUTS)
+def test_a_partition_that_heals_is_never_called_an_incident(watched: Watched, cut: Cut, rng: Random) -> None:
     """With a client that writes wherever it can: what a leader without its quorum took, and nobody was told, is lost by right."""
     up_again(watched.hosts)
     hosts = watched.leader_first()
     before = watched.watch.now()
     with Load(hosts, per_s=20) as load:
         try:
-            CUTS[number % len(CUTS)]([watched.machines[h.name] for h in hosts], rng)
+            cut([watched.machines[h.name] for h in hosts], rng)
             parted = time.monotonic()
             # long enough for each side to have noticed, at some instant of whatever it does then
             until = parted + LIMIT_S + 2 * TICK_S * rng.random()

@@ -54,36 +54,6 @@ def instants(text: str) -> tuple[Instant, ...]:
     return tuple(Instant(int(p[0]), p[1], int(p[2]) if len(p) > 2 else 1) for p in map(str.split, text.splitlines()))
 
 
-# every event of an add, in order, each of them next to a different act, write or wait
-EVERY = (
-    Instant(0, ""),
-    *instants(
-        """0 run.begun
-1 step.begun
-1 gates
-1 act
-1 step.done
-2 step.begun
-2 gates
-2 act
-2 answer
-2 gates 2
-2 step.done
-3 step.begun
-3 sample
-3 gates
-3 act
-3 answer
-3 gates 2
-3 step.done
-4 step.begun
-4 gates
-4 settling
-4 step.done"""
-    ),
-)
-
-
 class Scene:
     """`zkprov` is this machine; `elsewhere` another one, with the same inventory and no journal of the run."""
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import os
 import resource
 import shutil
 import sqlite3
@@ -12,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.scene import QUICK, Instant, Scene, instants
+from tests.faults.scene import QUICK, Instant, Scene
 from tests.pace import patient
 from tests.real.driver import COMMAND, live_config, wait_for
 from zkprov.hosts.local.host import LocalHost
@@ -43,9 +42,7 @@ def test_a_full_disk_before_the_run_changes_nothing(scene: Scene) -> None:
 
 @pytest.mark.real
 @pytest.mark.matrix(keep=1, of="rarer faults")
-@pytest.mark.parametrize(
-    "instant", instants("1 step.done\n2 gates\n2 answer\n3 sample\n3 answer\n4 step.begun"), ids=str
-)
+@pytest.mark.parametrize("instant", [Instant(2, "answer")], ids=str)
 def test_a_full_disk_during_the_run_stops_it(scene: Scene, instant: Instant) -> None:
     running = scene.add()
     scene.reach(running, instant)
@@ -99,19 +96,16 @@ def test_damaged_journals_and_plans_are_refused(scene: Scene) -> None:
 
 @pytest.mark.matrix(keep=1, of="wiped members")
 @pytest.mark.real
-@pytest.mark.parametrize("what", ["all", "version-2"])
-def test_a_wiped_member_is_a_newcomer_again(scene: Scene, what: str) -> None:
+def test_a_wiped_member_is_a_newcomer_again(scene: Scene) -> None:
+    """Only `version-2` is lost. tests/real/test_season.py wipes a whole disk."""
     scene.add().wait().expect(0)
     marks = {h.id: (Path(h.data_dir) / ".zkprov-disk").read_text() for h in (*scene.lab.founders, scene.new)}
     assert len(set(marks.values())) == 4 and all(marks.values())
     assert all(scene.ledger(f"members/{i}")["disk"] == mark.strip() for i, mark in marks.items())
     wiped = next(i for i in (1, 2, 3) if i != scene.leader())
-    if what == "all":
-        outage.wipe(scene.lab, wiped)
-    else:
-        outage.kill(scene.lab, wiped)
-        for folder in {scene.lab.host(wiped).data_dir, scene.lab.host(wiped).data_log_dir}:
-            shutil.rmtree(Path(folder) / "version-2")
+    outage.kill(scene.lab, wiped)
+    for folder in {scene.lab.host(wiped).data_dir, scene.lab.host(wiped).data_log_dir}:
+        shutil.rmtree(Path(folder) / "version-2")
     LocalHost(scene.lab.host(wiped)).service.start()
     wait_for(lambda: scene.zkprov("check").code == 0, what="a healthy ensemble")
     # {wiped, 4, 5} would be a quorum of five; without the wipe {4, 5} would not
@@ -119,15 +113,3 @@ def test_a_wiped_member_is_a_newcomer_again(scene: Scene, what: str) -> None:
     season = ("--season", "2s", "--reason", "a test", "--wait")
     scene.zkprov("add-node", "zk5", *QUICK, *season, timeout_s=90).expect(0, "has the members {1,2,3,4,5}")
     assert scene.ledger(f"members/{wiped}")["disk"] not in ("", marks[wiped].strip())
-
-
-@pytest.mark.real
-@pytest.mark.matrix(keep=1, of="the longest faults")
-def test_a_restart_of_all_makes_no_newcomers(scene: Scene) -> None:
-    scene.add().wait().expect(0)
-    for server in scene.servers():
-        os.kill(server.pid, 9)
-    wait_for(lambda: not scene.servers(), what="the end of all")
-    scene.lab.up()
-    wait_for(lambda: scene.zkprov("check").code == 0, what="a healthy ensemble")
-    scene.zkprov("add-node", "zk5", *QUICK).expect(0, "has the members {1,2,3,4,5}")

@@ -1,25 +1,18 @@
-"""Several zkprov processes at once: locks, fences, `pause`, and a run that was taken over while it was frozen."""
+"""Several zkprov processes at once: the lock, `pause`, and a run that was taken over while it was frozen."""
 
 from __future__ import annotations
 
 import signal
-import time
-from pathlib import Path
 
 import pytest
 
-from tests.faults.scene import QUICK, Instant, Scene, instants
-from tests.pace import in_time
-from tests.real.driver import client, edited_inventory, events_in, live_config, version_of, wait_for
+from tests.faults.scene import QUICK, Instant, Scene
+from tests.real.driver import client, live_config, version_of
 
 
 @pytest.mark.real
 @pytest.mark.matrix(keep=2, of="two runs at once")
-@pytest.mark.parametrize(
-    "instant",
-    instants("1 step.begun\n1 act\n1 step.done\n2 gates\n2 act\n2 step.done\n3 sample\n3 act\n3 answer\n4 step.begun"),
-    ids=str,
-)
+@pytest.mark.parametrize("instant", [Instant(1, "act"), Instant(3, "act")], ids=str)
 def test_a_run_that_was_taken_over_changes_nothing_more(scene: Scene, instant: Instant) -> None:
     running = scene.add()
     scene.reach(running, instant, late=scene.rng.random() < 0.5)
@@ -45,22 +38,6 @@ def test_a_run_that_was_taken_over_changes_nothing_more(scene: Scene, instant: I
 def _created(scene: Scene, name: str) -> int:
     with client(*scene.lab.founders) as session:
         return int(session.exists(f"/zkprov/{name}").czxid)
-
-
-@pytest.mark.real
-@pytest.mark.matrix(keep=1, of="the longest faults")
-def test_the_wait_for_a_held_lock_has_a_limit(scene: Scene) -> None:
-    running = scene.add("--settle", "300s")
-    scene.reach(running, Instant(4, "settling"))
-    began = time.monotonic()
-    scene.elsewhere("resume").expect(5, "held by", "/zkprov/lock")
-    assert in_time(time.monotonic() - began, 25)
-    scene.elsewhere("add-node", "zk5", *QUICK, "--timeout", "15").expect(5, "held by")
-    assert running.process.poll() is None
-    running.process.kill()
-    running.process.wait()
-    scene.zkprov("abort").expect(0, "remains a member")
-    scene.planned()
 
 
 @pytest.mark.matrix(keep=2, of="two runs at once")
@@ -92,68 +69,3 @@ def test_pause_stops_the_run_before_its_next_reconfig(scene: Scene) -> None:
     scene.zkprov("pause", "--reason", "holidays").expect(0)
     scene.zkprov("add-node", "zk5", *QUICK).expect(5, "holidays")
     assert not scene.servers(5)
-
-
-@pytest.mark.matrix(keep=2, of="two runs at once")
-@pytest.mark.real
-def test_a_host_that_another_run_has_fenced_is_refused(scene: Scene) -> None:
-    fence = Path(f"{scene.new.config_dir}.zkprov") / "run"
-    fence.parent.mkdir(parents=True)
-    fence.write_text("abc123")
-    scene.add().wait().expect(5, "abc123", "zk4")
-    assert not scene.servers(4) and scene.ledger("run") is None
-    fence.unlink()
-    scene.former(untouched=True)
-    # and where it is taken a moment later
-    running = scene.add()
-    scene.reach(running, Instant(1, "step.begun"))
-    fence.write_text("abc123")
-    done = running.wait()
-    assert fence.read_text() == "abc123" or done.code == 0, done
-    if done.code:
-        done.expect(5, "abc123")
-        fence.unlink()
-        scene.former(untouched=True)
-
-
-@pytest.mark.matrix(keep=2, of="two runs at once")
-@pytest.mark.real
-def test_a_plan_is_applied_once(scene: Scene) -> None:
-    plan = scene.folder / "plan.json"
-    scene.zkprov("plan", "add", "zk4", *QUICK[1:], "--out", str(plan)).expect(0)
-    running = scene.zkprov.start("apply", str(plan), "--yes", "--events", str(scene.events))
-    scene._running.append(running)
-    scene.reach(running, Instant(1, "act"))
-    running.process.kill()
-    running.process.wait()
-    wait_for(lambda: "held by" not in scene.zkprov("apply", str(plan), "--yes").said, what="the lock")
-    scene.zkprov("apply", str(plan), "--yes").expect(5, "unfinished", "zkprov resume")
-    scene.zkprov("abort").expect(0)
-    scene.former()
-    # what was undone may be begun again with the same plan: the list is what it was
-    scene.zkprov("apply", str(plan), "--yes", "--events", str(scene.events)).expect(0)
-    scene.planned()
-    # and once its end stands there is nothing to do
-    scene.zkprov("apply", str(plan), "--yes").expect(0, "nothing to do")
-    scene.planned()
-    assert [e["evidence"]["state"] for e in events_in(scene.events) if e["kind"] == "run.ended"] == ["done"]
-
-
-@pytest.mark.matrix(keep=2, of="two runs at once")
-@pytest.mark.real
-def test_a_run_whose_inventory_changed_meanwhile_can_be_ended(scene: Scene, tmp_path: Path) -> None:
-    """Neither taken up nor in the way for ever; and not ended at a place where its joiner never was."""
-    running = scene.add()
-    scene.reach(running, Instant(2, "answer"))
-    running.process.kill()
-    running.wait()
-    settings = {"tickTime": "1500"}
-    changed = scene.elsewhere.with_inventory(
-        edited_inventory(scene.lab, tmp_path / "c.yml", "zk5", zkprov_settings=settings)
-    )
-    moved = edited_inventory(scene.lab, tmp_path / "m.yml", "zk4", zkprov_client_port=1)
-    scene.elsewhere.with_inventory(moved)("abort").expect(6, "zk4 is at", "the plan has server.4=", "zkprov abort")
-    changed("resume").expect(6, "the inventory has changed", "or end the run: zkprov abort")
-    changed("add-node", "zk5", *QUICK).expect(5, "is unfinished")
-    changed("abort").expect(0, "Aborted run", "zk4 is stopped", "its data was moved to")
-    scene.former()

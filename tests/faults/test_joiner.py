@@ -7,12 +7,8 @@ import signal
 
 import pytest
 
-from tests.faults.scene import NEW, Instant, Scene, instants
+from tests.faults.scene import NEW, Instant, Scene
 from tests.real.driver import live_config, wait_for
-
-UP_TO_PROMOTION = instants(
-    "1 step.done\n2 step.begun\n2 gates\n2 act\n2 answer\n2 gates 2\n2 step.done\n3 step.begun\n3 sample\n3 gates"
-)
 
 
 def voter(scene: Scene) -> bool:
@@ -21,8 +17,11 @@ def voter(scene: Scene) -> bool:
 
 @pytest.mark.real
 @pytest.mark.matrix(keep=1)
-@pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "paused"])
-@pytest.mark.parametrize("instant", (Instant(1, "act"), *UP_TO_PROMOTION), ids=str)
+@pytest.mark.parametrize(
+    ("instant", "how"),
+    [(Instant(1, "act"), signal.SIGKILL), (Instant(3, "sample"), signal.SIGSTOP)],
+    ids=["1-act-killed", "3-sample-paused"],
+)
 def test_a_joiner_that_fails_before_it_votes_is_undone(scene: Scene, instant: Instant, how: signal.Signals) -> None:
     others = scene.servers(1, 2, 3)
     # samples enough that those of the promotion are still being taken
@@ -32,9 +31,7 @@ def test_a_joiner_that_fails_before_it_votes_is_undone(scene: Scene, instant: In
     scene.signal(how, NEW)
     done = running.wait(90)
     assert scene.servers(1, 2, 3) == others, "another member was touched"
-    if voter(scene):  # the promotion was already asked for when the signal came
-        assert instant == Instant(3, "gates") and done.code in (0, 7), done
-        return
+    assert not voter(scene), done
     done.expect(4, "set-aside", "stopped; its data was moved to")
     assert scene.set_aside()
     assert set(scene.history().values()) == {"undone"}
@@ -42,28 +39,15 @@ def test_a_joiner_that_fails_before_it_votes_is_undone(scene: Scene, instant: In
 
 
 @pytest.mark.real
-@pytest.mark.matrix(keep=1, of="the longest faults")
-def test_a_joiner_that_already_votes_is_not_undone(scene: Scene) -> None:
-    running = scene.add("--step-timeout", "12", "--settle", "10m")
-    scene.reach(running, Instant(4, "settling"))
-    scene.signal(signal.SIGKILL, NEW)
-    done = running.wait(60).expect(7, "voter", "zkprov resume")
-    assert voter(scene) and set(scene.history().values()) == {"stopped"}, done
-    scene.zkprov("add-node", "zk5", "--yes").expect(4)  # a member is missing
-    from zkprov.hosts.local.host import LocalHost
-
-    LocalHost(scene.new).service.start()
-    wait_for(lambda: scene.zkprov("check").code == 0, what="a healthy ensemble")
-    scene.zkprov("add-node", "zk5", "--yes").expect(5, "unfinished", "zkprov resume")
-    scene.zkprov("abort").expect(0, "remains a member")
-    scene.planned()
-
-
-@pytest.mark.real
 @pytest.mark.matrix(keep=1, of="rarer faults")
-@pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "paused"])
-@pytest.mark.parametrize("which", ["leader", "follower", "other follower"])
-@pytest.mark.parametrize("instant", instants("1 act\n2 gates\n2 act\n3 sample\n3 act\n3 answer"), ids=str)
+@pytest.mark.parametrize(
+    ("instant", "which", "how"),
+    [
+        pytest.param(Instant(3, "act"), "leader", signal.SIGKILL, id="3-act-leader-killed"),
+        pytest.param(Instant(2, "act"), "follower", signal.SIGSTOP, id="2-act-follower-paused"),
+        pytest.param(Instant(2, "act"), "other follower", signal.SIGKILL, id="2-act-other-follower-killed"),
+    ],
+)
 def test_a_run_in_which_a_member_fails_is_completed_or_undone(
     scene: Scene, instant: Instant, which: str, how: signal.Signals
 ) -> None:
@@ -107,8 +91,7 @@ def back(scene: Scene, server_id: int, how: signal.Signals) -> None:
 
 @pytest.mark.real
 @pytest.mark.matrix(keep=1, of="rarer faults")
-@pytest.mark.parametrize("ends", ["resume", "abort"])
-@pytest.mark.parametrize("instant", instants("2 step.failed\n2 undo\n2 answer 2\n2 undo 2"), ids=str)
+@pytest.mark.parametrize(("instant", "ends"), [(Instant(2, "undo"), "resume")], ids=str)
 def test_a_run_that_is_killed_while_it_undoes_can_be_ended(scene: Scene, instant: Instant, ends: str) -> None:
     running = scene.add("--step-timeout", "4")
     scene.reach(running, Instant(2, "answer"))

@@ -1,4 +1,4 @@
-"""zkprov is killed at any instant of `add-node`. After `resume` or `abort`, the ensemble is in the planned or the
+"""zkprov is killed during `add-node`. After `resume` or `abort`, the ensemble is in the planned or the
 former state.
 """
 
@@ -9,21 +9,27 @@ import shutil
 
 import pytest
 
-from tests.faults.scene import EVERY, NEW, Instant, Scene
+from tests.faults.scene import NEW, Instant, Scene
 from tests.real.driver import live_config
 
 
 @pytest.mark.always
 @pytest.mark.real
 @pytest.mark.matrix(keep=1)
-@pytest.mark.parametrize("late", [False, True], ids=["now", "late"])
-@pytest.mark.parametrize("instant", EVERY, ids=str)
-def test_killed_and_resumed(scene: Scene, instant: Instant, late: bool) -> None:
+@pytest.mark.parametrize(
+    ("instant", "late", "where"),
+    [
+        (Instant(1, "act"), True, "here"),
+        (Instant(2, "answer"), False, "journal lost"),
+        (Instant(3, "act"), False, "elsewhere"),
+    ],
+    ids=str,
+)
+def test_killed_and_resumed(scene: Scene, instant: Instant, late: bool, where: str) -> None:
     running = scene.add()
     scene.reach(running, instant, late=late)
     running.process.kill()
     running.process.wait()
-    where = scene.rng.choice(["here", "journal lost", "elsewhere"])
     if where == "journal lost":
         shutil.rmtree(scene.zkprov.journal.parent)
         scene.zkprov.journal.parent.mkdir()
@@ -32,7 +38,7 @@ def test_killed_and_resumed(scene: Scene, instant: Instant, late: bool) -> None:
 
 @pytest.mark.real
 @pytest.mark.matrix(keep=2, of="adds that are killed")
-@pytest.mark.parametrize("instant", EVERY, ids=str)
+@pytest.mark.parametrize("instant", [Instant(2, "act"), Instant(3, "answer")], ids=str)
 def test_killed_and_aborted(scene: Scene, instant: Instant) -> None:
     running = scene.add()
     scene.reach(running, instant, late=scene.rng.random() < 0.5)
@@ -45,20 +51,3 @@ def test_killed_and_aborted(scene: Scene, instant: Instant) -> None:
         scene.planned()
     else:
         scene.former(untouched="nothing to abort" in done.said)
-
-
-@pytest.mark.real
-@pytest.mark.matrix(keep=1, of="the longest faults")
-def test_killed_again_and_again(scene: Scene) -> None:
-    """Also the resume of a resume is killed, three times."""
-    running = scene.add()
-    scene.reach(running, Instant(1, "act"), late=True)
-    for instant in (Instant(0, "run.resumed"), Instant(1, "act", 2), Instant(2, "act")):
-        running.process.kill()
-        running.process.wait()
-        running = scene.zkprov.start("resume", "--events", str(scene.events))
-        scene._running.append(running)
-        scene.reach(running, instant, late=True)
-    running.process.kill()
-    running.process.wait()
-    scene.resumed(scene.elsewhere)

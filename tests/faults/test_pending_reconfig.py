@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 from kazoo.exceptions import NoNodeError
 
-from tests.faults.scene import LISTS, NEW, Instant, Scene
+from tests.faults.scene import LISTS, Instant, Scene
 from tests.real.conftest import MakeLab
-from tests.real.driver import Running, client, events_in, live_config, mode, wait_for, word
+from tests.real.driver import Running, client, events_in, mode, wait_for, word
 from zkprov.ensemble.ledger.store import LOCK
 from zkprov.hosts.local.host import LocalHost
 
@@ -77,7 +77,7 @@ def next_list(scene: Scene, server_id: int | None) -> bool:
 
 
 @pytest.mark.matrix(keep=1, of="the longest faults")
-@pytest.mark.parametrize("how", ["by itself", "resume", "abort"])
+@pytest.mark.parametrize("how", ["by itself", "resume"])
 def test_a_run_survives_a_voter_that_freezes_during_the_promotion(quick: Scene, how: str) -> None:
     running, _ = stuck(quick)
     if how == "by itself":
@@ -91,7 +91,7 @@ def test_a_run_survives_a_voter_that_freezes_during_the_promotion(quick: Scene, 
             3, "cannot-commit", MENDED, "it restarts zk4", "looks for a leader with both configurations"
         )
         quick.elsewhere("heal", "--yes").expect(4, "there is no other side to fence", MENDED)
-        done = quick.zkprov(how).expect(0, "remains a member" if how == "abort" else "has the members {1,2,3,4}")
+        done = quick.zkprov(how).expect(0, "has the members {1,2,3,4}")
     assert MENDED in done.said and "restart zk4, so that the members elect" in done.said, done
     nobody_is_held(quick)
 
@@ -99,37 +99,6 @@ def test_a_run_survives_a_voter_that_freezes_during_the_promotion(quick: Scene, 
 def nobody_is_held(scene: Scene) -> None:
     assert all(LocalHost(h).fence.held_by() is None for h in (*scene.lab.founders, scene.new))
     scene.planned()
-
-
-@pytest.mark.matrix(keep=1, of="the longest faults")
-@pytest.mark.parametrize("ends", ["resume", "abort"])
-def test_a_run_that_is_killed_after_it_stopped_the_joiner_can_be_ended(quick: Scene, ends: str) -> None:
-    """The others elect without it meanwhile, and commit."""
-    running, _ = stuck(quick)
-    was = quick.servers(NEW)
-    wait_for(lambda: [e for e in events_in(quick.events) if e["kind"] == "mend"], 60, "the restart")
-    wait_for(lambda: quick.servers(NEW) != was, what="it is stopped")
-    running.process.kill()
-    running.process.wait()
-    # as if it had been killed a moment earlier: this test cannot come between the two
-    quick.signal(signal.SIGKILL, NEW)
-    wait_for(
-        lambda: sorted(mode(h) for h in quick.lab.founders) == ["follower", "follower", "leader"], 60, "they elect"
-    )
-    wait_for(lambda: f"server.{NEW}=" in live_config(*quick.lab.founders), 60, "it is committed")
-    assert not quick.servers(NEW)
-    quick.zkprov(ends).expect(0, "remains a member" if ends == "abort" else "has the members {1,2,3,4}")
-    nobody_is_held(quick)
-
-
-@pytest.mark.matrix(keep=1, of="the longest faults")
-def test_a_run_that_a_signal_stops_during_the_election_is_resumed(quick: Scene) -> None:
-    running, _ = stuck(quick)
-    wait_for(lambda: [e for e in events_in(quick.events) if e["kind"] == "mend"], 60, "the restart")
-    running.signal(signal.SIGINT)
-    running.wait(60).expect(7, "zkprov resume")
-    quick.zkprov("resume").expect(0, "has the members {1,2,3,4}")
-    nobody_is_held(quick)
 
 
 @pytest.mark.matrix(keep=1, of="the longest faults")

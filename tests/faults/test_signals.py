@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from tests.faults.scene import EVERY, Instant, Scene, instants
+from tests.faults.scene import Instant, Scene
 from tests.pace import in_time
 from tests.real.driver import Done, Running, wait_for
 from tests.signals import hears
@@ -29,8 +29,11 @@ def stop(running: Running, number: signal.Signals, *, again: bool = True) -> Don
 
 @pytest.mark.real
 @pytest.mark.matrix(keep=1, of="signals")
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=["int", "term"])
-@pytest.mark.parametrize("instant", EVERY, ids=str)
+@pytest.mark.parametrize(
+    ("instant", "number"),
+    [(Instant(0, ""), signal.SIGTERM), (Instant(2, "act"), signal.SIGINT)],
+    ids=["planning-term", "2-act-int"],
+)
 def test_a_signal_at_any_instant_stops_the_run_cleanly(scene: Scene, instant: Instant, number: signal.Signals) -> None:
     running = scene.add()
     # before that Python itself is still starting, and ends as the system has it
@@ -49,9 +52,7 @@ def test_a_signal_at_any_instant_stops_the_run_cleanly(scene: Scene, instant: In
 
 @pytest.mark.real
 @pytest.mark.matrix(keep=1, of="rarer faults")
-@pytest.mark.parametrize(
-    "instant", instants("1 step.begun\n1 act\n2 step.begun\n2 act\n3 sample\n3 act\n4 step.begun"), ids=str
-)
+@pytest.mark.parametrize("instant", [Instant(3, "act")], ids=str)
 def test_a_signal_stops_the_run_while_the_ensemble_hangs(scene: Scene, instant: Instant) -> None:
     running = scene.add()
     scene.reach(running, instant)

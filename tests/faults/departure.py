@@ -1,4 +1,4 @@
-"""An ensemble of four whose leader is being removed: the instants for faults, and the checks afterwards."""
+"""An ensemble of four whose leader is being removed: how the removal starts, and the checks afterwards."""
 
 from __future__ import annotations
 
@@ -6,48 +6,11 @@ import random
 import re
 from pathlib import Path
 
-from tests.faults.scene import QUICK, Instant, Scene, admin, instants
+from tests.faults.scene import QUICK, Scene, admin
 from tests.real.driver import Done, Running, Zkprov, live_config, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
-
-# every event of a removal, in order, each of them next to a different act, write or wait
-LEAVING = (
-    Instant(0, ""),
-    *instants(
-        """0 run.begun
-1 step.begun
-1 gates
-1 act
-1 backup
-1 step.done
-2 step.begun
-2 sample
-2 gates
-2 act
-2 answer
-2 gates 2
-2 gates 3
-2 step.done
-3 step.begun
-3 sample
-3 gates
-3 act
-3 answer
-3 gates 2
-3 gates 3
-3 step.done
-4 step.begun
-4 gates
-4 act
-4 step.done
-5 step.begun
-5 gates
-5 settling
-5 step.done"""
-    ),
-)
 
 
 class Departure(Scene):

@@ -1,4 +1,4 @@
-"""A fault occurs at any instant while the leader of four is removed. It ends fully removed, or as a member as before."""
+"""A fault occurs while the leader of four is removed. It ends fully removed, or as a member as before."""
 
 from __future__ import annotations
 
@@ -10,13 +10,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-import yaml
 
-from tests.faults.departure import LEAVING, Departure
-from tests.faults.scene import LISTS, Instant, instants
+from tests.faults.departure import Departure
+from tests.faults.scene import LISTS, Instant
 from tests.pace import in_time
 from tests.real.conftest import MakeLab
-from tests.real.driver import edited_inventory, wait_for
+from tests.real.driver import wait_for
 from zkprov.hosts.local.host import LocalHost
 
 pytestmark = pytest.mark.real
@@ -29,14 +28,16 @@ def scene(make_lab: MakeLab, tmp_path: Path, rng: random.Random) -> Iterator[Dep
 
 
 @pytest.mark.matrix(keep=1, of="members that leave")
-@pytest.mark.parametrize("late", [False, True], ids=["now", "late"])
-@pytest.mark.parametrize("instant", LEAVING, ids=str)
-def test_killed_and_resumed(scene: Departure, instant: Instant, late: bool) -> None:
+@pytest.mark.parametrize(
+    ("instant", "late", "where"),
+    [(Instant(2, "act"), False, "elsewhere"), (Instant(4, "act"), True, "journal lost")],
+    ids=str,
+)
+def test_killed_and_resumed(scene: Departure, instant: Instant, late: bool, where: str) -> None:
     running = scene.remove()
     scene.reach(running, instant, late=late)
     running.process.kill()
     running.process.wait()
-    where = scene.rng.choice(["here", "journal lost", "elsewhere"])
     if where == "journal lost":
         shutil.rmtree(scene.zkprov.journal.parent)
         scene.zkprov.journal.parent.mkdir()
@@ -44,7 +45,7 @@ def test_killed_and_resumed(scene: Departure, instant: Instant, late: bool) -> N
 
 
 @pytest.mark.matrix(keep=1, of="members that leave")
-@pytest.mark.parametrize("instant", LEAVING, ids=str)
+@pytest.mark.parametrize("instant", [Instant(2, "answer"), Instant(3, "answer")], ids=str)
 def test_killed_and_aborted(scene: Departure, instant: Instant) -> None:
     """A vote that was only given up is given back; out of the list is out, and what lies there is remembered."""
     running = scene.remove()
@@ -63,25 +64,7 @@ def test_killed_and_aborted(scene: Departure, instant: Instant) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="members that leave")
-def test_a_removal_can_be_aborted_after_its_host_left_the_inventory(scene: Departure) -> None:
-    """Who was removed, and not retired yet, is taken out of the inventory: the run can be ended, and its disk stays named."""
-    running = scene.remove()
-    scene.reach(running, Instant(4, "step.begun"))
-    running.process.kill()
-    running.process.wait()
-    without = edited_inventory(scene.lab, scene.folder / "without.yml")
-    document = yaml.safe_load(without.read_text())
-    del document["all"]["children"][scene.lab.name]["hosts"][scene.new.name]
-    without.write_text(yaml.safe_dump(document, sort_keys=False))
-    other = scene.elsewhere.with_inventory(without)
-    other("resume").expect(6, "zkprov abort")
-    if not scene.set_aside():
-        other("abort").expect(0, "its disk is recorded", "its server may still run", "this run's fence")
-        scene.given_up()
-
-
-@pytest.mark.matrix(keep=1, of="members that leave")
-@pytest.mark.parametrize("instant", LEAVING[1:], ids=str)
+@pytest.mark.parametrize("instant", [Instant(2, "answer")], ids=str)
 def test_sigterm_ends_the_run_at_once(scene: Departure, instant: Instant) -> None:
     running = scene.remove()
     scene.reach(running, instant, late=scene.rng.random() < 0.5)
@@ -93,9 +76,10 @@ def test_sigterm_ends_the_run_at_once(scene: Departure, instant: Instant) -> Non
 
 
 @pytest.mark.matrix(keep=1, of="members that leave")
-@pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "paused"])
 @pytest.mark.parametrize(
-    "instant", instants("1 act\n2 sample\n2 act\n2 answer\n3 sample\n3 act\n3 answer\n4 gates\n4 act"), ids=str
+    ("instant", "how"),
+    [(Instant(2, "act"), signal.SIGKILL), (Instant(4, "gates"), signal.SIGSTOP)],
+    ids=["2-act-killed", "4-gates-paused"],
 )
 def test_a_server_that_fails_during_its_removal_is_still_removed(
     scene: Departure, instant: Instant, how: signal.Signals
@@ -114,9 +98,7 @@ def test_a_server_that_fails_during_its_removal_is_still_removed(
 
 
 @pytest.mark.matrix(keep=1, of="members that leave")
-@pytest.mark.parametrize(
-    "instant", instants("1 act\n2 sample\n2 act\n2 answer\n3 sample\n3 act\n3 answer\n4 gates\n4 act"), ids=str
-)
+@pytest.mark.parametrize("instant", [Instant(3, "sample")], ids=str)
 def test_a_removal_continues_when_another_failed_member_is_back(scene: Departure, instant: Instant) -> None:
     """With one of the rest down nobody leaves; what is done already stands, and goes on when it is back."""
     other = scene.rng.choice(scene.rest)

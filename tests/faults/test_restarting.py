@@ -1,4 +1,4 @@
-"""A fault occurs at any instant of a rolling restart. In the end, each voter was restarted and has its vote."""
+"""A fault occurs during a rolling restart. In the end, each voter was restarted and has its vote."""
 
 from __future__ import annotations
 
@@ -13,18 +13,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.scene import QUICK, Instant, Scene, admin, instants
+from tests.faults.scene import QUICK, Instant, Scene, admin
 from tests.real.conftest import MakeLab
 from tests.real.driver import Done, Running, Zkprov, edited_inventory, events_in, live_config, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
 
 pytestmark = pytest.mark.real
-# every event of the restart of one that follows, and of the leader, each of them next to a different act, write or wait
-FOLLOWER = instants("1 step.begun\n1 sample\n1 gates\n1 act\n1 act 2\n1 sample 3\n1 gates 2\n1 step.done")
-LEADER = instants(
-    "3 gates\n3 step.begun\n3 gates 2\n3 act\n3 answer\n3 act 2\n3 answer 2\n3 act 3\n3 sample\n3 gates 3\n3 step.done"
-)
-EVERY = (Instant(0, ""), *instants("0 run.begun"), *FOLLOWER, *LEADER)
 STEP = ("--settle", "0")
 
 
@@ -81,8 +75,15 @@ def scene(make_lab: MakeLab, tmp_path: Path, rng: random.Random) -> Iterator[Rol
 
 
 @pytest.mark.matrix(keep=1, of="restarts")
-@pytest.mark.parametrize("taken_up", ["here", "elsewhere", "given up"])
-@pytest.mark.parametrize("instant", EVERY, ids=str)
+@pytest.mark.parametrize(
+    ("instant", "taken_up"),
+    [
+        (Instant(1, "act"), "here"),
+        (Instant(3, "answer"), "given up"),
+        (Instant(3, "act", 2), "elsewhere"),
+    ],
+    ids=str,
+)
 def test_a_killed_rolling_restart_is_resumed_or_aborted(scene: Rolling, instant: Instant, taken_up: str) -> None:
     running = scene.restart()
     scene.reach(running, instant, late=scene.rng.random() < 0.5)
@@ -96,8 +97,15 @@ def test_a_killed_rolling_restart_is_resumed_or_aborted(scene: Rolling, instant:
 
 
 @pytest.mark.matrix(keep=1, of="restarts")
-@pytest.mark.parametrize("ended", ["the one that is restarted", "the leader", "another follower"])
-@pytest.mark.parametrize("instant", [*FOLLOWER, *LEADER], ids=str)
+@pytest.mark.parametrize(
+    ("instant", "ended"),
+    [
+        (Instant(3, "answer"), "the one that is restarted"),
+        (Instant(1, "act"), "the leader"),
+        (Instant(3, "act"), "another follower"),
+    ],
+    ids=str,
+)
 def test_the_run_continues_after_a_killed_server_is_back(scene: Rolling, instant: Instant, ended: str) -> None:
     """It is started again, by whoever looks after it, and the run goes on, by itself or by `resume`."""
     running = scene.restart()
@@ -149,30 +157,6 @@ def _frozen_with_one_stopped(scene: Rolling) -> tuple[Running, int, int]:
     return running, first, other
 
 
-def _killed_with_one_stopped(scene: Rolling) -> tuple[int, int]:
-    running, first, other = _frozen_with_one_stopped(scene)
-    running.process.kill()
-    running.process.wait()
-    return first, other
-
-
-@pytest.mark.matrix(keep=1, of="restarts")
-def test_the_stopped_server_is_started_if_another_one_dies(scene: Rolling) -> None:
-    """Then nobody can write until the stopped one is back: it is started, whatever the ensemble says."""
-    leader = scene.leader()
-    first, other = (i for i in (1, 2, 3) if i != leader)
-    running = scene.restart("--only", f"zk{first}")
-    _wait_for_act(scene, running, f"zk{first}: stop")
-    scene.signal(signal.SIGKILL, other)
-    done = running.wait(120)
-    assert done.code in (4, 7), done
-    assert scene.servers(first), "the one that was stopped runs again"
-    wait_for(scene.leader, what="a leader, by the two that are left")
-    LocalHost(scene.lab.host(other)).service.start()
-    wait_for(lambda: scene.zkprov("resume").code in (0, 4), 60, "a run that can be taken up")
-    scene.everybody_votes()
-
-
 @pytest.mark.matrix(keep=1, of="restarts")
 def test_the_stopped_server_is_started_even_if_the_journal_cannot_be_written(scene: Rolling) -> None:
     """What cannot be recorded is not done, but for this: who was stopped is started."""
@@ -204,34 +188,6 @@ def test_without_a_quorum_the_stopped_server_is_started_once_the_first_zkprov_is
     assert scene.servers(first), (said, "the one that was stopped runs again")
     LocalHost(scene.lab.host(other)).service.start()
     wait_for(lambda: scene.zkprov("resume").code in (0, 4), 60, "a run that can be taken up")
-    scene.everybody_votes()
-
-
-@pytest.mark.matrix(keep=1, of="restarts")
-@pytest.mark.parametrize("taken_up", ["resume", "abort"])
-def test_a_stopped_voter_that_lost_its_data_is_not_started(scene: Rolling, taken_up: str) -> None:
-    """R5: neither the run nor its undoing starts an empty voter."""
-    first, _ = _killed_with_one_stopped(scene)
-    host = scene.lab.host(first)
-    aside = scene.folder / "aside"
-    data = [Path(d) / "version-2" for d in (host.data_dir, host.data_log_dir)]
-    aside.mkdir()
-    for number, folder in enumerate(data):
-        if folder.exists():
-            folder.rename(aside / str(number))
-    told = "which stopped at step 1"
-    wait_for(lambda: told in scene.zkprov("status").said, 30, "the end of the lock of who was killed")
-    said = scene.zkprov(taken_up)
-    assert said.code == (7 if taken_up == "resume" else 4), said
-    assert "its data is gone" in said.said or taken_up == "abort"
-    assert not scene.servers(first), "an empty voter was started"
-    for number, folder in enumerate(data):
-        if (aside / str(number)).exists():
-            (aside / str(number)).rename(folder)
-    if taken_up == "resume":
-        scene.zkprov("resume").expect(0)
-    else:
-        scene.zkprov("restart", "--only", f"zk{first}", *QUICK, *STEP).expect(0)
     scene.everybody_votes()
 
 

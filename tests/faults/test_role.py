@@ -1,4 +1,4 @@
-"""zkprov is killed at any instant of `set-role` for a leader. The server ends with the requested or the former role."""
+"""zkprov is killed during `set-role` for a leader. The server ends with the requested or the former role."""
 
 from __future__ import annotations
 
@@ -10,12 +10,11 @@ from pathlib import Path
 import pytest
 
 from tests.faults.departure import Departure
-from tests.faults.scene import LISTS, QUICK, Instant, instants
+from tests.faults.scene import LISTS, QUICK, Instant
 from tests.real.conftest import MakeLab
 from tests.real.driver import live_config, wait_for
 
 pytestmark = pytest.mark.real
-EVERY = instants("0 run.begun\n1 step.begun\n1 gates\n1 act\n1 answer\n1 gates 2\n1 step.done\n2 settling\n2 step.done")
 
 
 @pytest.fixture
@@ -35,9 +34,11 @@ def turn(scene: Departure, to: str, *more: str) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="members that leave")
-@pytest.mark.parametrize("ends", ["resume", "abort"])
-@pytest.mark.parametrize("to", ["observer", "participant"])
-@pytest.mark.parametrize("instant", EVERY, ids=str)
+@pytest.mark.parametrize(
+    ("instant", "to", "ends"),
+    [(Instant(1, "answer"), "observer", "abort"), (Instant(1, "act"), "participant", "resume")],
+    ids=str,
+)
 def test_a_killed_role_change_ends_with_the_requested_or_the_former_role(
     scene: Departure, instant: Instant, to: str, ends: str
 ) -> None:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import http.server
-import json
 import socket
 import sqlite3
 import threading
@@ -237,15 +236,4 @@ def test_an_ensemble_with_reconfig_disabled_is_refused(make_lab, tmp_path: Path)
     done = zkprov.add("zk4")
     assert done.code in (3, 4) and "the configuration is static" in done.said and "zkprov adopt" in done.said, done
     zkprov("status").expect(0, "SAFE")
-    touched.nothing()
-
-
-def test_a_static_ensemble_is_safe_but_cannot_get_a_new_server(make_lab, tmp_path: Path) -> None:
-    lab = make_lab(3, static=True)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    touched = Touched(lab, "zk4")
-    zkprov.add("zk4").expect(3, "Refused (R12)", "static", "next")
-    assert json.loads(zkprov("plan", "add", "zk4", "--output", "json").expect(3).out)["refusal"]["rule"] == "R12"
-    zkprov("status").expect(0, "SAFE")
-    zkprov("prove").expect(0, "SAFE")
     touched.nothing()

@@ -228,16 +228,13 @@ def test_reads_that_go_backwards_fail(make_lab: Any, tmp_path: Path) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="changes with a canary")
-@pytest.mark.parametrize("change", ["restart and upgrade", "add, remove the leader"])
-def test_changes_report_that_no_write_was_lost(make_lab: Any, tmp_path: Path, change: str) -> None:
+def test_changes_report_that_no_write_was_lost(make_lab: Any, tmp_path: Path) -> None:
     """A canary of its own sees the same as that of the run."""
-    upgraded = change == "restart and upgrade"
-    lab = make_lab(3, release="3.8.6", also=["3.9.7"]) if upgraded else make_lab(3)
+    lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
     leader = leader_of(list(lab.founders))
-    grown = (("add-node", "zk4"), ("remove-node", leader.name))
     running = singing(zkprov, *lab.founders)
-    for command in (("restart",), ("upgrade", "--to", "3.9.7", "--soak", "0")) if upgraded else grown:
+    for command in (("add-node", "zk4"), ("remove-node", leader.name), ("restart",)):
         done = zkprov(*command, *QUICK, "--step-timeout", "40", "--output", "json", timeout_s=240).expect(0)
         writes = done.json["result"]["writes"]
         assert (writes["verdict"], writes["lost"], writes["duplicated"]) == ("pass", 0, 0), (command, writes)

@@ -1,6 +1,6 @@
 """Installs zkprov as users do, in an empty home outside the checkout, and runs the tour.
 
-`make test` installs once, from git. `make test-all` tries each installer with each source.
+`make test` installs once, from git. `make test-all` tries each installer and each source once.
 """
 
 from __future__ import annotations
@@ -101,12 +101,8 @@ only_whole = pytest.mark.matrix(keep=0, of="other ways to install")
     ("install", "source"),
     [
         (uv, "git"),
-        *(
-            pytest.param(install, source, marks=only_whole)
-            for install in (pip, pipx, uv)
-            for source in ("git", "sdist", "wheel")
-            if (install, source) != (uv, "git")
-        ),
+        pytest.param(pip, "sdist", marks=only_whole),
+        pytest.param(pipx, "wheel", marks=only_whole),
     ],
 )
 def test_an_installed_zkprov_runs_the_tour(

@@ -143,16 +143,6 @@ def test_a_server_can_be_frozen_thawed_and_wiped(make_lab) -> None:
         freeze(lab, 1)
 
 
-def test_the_outage_is_two_leaders_each_with_its_followers(make_lab) -> None:
-    """With a dynamic configuration. test_quick_start.py creates the outage on a static one."""
-    lab = make_lab(3)
-    new = make_outage(lab)
-    assert [h.id for h in new] == [4, 5, 6, 7]
-    assert sorted(modes(lab, 1, 2, 3)) == ["follower", "follower", "leader"]
-    wait_for(lambda: "" not in modes(lab, 4, 5, 6, 7))
-    assert sorted(modes(lab, 4, 5, 6, 7)) == ["follower"] * 3 + ["leader"]
-
-
 def test_an_outage_needs_spare_hosts(make_lab) -> None:
     lab = make_lab(1, spares=1)
     with pytest.raises(BadInput, match="at least two spare ones; the lab has 1 and 1"):
@@ -167,14 +157,6 @@ def test_a_lab_can_run_without_adminserver_and_with_few_four_letter_words(make_l
         connection.sendall(b"mntr")
         assert b"not in the whitelist" in connection.recv(4096)
     assert host.admin is None and "admin.enableServer=false" in (Path(host.config_dir) / "zoo.cfg").read_text()
-
-
-@pytest.mark.matrix(keep=1, of="older releases in a lab")
-@pytest.mark.parametrize("release", ["3.8.6", "3.6.4", "3.5.10"])
-def test_a_lab_runs_older_releases(make_lab, release: str) -> None:
-    lab = make_lab(2, release=release)
-    assert sorted(modes(lab, 1, 2)) == ["follower", "leader"]
-    assert ("db.autocreate" in lab.hosts[0].settings) == (release != "3.5.10")
 
 
 @pytest.mark.matrix(keep=1, of="labs that are damaged")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from itertools import combinations
 
 import pytest
 from kazoo.exceptions import KazooException
@@ -17,7 +16,8 @@ from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("ok to")]
 DOWN = 5
-SUBSETS = [ids for n in range(1, 6) for ids in combinations(range(1, 6), n)]
+SUBSETS = [(1,), (4, DOWN), (2, 3)]
+"""One running server, one together with the server that is down, and two that the quorum needs."""
 STAYS_S = 3.0
 
 

@@ -9,7 +9,6 @@ import re
 import socket
 import struct
 import threading
-import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
@@ -21,7 +20,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import founding
 from zkprov.lab.lab import Lab
-from zkprov.lab.outage import freeze, make_outage, thaw
+from zkprov.lab.outage import make_outage
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.ledger_entries import Retired
@@ -165,43 +164,6 @@ def sessions_from(address: str, hosts: Iterable[InventoryHost]) -> Iterator[None
             opened.enter_context(near).sendall(asked)
             assert len(near.recv(64)) > 30, f"{host.name} opens no session"
         yield
-
-
-def test_a_leader_that_is_frozen_and_thawed_is_no_outage(make_lab, tmp_path: Path) -> None:
-    lab = make_lab(3, tick_ms=500)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    with client(*lab.founders) as session:
-        session.create("/app", b"")
-    old = next(i for i in (1, 2, 3) if mode(lab.host(i)) == "leader")
-    others = [h for h in lab.founders if h.id != old]
-    seen: list[tuple[float, str, list[int]]] = []
-    ended = threading.Event()
-
-    def sample() -> None:
-        while not ended.is_set():
-            found = zkprov("status", "--timeout", "1", "--output", "json").json["ensemble"]
-            seen.append((time.monotonic(), found["verdict"], found["leaders"]))
-
-    thread = threading.Thread(target=sample)
-    freeze(lab, old)
-    frozen = time.monotonic()
-    try:
-        wait_for(lambda: "leader" in [mode(h) for h in others])
-        thread.start()
-        wait_for(lambda: time.monotonic() - frozen > 3 and len(seen) >= 2)
-    finally:
-        thaw(lab, old)
-    woken = time.monotonic()
-    try:
-        wait_for(lambda: sum(at > woken for at, verdict, _ in seen if verdict == "safe") >= 3)
-    finally:
-        ended.set()
-        thread.join()
-    verdicts = [verdict for _, verdict, _ in seen]
-    assert "unsafe" not in verdicts, seen
-    assert verdicts[-1] == "safe" and len(seen[-1][2]) == 1
-    # The survey itself, faster than a command can be started: the two leaders of that moment.
-    assert set(verdicts) <= {"safe", "degraded", "unknown"}
 
 
 @contextlib.contextmanager

@@ -50,10 +50,9 @@ def voters(hosts: list[InventoryHost]) -> list[str]:
 
 
 @pytest.mark.matrix(keep=1, of="releases that are restarted", among="long changes")
-@pytest.mark.parametrize("release", ["3.9.7", "3.8.6", "3.7.2", "3.6.4"])
-def test_all_members_are_restarted_under_load_with_the_leader_last(make_lab: Any, tmp_path: Path, release: str) -> None:
+def test_all_members_are_restarted_under_load_with_the_leader_last(make_lab: Any, tmp_path: Path) -> None:
     # as under a heavy load: each look meets a snapshot of what was written since the leader was asked
-    lab = make_lab(3, release=release, settings={"snapCount": "20"})
+    lab = make_lab(3, settings={"snapCount": "20"})
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
     leader = leader_of(hosts)

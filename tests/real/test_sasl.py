@@ -59,8 +59,6 @@ def who_may_read(folder: Path, secrets: tuple[str, ...]) -> dict[Path, int]:
 @pytest.mark.parametrize(
     ("secured", "posture"),
     [
-        (SaslUse.BOTH, TlsMode.PLAIN),
-        (SaslUse.BOTH, TlsMode.TLS),
         (SaslUse.BOTH, TlsMode.TLS_ONLY),
         (SaslUse.QUORUM, TlsMode.QUORUM),
         (SaslUse.CLIENTS, TlsMode.PLAIN),

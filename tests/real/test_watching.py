@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import random
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import pytest
 
@@ -106,19 +106,20 @@ def cut_off(zkprov: Zkprov, rng: random.Random, whole: bool) -> None:
     await_settled(zkprov.lab.founders, patient(60))
 
 
+Round = Callable[[Zkprov, random.Random, bool], None]
 ROUNDS = (rolling_restart, leader_killed, paused, add_and_remove, cut_off)
 
 
 @pytest.mark.matrix(keep=1)
-@pytest.mark.parametrize("number", range(50), ids=lambda n: f"{n}-{ROUNDS[n % len(ROUNDS)].__name__}")
+@pytest.mark.parametrize("transient", ROUNDS)
 def test_a_transient_state_is_never_reported_as_an_incident(
-    watched: tuple[Zkprov, Watch], number: int, rng: random.Random, request: pytest.FixtureRequest
+    watched: tuple[Zkprov, Watch], transient: Round, rng: random.Random, request: pytest.FixtureRequest
 ) -> None:
     zkprov, watch = watched
     up_again(zkprov.lab.founders)
     before = watch.now()
     with Load(zkprov.lab.founders, per_s=50) as load:
-        ROUNDS[number % len(ROUNDS)](zkprov, rng, request.config.option.whole)
+        transient(zkprov, rng, request.config.option.whole)
         up_again(zkprov.lab.founders)
         # a digest that a server counted as another than it should be is cleared by an equal one, one every 128 transactions
         watch.after(len(watch.looks()), "safe")

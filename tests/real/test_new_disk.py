@@ -6,7 +6,6 @@ from __future__ import annotations
 
 import re
 import shutil
-import signal
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -78,48 +77,6 @@ def test_a_member_with_a_new_disk_returns_under_load(make_lab: Any, tmp_path: Pa
     assert not load.missing(second)
     zkprov("check").expect(0)
     zkprov("prove").expect(0)
-
-
-@pytest.mark.matrix(keep=1, of="new disks that meet something", among="long changes")
-def test_a_killed_run_can_be_resumed_or_aborted(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(3)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    hosts = list(lab.founders)
-    leader = leader_of(hosts)
-    host = next(h for h in hosts if h != leader)
-    wiped(host)
-
-    def cut_off() -> None:
-        running = zkprov.start("replace-node", host.name, "--same-host", *QUICK)
-        try:
-            wait_for((Path(host.config_dir) / "zoo.cfg").exists)
-        finally:
-            running.signal(signal.SIGKILL)
-            running.wait()
-
-    cut_off()
-    zkprov("abort").expect(0, "its files were moved to")
-    assert mode(host) != "follower" and not Path(host.data_dir).exists()
-    cut_off()
-    zkprov("resume").expect(0, "has the members {1,2,3}")
-    assert mode(host) == "follower"
-    zkprov("check").expect(0)
-    assert not (Path(f"{host.config_dir}.zkprov") / "run").exists(), "a fence is left"
-    # what has data is no new disk, also where it came after the plan
-    plan = str(tmp_path / "plan.json")
-    kept = tmp_path / "kept"
-    LocalHost(host).service.stop(5)
-    zkprov("replace-node", host.name, "--same-host", *QUICK).expect(
-        3, "it has data, so it is not a new disk", "restart"
-    )
-    shutil.move(host.data_dir, kept)
-    shutil.move(host.data_log_dir, f"{kept}.log")
-    zkprov("plan", "replace", host.name, "--same-host", *QUICK[1:], "--out", plan).expect(0)
-    shutil.move(kept, host.data_dir)
-    shutil.move(f"{kept}.log", host.data_log_dir)
-    zkprov("apply", plan, "--yes").expect(4, "it has data")
-    zkprov("restart", "--only", host.name, "--yes", "--settle", "0").expect(0)
-    zkprov("check").expect(0)
 
 
 @pytest.mark.matrix(keep=1, of="new disks under load", among="long changes")

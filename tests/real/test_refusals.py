@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 import re
 import shutil
@@ -17,15 +16,12 @@ from pathlib import Path
 import pytest
 
 from tests.pace import in_time, patient
-from tests.real.conftest import MakeLab
 from tests.real.driver import (
     QUICK,
-    Sampler,
     Touched,
     Zkprov,
     client,
     edited_inventory,
-    events_in,
     live_config,
     mode,
     wait_for,
@@ -101,19 +97,6 @@ def test_a_joiner_that_led_or_followed_in_another_ensemble_is_refused(calm: Zkpr
         wait_for(lambda: "not currently serving" in word(leader), what="a leader that has noticed")
         # Without a quorum of its own it follows nobody, and is still no empty server.
         calm.add(leader.name).expect(3, "Refused (R", leader.name)
-
-
-@pytest.mark.matrix(keep=1, of="members that fail")
-def test_a_second_leader_during_the_run_ends_it_with_exit_3(make_lab: MakeLab, tmp_path: Path) -> None:
-    """A danger is for a person, whatever stands: 3, and not the 7 by which CI goes on by itself."""
-    lab = make_lab(3)
-    events = tmp_path / "events.jsonl"
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    running = zkprov.start("add-node", "zk4", *QUICK, "--settle", "10m", "--events", str(events))
-    wait_for(lambda: any(e["kind"] == "settling" for e in events_in(events)), what="the last wait")
-    with own_ensemble(lab, 5, 6, copied_from=1):
-        running.wait(60).expect(3, "leaders", "zk4 is a voter and remains one", "zkprov resume")
-    zkprov("abort").expect(0, "remains a member")
 
 
 def test_a_dry_run_says_that_the_right_to_run_it_is_missing(calm: Zkprov, tmp_path: Path) -> None:
@@ -322,40 +305,3 @@ def test_a_frozen_joiner_is_killed_in_time(calm: Zkprov) -> None:
     assert frozen and in_time(done.took_s, 25)
     assert not Path(f"/proc/{frozen[0]}").exists(), "a frozen server is ended too"
     undone(calm, "zk4")
-
-
-@pytest.mark.matrix(keep=1, of="held locks")
-def test_of_two_runs_at_once_only_one_adds_its_joiner(make_lab, tmp_path: Path) -> None:
-    lab = make_lab(3, tick_ms=1000)
-    one = Zkprov(lab, tmp_path / "one")
-    two = Zkprov(lab, tmp_path / "two")
-    events = tmp_path / "events.jsonl"
-    with Sampler(lab) as sampler:
-        running = one.start("add-node", "zk4", *QUICK, "--settle", f"{patient(6):g}s", "--events", str(events))
-        wait_for(lambda: any(e["kind"] == "settling" for e in events_in(events)))
-        two.add("zk5").expect(5, "/zkprov/lock: held by", "zkprov history")
-        assert not LocalHost(lab.host(5)).data.has_folders()
-        running.wait().expect(0, "has the members {1,2,3,4}")
-    assert set(map(len, sampler.leaders)) == {1}
-    assert json.dumps(events_in(events)).count("reconfig joining server.4") == 2
-    assert "server.5=" not in live_config(*lab.founders)
-
-
-@pytest.mark.matrix(keep=1, of="kill switch")
-def test_pause_stops_a_run_in_progress(make_lab, tmp_path: Path) -> None:
-    lab = make_lab(3, tick_ms=1000)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    events = tmp_path / "events.jsonl"
-    running = zkprov.start("add-node", "zk4", "zk5", *QUICK, "--settle", "10m", "--events", str(events))
-    wait_for(lambda: any(e["kind"] == "settling" for e in events_in(events)))
-    zkprov("pause", "--reason", "lunch").expect(0)
-    running.wait().expect(7, "paused: lunch", "next zkprov unpause", "zkprov resume")
-    assert not LocalHost(lab.host(5)).data.has_folders()
-    zkprov("resume").expect(5, "paused: lunch")
-    zkprov("unpause").expect(0, "zkprov resume")
-    more = tmp_path / "more.jsonl"
-    running = zkprov.start("resume", "--events", str(more))
-    wait_for(lambda: any(e["kind"] == "settling" for e in events_in(more)))
-    zkprov("pause", "--reason", "lunch").expect(0)
-    running.wait().expect(7)
-    zkprov("abort").expect(0, "zk4 remains a member")

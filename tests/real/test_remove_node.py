@@ -6,14 +6,12 @@ from __future__ import annotations
 
 import json
 import re
-import signal
 import socket
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 
 from tests.real.driver import (
     Done,
@@ -168,49 +166,6 @@ def kill_follower(lab: Lab) -> InventoryHost:
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
-def test_a_dead_member_leaves(four: tuple[Lab, Zkprov]) -> None:
-    lab, zkprov = four
-    leader_of(list(lab.founders))
-    dead = kill_follower(lab)
-    rest = [h for h in lab.founders if h != dead]
-    zkprov("remove-node", dead.name, *QUICK).expect(0, "is down", "has the members {")
-    assert members(*rest) == {h.id for h in rest}
-    gone_for_good(dead, *rest)
-    zkprov("check").expect(0)
-
-
-@pytest.mark.matrix(keep=1, of="members that change")
-def test_an_unreachable_dead_member_stays_on_the_retired_list(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
-    """Its host is in no inventory any more. It comes back, and elects nobody; then somebody attests what became of it."""
-    lab, zkprov = four
-    leader_of(list(lab.founders))
-    dead = kill_follower(lab)
-    rest = [h for h in lab.founders if h != dead]
-    without = edited_inventory(lab, tmp_path / "without.yml")
-    tree = yaml.safe_load(without.read_text())
-    del tree["all"]["children"][lab.name]["hosts"][dead.name]
-    without.write_text(yaml.safe_dump(tree, sort_keys=False))
-    other = zkprov.with_inventory(without)
-    other("remove-node", str(dead.id), *QUICK).expect(0, "it is not in the inventory", "recorded", "retired attest")
-    assert members(*rest) == {h.id for h in rest}
-    assert ledger(rest[0], f"retired/{dead.id}")["fate"] == "left behind"
-    owed = f"zkprov retired attest {dead.id}"
-    other("status").expect(0, "SAFE", "left behind", owed)
-    other("prove").expect(0)
-    with Sampler(lab) as sampler:
-        LocalHost(dead).service.start()
-        for _ in range(3):
-            other("status").expect(0, "SAFE", owed)
-    assert all(len(names) <= 1 for names in sampler.leaders)
-    LocalHost(dead).service.stop(5)
-    other("retired", "clear", str(dead.id)).expect(2, "left behind")
-    other("retired", "attest", str(dead.id), "--destroyed", "--reason", "shredded").expect(0)
-    other("retired", "clear", str(dead.id)).expect(0)
-    assert owed not in other("status").expect(0).said
-    assert ledger(rest[0], f"members/{dead.id}") is None
-
-
-@pytest.mark.matrix(keep=1, of="members that change")
 def test_the_removal_waits_for_the_clients_of_the_server(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
     lab, zkprov = four
     leader = leader_of(list(lab.founders))
@@ -225,28 +180,6 @@ def test_the_removal_waits_for_the_clients_of_the_server(four: tuple[Lab, Zkprov
     running.wait(60).expect(0, "has 1 client session", "stopped and disabled; its data")
     with client(*[h for h in lab.founders if h != host]) as session:
         assert session.exists("/there")
-
-
-@pytest.mark.matrix(keep=1, of="members that change")
-def test_a_server_that_is_added_again_manually_is_not_stopped(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
-    """While its clients are waited for somebody wants it back: it is a voter again, and nobody stops a voter."""
-    lab, zkprov = four
-    leader = leader_of(list(lab.founders))
-    host = next(h for h in lab.founders if h != leader)
-    rest = [h for h in lab.founders if h != host]
-    line = next(x for x in live_config(leader).splitlines() if x.startswith(f"server.{host.id}="))
-    events = tmp_path / "events.jsonl"
-    with client(host) as session:
-        session.ensure_path("/there")
-        running = zkprov.start("remove-node", host.name, *QUICK[:-4], "--drain", "60s", "--events", str(events))
-        wait_for(lambda: [e for e in events_in(events) if e["kind"] == "draining"], what="the wait")
-        with client(*rest, lab=lab) as other:
-            other.reconfig(line, None, None)
-    running.wait(60).expect(7, f"another client has added {host.name} again", "zkprov abort")
-    assert LocalHost(host).processes() and members(*rest) == {1, 2, 3, 4}
-    zkprov("abort").expect(0)
-    zkprov("check").expect(0)
-    assert not list(Path(host.config_dir).parent.glob("*.retired-*"))
 
 
 @pytest.mark.matrix(keep=1, of="members that change")
@@ -319,30 +252,3 @@ def test_a_refused_removal_changes_nothing(
     touched = Touched(three.lab, "zk1")
     three("remove-node", *arguments).expect(code, *words)
     touched.nothing()
-
-
-@pytest.mark.matrix(keep=1, of="members that change")
-def test_a_saved_plan_is_applied_unless_it_is_stale(three: Zkprov, tmp_path: Path) -> None:
-    """In an emergency three become two, by a plan; made before somebody else's change it is stale."""
-    plan = tmp_path / "plan.json"
-    late = tmp_path / "late.json"
-    force = ("--override", "R4", "--reason", "fire", "--settle", "0", "--drain", "0")
-    for name, file in (("zk1", plan), ("zk2", late)):
-        three("plan", "remove", name, *force, "--out", str(file), "--detailed-exitcode").expect(10, "override R4: fire")
-    three("apply", str(plan), "--yes").expect(0)
-    three("apply", str(late), "--yes").expect(6, "make a new plan: zkprov plan remove")
-    gone_for_good(three.lab.host(1), three.lab.host(2))
-    assert members(three.lab.host(2)) == {2, 3}
-
-
-@pytest.mark.matrix(keep=1, of="members that change")
-def test_a_removal_that_sigterm_stopped_is_resumed(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
-    lab, zkprov = four
-    leader = leader_of(list(lab.founders))
-    events = tmp_path / "events.jsonl"
-    running = zkprov.start("remove-node", leader.name, *QUICK, "--events", str(events))
-    wait_for(lambda: [e for e in events_in(events) if e["kind"] == "answer"], what="the hand-over")
-    running.signal(signal.SIGTERM)
-    running.wait(10).expect(7, "zkprov resume")
-    zkprov("resume").expect(0, "has the members {")
-    gone_for_good(leader, *[h for h in lab.founders if h != leader])

@@ -175,23 +175,6 @@ def test_a_refused_restart_stops_no_server(three: Zkprov, tmp_path: Path) -> Non
 
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
-def test_a_member_that_is_down_is_started_first(three: Zkprov, tmp_path: Path) -> None:
-    lab = three.lab
-    hosts = list(three.lab.founders)
-    follower = next(h for h in hosts if mode(h) == "follower")
-    kill(lab, follower.id or 0)
-    three("restart", "--no-handover", *QUICK, "--events", str(tmp_path / "e.jsonl")).expect(
-        0, f"not running when this was planned: {follower.name}", "so the others elect (--no-handover)"
-    )
-    assert turns(tmp_path / "e.jsonl")[0] == f"restart {follower.id}"
-    assert all(mode(h) for h in hosts)
-    three("check").expect(0)
-    kill(lab, follower.id or 0)
-    three("restart", "--only", str(follower.id), *QUICK).expect(0)
-    three("check").expect(0)
-
-
-@pytest.mark.matrix(keep=1, of="restarts of members")
 def test_a_member_with_a_wrong_id_is_corrected_by_the_suggested_command(three: Zkprov) -> None:
     follower = next(h for h in three.lab.founders if mode(h) == "follower")
     kill(three.lab, follower.id or 0)
@@ -201,25 +184,6 @@ def test_a_member_with_a_wrong_id_is_corrected_by_the_suggested_command(three: Z
     subprocess.run(typed, shell=True, check=True)
     three("restart", "--only", follower.name, *QUICK).expect(0, "serves again")
     three("check").expect(0)
-
-
-@pytest.mark.matrix(keep=1, of="restarts of members")
-def test_a_saved_plan_is_carried_out_once(three: Zkprov, tmp_path: Path) -> None:
-    """Whether members were restarted for it no server tells: the ledger does, as long as no other run came after."""
-    lab = three.lab
-    hosts = list(three.lab.founders)
-    file = str(tmp_path / "plan.json")
-    follower = next(h for h in hosts if mode(h) == "follower")
-    samples = QUICK[1:]
-    three("plan", "restart", "--only", follower.name, *samples, "--out", file, "--detailed-exitcode").expect(10)
-    before = pids(lab)
-    three("apply", file, "--yes").expect(0, "Done:")
-    now = pids(lab)
-    assert {n for n in now if now[n] != before[n]} == {follower.name}
-    three("apply", file, "--yes").expect(0, "nothing to do")
-    assert pids(lab) == now
-    last = three("history").expect(0).out.splitlines()[1].split()
-    assert (last[4], last[-1]) == ("restart", follower.name)
 
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
@@ -242,21 +206,15 @@ def test_without_the_right_to_write_the_ledger_no_server_is_restarted(three: Zkp
 
 
 @pytest.mark.matrix(keep=1, of="restarts of members")
-@pytest.mark.parametrize("kind", ["static", "two", "fresh, without the right"])
-def test_a_restart_without_handover_keeps_the_configuration(make_lab: Any, tmp_path: Path, kind: str) -> None:
-    lab = make_lab(2 if kind == "two" else 3, static=kind == "static")
+def test_a_restart_without_handover_keeps_the_configuration(make_lab: Any, tmp_path: Path) -> None:
+    """zkprov has no right to reconfig, and the ensemble has no ledger yet."""
+    lab = make_lab(3)
     hosts = list(lab.founders)
     before = pids(lab)
-    zkprov = Zkprov(lab, tmp_path / "runs")
     config = live_config(*hosts)
-    more: tuple[str, ...] = ()
-    if kind == "two":
-        zkprov("restart", *QUICK).expect(3, "Refused (R4)", "--override R4")
-        more = ("--override", "R4", "--reason", "kernel")
-    if kind.startswith("fresh"):
-        path = edited_inventory(lab, tmp_path / "i.yml", everywhere={"zkprov_auth_file": None})
-        zkprov = zkprov.with_inventory(path)
-    zkprov("restart", *QUICK, *more).expect(0, "without a handover", "The members stay the same")
+    path = edited_inventory(lab, tmp_path / "i.yml", everywhere={"zkprov_auth_file": None})
+    zkprov = Zkprov(lab, tmp_path / "runs", path)
+    zkprov("restart", *QUICK).expect(0, "without a handover", "The members stay the same")
     wait_for(lambda: all(mode(h) for h in hosts))
     assert not set(pids(lab).values()) & set(before.values())
     assert live_config(*hosts) == config

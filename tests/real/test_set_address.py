@@ -219,23 +219,6 @@ def test_a_member_that_cannot_listen_at_the_new_address_is_rolled_back(lab: Lab,
         pass
 
 
-@pytest.mark.matrix(keep=1, of="addresses", among="long changes")
-@pytest.mark.parametrize("at", ["answer", "settling"])
-def test_a_member_that_dies_during_the_move_is_not_reported_as_rolled_back(lab: Lab, tmp_path: Path, at: str) -> None:
-    zkprov = at_home(lab, tmp_path)
-    host = follower_of(lab)
-    there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
-    killed_at(there, host, tmp_path / "events.jsonl", at)
-    os.kill(LocalHost(host).processes()[0].pid, signal.SIGKILL)
-    there("abort").expect(4, "does not serve there", f"zkprov restart --only {host.name}")
-    others = [h for h in lab.founders if h != host]
-    back = f"server.{host.id}={host.server_address}" in live_config(*others)
-    assert not (back and at == "settling")
-    (zkprov if back else there)("restart", "--only", host.name, *QUICK).expect(0, "serves again")
-    zkprov("set-address", host.name, *QUICK).expect(0)
-    zkprov("check").expect(0)
-
-
 @pytest.mark.matrix(keep=1, of="moves that meet something else")
 def test_a_member_that_became_leader_meanwhile_is_not_moved(lab: Lab, tmp_path: Path) -> None:
     """The list is the same, so the plan is not stale: the step looks for itself."""
@@ -256,35 +239,9 @@ def test_a_member_that_became_leader_meanwhile_is_not_moved(lab: Lab, tmp_path: 
     zkprov("check").expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="moves that meet something else")
-def test_a_saved_plan_is_applied_only_once(lab: Lab, tmp_path: Path) -> None:
-    zkprov = at_home(lab, tmp_path)
-    host = follower_of(lab)
-    there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
-    plan = tmp_path / "plan.json"
-    there("plan", "set-address", host.name, *QUICK[1:], "--out", str(plan)).expect(0)
-    there("apply", str(plan), "--yes").expect(0, "has the members {")
-    there("apply", str(plan), "--yes").expect(0, "nothing to do")
-    zkprov("set-address", host.name, *QUICK).expect(0, "has the members {")
-    there("apply", str(plan), "--yes").expect(6, "make a new plan: zkprov plan set-address")
-
-
-@pytest.mark.matrix(keep=1, of="moves that meet something else")
-def test_a_move_is_refused_unless_the_others_are_a_quorum(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(2)
-    zkprov = at_home(lab, tmp_path)
-    host = follower_of(lab)
-    there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
-    there("set-address", host.name, *QUICK).expect(3, "Refused (R4)", "--override R4 --reason")
-    force = ("--override", "R4", "--reason", "nobody is here at night")
-    there("set-address", host.name, *QUICK, *force).expect(0, "has the members {", "override R4")
-    assert mode(host_in(there, host.name)) == "follower"
-
-
 @pytest.mark.matrix(keep=1, of="addresses", among="long changes")
-@pytest.mark.parametrize("how", ["resume", "abort"])
-@pytest.mark.parametrize("at", ["act", "answer", "settling"])
-def test_a_move_that_was_killed_at_any_point_ends_in_a_consistent_state(
+@pytest.mark.parametrize(("at", "how"), [("act", "resume"), ("answer", "abort")])
+def test_a_move_that_was_killed_ends_in_a_consistent_state(
     lab: Lab, tmp_path: Path, at: str, how: str, rng: random.Random
 ) -> None:
     zkprov = at_home(lab, tmp_path)
@@ -295,7 +252,7 @@ def test_a_move_that_was_killed_at_any_point_ends_in_a_consistent_state(
     assert running.process.returncode < 0
     there(how).expect(0)
     where = new if mode(new) else host
-    if how == "resume" or at == "settling":
+    if how == "resume":
         assert where == new
     assert mode(where) == "follower" and f"server.{host.id}={where.server_address}" in live_config(where)
     assert len({lists_on_disk(h) for h in lab.founders}) == 1

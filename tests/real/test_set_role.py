@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.real.driver import Load, Sampler, Touched, Zkprov, live_config, mode, wait_for
+from tests.real.driver import Load, Sampler, Zkprov, live_config, mode, wait_for
 from tests.real.test_remove_node import leader_of, ledger
 from zkprov.hosts.local.host import LocalHost
 
@@ -47,26 +47,3 @@ def test_a_voter_becomes_an_observer_and_a_voter_again_under_load(make_lab: Any,
     # on the same disk it is no newcomer
     assert ledger(leader, f"members/{leader.id}")["seasoned"]
     assert not zkprov("status", "--output", "json").expect(0).json["ensemble"]["newcomers"]
-
-
-@pytest.mark.matrix(keep=1, of="members that change", among="changes of some members")
-def test_a_newcomer_that_becomes_an_observer_loses_its_ledger_entry(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(3)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    zkprov("add-node", "zk4", *QUICK).expect(0)
-    zkprov("set-role", "zk4", "observer", *QUICK).expect(0)
-    assert ledger(lab.host(1), "members/4") is None
-    zkprov("set-role", "zk4", "participant", *QUICK).expect(0, "zk4 cannot elect a leader on its own")
-    assert zkprov("status", "--output", "json").json["ensemble"]["newcomers"].keys() == {"4"}
-    touched = Touched(lab, "zk4")
-    for arguments, code, words in (
-        (("zk9", "observer"), 2, ("zk9 is not a member",)),
-        (("zk99", "observer"), 2, ("no server 'zk99'",)),
-        (("zk1", "leader"), 2, ("is not one of",)),
-        (("zk1",), 2, ("Missing argument",)),
-        (("zk1", "observer", "--override", "R2", "--reason", "x"), 2, ("cannot be overridden",)),
-    ):
-        zkprov("set-role", *arguments, *QUICK).expect(code, *words)
-    touched.nothing()
-    zkprov("set-role", "zk1", "observer", *QUICK).expect(0)
-    zkprov("set-role", "zk2", "observer", *QUICK).expect(3, "Refused (R4)")

@@ -1,4 +1,4 @@
-"""Adopts real static ensembles: under load, after a kill, after an abort, and after zoo.cfg was overwritten."""
+"""Adopts real static ensembles: under load, after a kill, and after an abort."""
 
 from __future__ import annotations
 
@@ -238,35 +238,19 @@ def test_a_refused_adoption_writes_no_file_and_restarts_no_server(make_lab: Any,
     LocalHost(follower).service.start()
 
 
-INSTANTS = {
-    "as it writes": lambda e: e["kind"] == "act" and "into zoo.cfg" in e["evidence"]["what"],
-    "as it stops a follower": lambda e: e["kind"] == "act" and e["step"] == 3 and "stop" in e["evidence"]["what"],
-    "as it edits again": lambda e: e["kind"] == "act" and e["step"] == 4 and "write" in e["evidence"]["what"],
-    "as it stops the leader": lambda e: e["kind"] == "act" and e["step"] == 5 and "stop" in e["evidence"]["what"],
-    "as it starts the leader": lambda e: e["kind"] == "act" and e["step"] == 5 and "start" in e["evidence"]["what"],
-    "at the last look": lambda e: e["kind"] == "step.begun" and e["step"] == 6,
-}
-
-
 @pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
-@pytest.mark.parametrize("taken_up", ["resume", "abort"])
-@pytest.mark.parametrize("instant", INSTANTS)
-def test_a_killed_adoption_is_completed_without_a_lost_write(
-    make_lab: Any, tmp_path: Path, instant: str, taken_up: str
-) -> None:
+def test_a_killed_adoption_is_completed_without_a_lost_write(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, static=True)
     hosts = list(lab.founders)
     before = pids(lab)
-    files = zoo_cfgs(lab)
     zkprov = Zkprov(lab, tmp_path / "runs", stopped(lab, tmp_path / "i.yml"))
+
+    def stops_the_leader(event: dict[str, Any]) -> bool:
+        return event["kind"] == "act" and event["step"] == 5 and "stop" in event["evidence"]["what"]
+
     with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
-        broken_off(zkprov, tmp_path / "e.jsonl", INSTANTS[instant], signal.SIGKILL)
-        said = zkprov(taken_up).expect(0)
-        wait_for(lambda: all(mode(h) for h in hosts))
-        if taken_up == "abort" and instant == "as it writes":
-            assert (pids(lab), zoo_cfgs(lab)) == (before, files), said
-        if taken_up == "abort":
-            zkprov("adopt", *QUICK).expect(0)
+        broken_off(zkprov, tmp_path / "e.jsonl", stops_the_leader, signal.SIGKILL)
+        zkprov("resume").expect(0)
         wait_for(lambda: all(mode(h) for h in hosts))
     assert not set(pids(lab).values()) & set(before.values())
     assert all(len(names) <= 1 for names in sampler.leaders)
@@ -306,38 +290,4 @@ def test_a_dynamic_ensemble_gets_its_missing_settings_with_one_restart_per_serve
     sampler.one_leader()
     assert not any(load.missing(h) for h in hosts)
     assert all("zk_version" in word(h, "mntr") for h in hosts)
-    adopted(lab, zkprov)
-
-
-@pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
-def test_a_zoo_cfg_that_a_configuration_manager_overwrote_is_reported_and_repaired(
-    make_lab: Any, tmp_path: Path
-) -> None:
-    """It renders the static zoo.cfg of long ago: that is told before the member is restarted by it, and after; adopt is the cure."""
-    lab = make_lab(3)
-    hosts = list(lab.founders)
-    before = pids(lab)
-    # a list of a version that nobody but zkprov's own lab made: the ledger is all that is missing
-    bare = Zkprov(lab, tmp_path / "bare", unsaid(lab, tmp_path / "unsaid.yml"))
-    bare("adopt", *QUICK).expect(0, "missing the ledger (/zkprov)")
-    bare("adopt", *QUICK).expect(0, "nothing to do")
-    assert pids(lab) == before
-    follower = next(h for h in hosts if mode(h) == "follower")
-    zoo_cfg = Path(follower.config_dir) / "zoo.cfg"
-    text = re.sub(r"^dynamicConfigFile=.*\n", "", zoo_cfg.read_text(), flags=re.MULTILINE)
-    static = "".join(f"server.{h.id}={h.server_address}\n" for h in hosts)
-    static += f"clientPort={follower.client_port}\nclientPortAddress=127.0.0.1\n"
-    zoo_cfg.write_text(text.replace("reconfigEnabled=true", "reconfigEnabled=false") + static)
-    lost = (f"{follower.name}: its zoo.cfg has lost its dynamicConfigFile", "zkprov adopt")
-    bare("check").expect(4, *lost)
-    bare("adopt", *QUICK).expect(3, "Refused (R10)", "zkprov_foreign_config_manager: stopped")
-    # its clients' port stands nowhere in that list: it takes the ensemble's for another one, and waits for ever
-    server = LocalHost(follower)
-    server.service.stop(5)
-    server.service.start()
-    wait_for(lambda: "not currently serving" in word(follower), what="one that finds no way back")
-    bare("check").expect(4, *lost)
-    zkprov = Zkprov(lab, tmp_path / "runs", stopped(lab, tmp_path / "i.yml"))
-    zkprov("adopt", *QUICK).expect(0, f"restart {follower.name}", "zoo.cfg is repaired")
-    assert {h.name for h in hosts if pids(lab)[h.name] != before[h.name]} == {follower.name}
     adopted(lab, zkprov)

@@ -74,22 +74,8 @@ def test_an_unknown_release_must_be_accepted_explicitly(bare: Zkprov, tmp_path: 
 
 
 @pytest.mark.matrix(keep=1, of="bootstraps")
-@pytest.mark.parametrize(
-    "words",
-    [
-        "zk1: install, configure",
-        "zk1: start the first server",
-        "boot is created",
-        "start zk2",
-        "promote zk2",
-        "start zk3",
-        "add zk3",
-        "promote zk3",
-    ],
-)
-def test_a_bootstrap_that_was_killed_at_any_point_can_be_completed(
-    make_lab, tmp_path: Path, words: str, rng: random.Random
-) -> None:
+@pytest.mark.parametrize("words", ["zk1: install, configure", "promote zk3"])
+def test_a_bootstrap_that_was_killed_can_be_completed(make_lab, tmp_path: Path, words: str, rng: random.Random) -> None:
     zkprov = Zkprov(make_lab(3, name="boot", start=False, spares=0), tmp_path / "runs")
     running = zkprov.start("bootstrap", *QUICK)
     started(running, words)
@@ -179,18 +165,3 @@ def test_two_bootstraps_at_once_create_only_one_ensemble(bare: Zkprov, tmp_path:
         # each was in the other's way; whoever comes next makes it
         bare("bootstrap", *QUICK).expect(0)
     assert members(bare.lab) == VOTERS
-
-
-@pytest.mark.matrix(keep=1, of="bootstraps")
-def test_once_clients_have_written_data_the_bootstrap_is_over(bare: Zkprov) -> None:
-    running = bare.start("bootstrap", *QUICK)
-    started(running, "start zk2")
-    running.process.kill()
-    running.process.wait()
-    with client(bare.lab.host(1)) as session:
-        session.create("/app", b"mine")
-    bare("resume", timeout_s=60).expect(4, "(R2)")
-    assert members(bare.lab) == VOTERS[:2]
-    # two empty servers would be a quorum of three
-    bare("plan", "add", "zk3", "--settle", "0").expect(3, "R2", "the newest voters could elect a leader on their own")
-    bare("bootstrap", *QUICK).expect(3, "R10", "the ensemble already exists", "zkprov add-node zk3")

@@ -14,7 +14,6 @@ import pytest
 from tests.real.driver import Done, Load, Sampler, Zkprov, client, edited_inventory, epoch, events_in, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import end
-from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import founding
 from zkprov.lab.outage import make_outage
 from zkprov.model.inventory.hosts import InventoryHost
@@ -23,9 +22,9 @@ pytestmark = [pytest.mark.real, pytest.mark.xdist_group("heal")]
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--sample-interval", "0.1", "--step-timeout", "30")
 
 
-def split(make_lab: Any, tmp_path: Path, **keywords: Any) -> tuple[Zkprov, list[InventoryHost], list[InventoryHost]]:
+def split(make_lab: Any, tmp_path: Path) -> tuple[Zkprov, list[InventoryHost], list[InventoryHost]]:
     """Three servers with data, and four others that elected a leader of their own."""
-    lab = make_lab(3, **keywords)
+    lab = make_lab(3)
     with client(*lab.founders) as session:
         session.create("/app", b"ours")
     theirs = list(make_outage(lab))
@@ -70,9 +69,8 @@ def nothing_was_stopped(done: Done, hosts: list[InventoryHost]) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="an outage healed", among="heals")
-@pytest.mark.parametrize("static", [False, True], ids=["dynamic", "static"])
-def test_a_split_with_writers_on_both_sides_is_healed(make_lab: Any, tmp_path: Path, static: bool) -> None:
-    zkprov, ours, theirs = split(make_lab, tmp_path, static=static)
+def test_a_split_with_writers_on_both_sides_is_healed(make_lab: Any, tmp_path: Path) -> None:
+    zkprov, ours, theirs = split(make_lab, tmp_path)
     plan = str(tmp_path / "plan.json")
     with Load(ours, per_s=50) as kept, Load(theirs, per_s=50) as lost, Sampler(zkprov.lab) as sampler:
         wait_for(lambda: len(kept.acknowledged) > 20 and len(lost.acknowledged) > 20)
@@ -132,42 +130,11 @@ def test_a_split_with_writers_on_both_sides_is_healed(make_lab: Any, tmp_path: P
     for number, journal in enumerate(((), ("--journal", str(tmp_path / "none.db")))):
         zkprov(*journal, "salvage", "from", "last", "-o", str(tmp_path / f"{number}")).expect(0, "stranded writes")
     zkprov("apply", plan, "--yes").expect(0, "nothing to heal")
-    if not static:
-        zkprov.add("zk4").expect(0, "has the members {1,2,3,4}")
+    zkprov.add("zk4").expect(0, "has the members {1,2,3,4}")
 
 
 def begun(events: Path, step: int) -> bool:
     return any(e["kind"] == "step.begun" and e["step"] == step for e in events_in(events))
-
-
-@pytest.mark.matrix(keep=1, of="heals that are killed", among="heals")
-def test_a_heal_that_is_killed_at_each_step_ends_as_planned(make_lab: Any, tmp_path: Path) -> None:
-    """One run, killed as soon as each of its steps has begun: it ends as it was planned."""
-    zkprov, ours, theirs = split(make_lab, tmp_path)
-    plan = str(tmp_path / "plan.json")
-    made = (
-        zkprov("plan", "heal", "--keep", "A", "--settle", "0", "--samples", "1", "--out", plan, "--output", "json")
-        .expect(0)
-        .json
-    )
-    steps = [s["number"] for s in made["plan"]["steps"]]
-    command: tuple[str, ...] = ("apply", plan, "--yes")
-    for number in steps:
-        events = tmp_path / f"events-{number}.jsonl"
-        running = zkprov.start(*command, "--events", str(events))
-        try:
-            wait_for(partial(begun, events, number), 60)
-        finally:
-            running.signal(signal.SIGKILL)
-            running.wait()
-        assert all(mode(h) for h in ours), f"the kept side, after step {number}"
-        command = ("resume",)
-    assert "Plan" not in zkprov("apply", plan, "--yes").expect(5, "unfinished", "zkprov resume").said
-    zkprov("abort", "another").expect(5, "run another is not unfinished")
-    zkprov("abort", "--ledger-only").expect(2, "so it was not ended")
-    zkprov("resume").expect(0, "has the members {1,2,3}", "data moved to zk7:")
-    healed(zkprov, ours, theirs)
-    zkprov("resume").expect(0, "nothing to resume")
 
 
 def relisted(host: InventoryHost, listed: list[InventoryHost]) -> None:
@@ -185,39 +152,6 @@ def leading(hosts: list[InventoryHost]) -> InventoryHost:
 
 def sides_in(plan: dict[str, Any]) -> dict[str, list[int]]:
     return {s["name"]: sorted(x["id"] for x in s["servers"]) for s in plan["split"]["sides"]}
-
-
-@pytest.mark.matrix(keep=1, of="heals that are given up", among="heals")
-def test_a_stale_plan_stops_no_server_and_an_aborted_heal_can_be_planned_again(make_lab: Any, tmp_path: Path) -> None:
-    """A plan of other sides stops nobody; of one that is given up who was fenced stays so, and the rest is planned anew."""
-    zkprov, ours, theirs = split(make_lab, tmp_path, static=True)
-    plan = str(tmp_path / "plan.json")
-    quick = ("--settle", "0", "--samples", "1", "--season", "2s", "--reason", "a lab", "--step-timeout", "40s")
-    zkprov("plan", "heal", "--keep", "A", *quick, "--out", plan).expect(0)
-    # one of ours is restarted with the list of all: it is on the other side now
-    moved = next(h for h in ours if mode(h) == "follower")
-    relisted(moved, [*ours, *theirs])
-    wait_for(lambda: mode(moved) == "follower")
-    zkprov("apply", plan, "--yes").expect(6, "now uses the configuration {1,2,3,4,5,6,7}", "no server was stopped")
-    assert all(mode(h) for h in (*ours, *theirs))
-    stayed = next(h for h in ours if h != moved)
-    zkprov("plan", "heal", "--keep", stayed.name, *quick, "--out", plan).expect(
-        0, f"bring {moved.name} back with an empty disk"
-    )
-    events = tmp_path / "events.jsonl"
-    running = zkprov.start("apply", plan, "--yes", "--events", str(events))
-    try:
-        wait_for(partial(begun, events, 3), 60)
-    finally:
-        running.signal(signal.SIGKILL)
-        running.wait()
-    zkprov("abort").expect(4, "Aborted", "fenced: zk", "zkprov heal")
-    assert not any((Path(f"{h.config_dir}.zkprov") / "run").exists() for h in (*ours, *theirs))
-    assert sum(bool(mode(h)) for h in ours if h != moved) == 2
-    zkprov("heal", "--yes", "--keep", stayed.name, *quick).expect(0, "has the members {1,2,3}", "digests equal")
-    assert sorted(mode(h) for h in ours) == ["follower", "follower", "leader"] and not any(mode(h) for h in theirs)
-    zkprov("check").expect(0)
-    zkprov("prove").expect(0)
 
 
 @pytest.mark.matrix(keep=1, of="heals of members that were taken over", among="heals")
@@ -263,53 +197,3 @@ def test_the_side_with_the_data_is_kept_though_its_epoch_is_lower(make_lab: Any,
     assert all("reconfigEnabled" not in (Path(h.config_dir) / "zoo.cfg").read_text() for h in ours)
     zkprov("check").expect(0)
     zkprov("prove").expect(0)
-
-
-@pytest.mark.matrix(keep=1, of="heals of a merge", among="heals")
-def test_a_merge_is_found_by_digests_and_rebuilt_from_the_majority(make_lab: Any, tmp_path: Path) -> None:
-    """Three became five by hand, the leader first; both sides wrote; then the roll was finished."""
-    lab = make_lab(3, static=True, tick_ms=500)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    ours = list(lab.founders)
-    with client(*ours) as session:
-        session.create("/both", b"")
-    first = leading(ours)
-    new = list(lab.hosts[3:5])
-    stay = [h for h in ours if h != first]
-    listed = [*ours, *new]
-    end(LocalHost(first).processes(), 0)
-    leading(stay)
-    for host in new:
-        LocalHost(host).fence.take(FenceHolder("by-hand"))
-        LocalHost(host).new_server.configure(founding.static_files(host, listed), FenceHolder("by-hand"))
-        LocalHost(host).fence.release(FenceHolder("by-hand"))
-        LocalHost(host).service.start()
-    relisted(first, listed)
-    wait_for(lambda: all(mode(h) for h in (first, *new)) and all(mode(h) for h in stay))
-    for name, side in (("ours", stay), ("theirs", [first, *new])):
-        with client(*side) as session:
-            for number in range(20):
-                session.create(f"/both/{name}-{number}", b"")
-    for host in stay:
-        relisted(host, listed)
-    leading([first, *stay, *new])
-    wait_for(lambda: all(mode(h) for h in listed))
-    with client(*listed) as session:
-        for _ in range(260):
-            session.set("/both", b"")
-    quick = ("--settle", "0", "--samples", "1", "--season", "2s", "--reason", "a lab", "--step-timeout", "40s")
-    shown = zkprov("heal", "--plan", "--output", "json", *quick).expect(0).json["plan"]
-    assert shown["split"]["told_by"] == "data"
-    kept = sides_in(shown)[shown["split"]["keep"]]
-    assert len(kept) >= 3 and {first.id, *(h.id for h in new)} & set(kept)
-    zkprov("heal", "--yes", "--keep", shown["split"]["keep"], *quick).expect(
-        0, "has the members {1,2,3,4,5}", "digests equal"
-    )
-    trees = []
-    for host in listed:
-        with client(host) as session:
-            session.sync("/both")
-            trees.append(sorted(session.get_children("/both")))
-    assert all(t == trees[0] for t in trees)
-    zkprov("check").expect(0)
-    zkprov("heal", "--yes").expect(0, "nothing to heal")

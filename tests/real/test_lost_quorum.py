@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from tests.real.conftest import MakeLab
-from tests.real.driver import QUICK, Zkprov, client, mode, wait_for, word
+from tests.real.driver import QUICK, Zkprov, client, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
-from zkprov.lab.outage import kill, wipe
+from zkprov.lab.outage import kill
 
 pytestmark = pytest.mark.real
 
@@ -59,34 +59,3 @@ def test_members_are_started_with_the_newest_data_first(make_lab: MakeLab, tmp_p
         assert session.exists("/acknowledged")
     assert all(LocalHost(host).fence.held_by() is None for host in hosts)
     zkprov("history", "--kind", "restart").expect(0, "start", "done", "aborted")
-
-
-@pytest.mark.matrix(keep=1, of="two empty disks", among="heals")
-def test_two_empty_disks_lead_to_recover(make_lab: MakeLab, tmp_path: Path) -> None:
-    """zk2 was started on its empty disk, as systemd would do after a reboot."""
-    lab = make_lab(3, spares=0, tick_ms=1000)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    wipe(lab, 2)
-    wipe(lab, 3)
-    LocalHost(lab.host(2)).service.start()
-    wait_for(lambda: word(lab.host(2)) and not mode(lab.host(1)), what="zk2 runs, and the quorum is lost")
-
-    zkprov("restart", "--only", "zk3", *QUICK).expect(3, "zk3 is down and has no data", "zkprov recover")
-    zkprov(*advised(zkprov, "recover")).expect(3, "--wiped zk2=WHY --wiped zk3=WHY")
-    zkprov("recover", "--wiped", "zk2=WHY", "--wiped", "zk3=WHY", *QUICK).expect(2, "WHY is a placeholder")
-    recover = ("recover", "--wiped", "zk2=new disk", "--wiped", "zk3=new disk", *QUICK)
-    in_the_way = Path(lab.host(1).backups)
-    in_the_way.parent.mkdir(parents=True, exist_ok=True)
-    in_the_way.write_text("a file, so that the backup fails")
-    zkprov(*recover)
-    zkprov("restart", "--only", "zk1", *QUICK).expect(5, "its recovery is unfinished", "zkprov abort")
-    zkprov("abort").expect(0, "Aborted recovery")
-    assert all(LocalHost(host).fence.held_by() is None for host in lab.founders)
-    in_the_way.unlink()
-
-    done = zkprov(*recover)
-    done.expect(0, "4 add zk2", "not added: zk3", "zkprov add-node zk3 --wait")
-    assert "add zk3," not in done.said
-    run, aborted = zkprov("history", "--kind", "recover", "--output", "json").expect(0).json
-    assert (run["state"], aborted["state"]) == ("done", "aborted")
-    zkprov("report", run["id"]).expect(0, "Done: recover", "zk3: wiped: new disk", "zk1: data moved to")

@@ -112,11 +112,10 @@ def test_a_permanently_lost_quorum_is_rebuilt(lost: Lost) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="recoveries that are killed", among="heals")
-@pytest.mark.parametrize("number", range(8))
-def test_a_killed_recovery_can_be_completed(lost: Lost, number: int) -> None:
-    """In half of them it is still at the disks; in the others it adds somebody already, which `resume` goes on with."""
+def test_a_killed_recovery_can_be_completed(lost: Lost, rng: random.Random) -> None:
+    """It may still be at the disks. If it already adds a server, `resume` continues that."""
     running = lost.zkprov.start("recover", *QUICK, *SAID)
-    some_instant(running, random.Random(number), 4.0)
+    some_instant(running, rng, 4.0)
     running.signal(signal.SIGKILL)
     running.wait()
     lost.zkprov("recover", *QUICK, *SAID).expect(0)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import signal
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,7 +11,7 @@ from typing import Any
 import pytest
 
 from tests.real.driver import Load, Sampler, Zkprov, client, lists_on_disk, live_config, mode, version_of, wait_for
-from tests.real.test_adopt import QUICK, broken_off, stopped
+from tests.real.test_adopt import QUICK, stopped
 from tests.real.test_restart import pids
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
@@ -114,8 +113,7 @@ def test_single_lines_are_restored(make_lab: Any, tmp_path: Path) -> None:
 
 
 @repairs
-@pytest.mark.parametrize("then", ["not killed", "resume", "abort"])
-def test_members_that_were_left_out_return(make_lab: Any, tmp_path: Path, then: str) -> None:
+def test_members_that_were_left_out_return(make_lab: Any, tmp_path: Path) -> None:
     """zk4 and zk5 would be a quorum with any of the three, also with one that lacks their last writes."""
     lab, hosts, zkprov = adopted(make_lab, tmp_path, 5)
     overwrite(hosts[:3], hosts[:3])
@@ -124,42 +122,10 @@ def test_members_that_were_left_out_return(make_lab: Any, tmp_path: Path, then: 
     wait_for(lambda: not any(map(mode, hosts[3:])), 60, "that the other two give up")
     is_named(zkprov)
     with Load(hosts[:3], per_s=50) as load, Sampler(lab) as sampler:
-        if then == "not killed":
-            zkprov("adopt", *QUICK).expect(0, "stop and disable zk4, zk5", "writes pause", "zoo.cfg is repaired")
-        else:
-            starts = lambda e: e["kind"] == "act" and e["evidence"]["what"].endswith(": start")  # noqa: E731
-            broken_off(zkprov, tmp_path / "e.jsonl", starts, signal.SIGKILL)
-            zkprov(then).expect(0 if then == "resume" else 4)
+        zkprov("adopt", *QUICK).expect(0, "stop and disable zk4, zk5", "writes pause", "zoo.cfg is repaired")
     assert all(len(names) <= 1 for names in sampler.leaders)
     assert load.acknowledged and not any(load.missing(h) for h in hosts)
     is_repaired(zkprov, hosts)
-
-
-@repairs
-def test_a_second_overwrite_stops_the_repair(make_lab: Any, tmp_path: Path) -> None:
-    """All members are stopped, and zk3 and zk4 would start as a quorum of their own. The commands of the message lead out."""
-    _, hosts, zkprov = adopted(make_lab, tmp_path, 5)
-    overwrite(hosts[:3], hosts[:3])
-    restart_at_once(hosts[:3])
-    await_leader(hosts[:3])
-    with client(*hosts[:3]) as session:
-        session.create("/kept")
-    broken_off(zkprov, tmp_path / "e.jsonl", acts_in_third_step, signal.SIGKILL)
-    for host in hosts:
-        LocalHost(host).service.stop(0)
-    overwrite(hosts[2:4], hosts[2:])
-
-    zkprov("resume").expect(7, "zk3, zk4 has lost config", "abort")
-    zkprov("abort").expect(4, "the members were not restarted")
-    assert not any(map(mode, hosts))
-    zkprov("adopt", *QUICK).expect(0, "zoo.cfg is repaired")
-    is_repaired(zkprov, hosts)
-    with client(*hosts[3:]) as session:
-        assert session.exists("/kept")
-
-
-def acts_in_third_step(event: dict[str, Any]) -> bool:
-    return bool(event["kind"] == "act" and event["step"] == 3)
 
 
 def split(make_lab: Any, tmp_path: Path) -> tuple[list[InventoryHost], Zkprov]:

@@ -94,18 +94,19 @@ class Setup:
 
 SETUPS = {
     "only srvr": Setup(lab={"whitelist": "srvr", "admin": False}, digests="no AdminServer is known"),
-    "only the AdminServer": Setup(
-        "admin.commandURL=/zk/admin admin.idleTimeout=500 admin.snapshot.enabled=false", {"whitelist": "ruok"}
+    "only the AdminServer, small znodes": Setup(
+        "admin.commandURL=/zk/admin admin.idleTimeout=500 admin.snapshot.enabled=false",
+        {"whitelist": "ruok", "jvm_flags": (*founding.JVM_FLAGS, "-Djute.maxbuffer=65536")},
     ),
     "HTTPS": Setup("admin.forceHttps=true admin.needClientAuth=true", {"posture": TlsMode.QUORUM}, trust_the_servers),
     "HTTPS without a CA": Setup(
         "admin.forceHttps=true", {"posture": TlsMode.QUORUM}, digests="the AdminServers cannot be read"
     ),
-    "HTTP and HTTPS": Setup(
-        "admin.portUnification=true leader.closeSocketAsync=true learner.closeSocketAsync=true",
+    "HTTP and HTTPS, no metrics": Setup(
+        "admin.portUnification=true leader.closeSocketAsync=true learner.closeSocketAsync=true "
+        "metricsProvider.className=org.apache.zookeeper.metrics.impl.NullMetricsProvider",
         {"posture": TlsMode.QUORUM, "whitelist": "*"},
     ),
-    "no metrics": Setup("metricsProvider.className=org.apache.zookeeper.metrics.impl.NullMetricsProvider"),
     "Prometheus": Setup(
         "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider "
         "metricsProvider.httpHost=127.0.0.1 metricsProvider.httpPort=0",
@@ -113,7 +114,6 @@ SETUPS = {
         add_prometheus,
     ),
     "leader without clients": Setup("leaderServes=no"),
-    "local sessions": Setup("localSessionsEnabled=true localSessionsUpgradingEnabled=true"),
     "storage": Setup(
         "syncEnabled=false digest.enabled=false snapshot.compression.method=gz forceSnapshotSync=true snapCount=20 "
         "serializeLastProcessedZxid.enabled=false closeSessionTxn.enabled=false forceSync=no flushDelay=20 "
@@ -128,23 +128,25 @@ SETUPS = {
     ),
     "SASL required": Setup("sessionRequireClientSASLAuth=true", {"secured": SaslUse.CLIENTS}),
     "password required": Setup("enforce.auth.enabled=true enforce.auth.schemes=digest enableEagerACLCheck=true"),
-    "SHA-256": Setup("DigestAuthenticationProvider.digestAlg=SHA-256", prepare=use_sha256_password),
+    "SHA-256, local sessions": Setup(
+        "DigestAuthenticationProvider.digestAlg=SHA-256 localSessionsEnabled=true localSessionsUpgradingEnabled=true",
+        prepare=use_sha256_password,
+    ),
     "few connections": Setup("maxCnxns=8 maxClientCnxns=8 minSessionTimeout=1000 maxSessionTimeout=4000"),
     "throttled": Setup(
         "connection_throttle_tokens=20 connection_throttle_fill_time=200 connection_throttle_fill_count=1 "
         "request_throttle_max_requests=1 globalOutstandingLimit=10 largeRequestThreshold=1024 "
         "minSessionTimeout=300000 maxSessionTimeout=600000"
     ),
-    "delayed observers": Setup(
+    "delayed observers, groups": Setup(
         "observer.reconnectDelayMs=8000 observer.election.DelayMs=2000",
+        {"seats": (Seat(1, 1), Seat(2, 1), Seat(3, 1))},
         role="observer",
         says=("an observer waits up to 10 s",),
     ),
-    "small znodes": Setup(lab={"jvm_flags": (*founding.JVM_FLAGS, "-Djute.maxbuffer=65536")}),
     "never for a new server": Setup(
         "standaloneEnabled=true peerType=participant oraclePath=/dev/null", is_for_new_server=False
     ),
-    "groups": Setup(lab={"seats": (Seat(1, 1), Seat(2, 1), Seat(3, 1))}, role="observer"),
 }
 
 

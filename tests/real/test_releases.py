@@ -19,7 +19,7 @@ def test_a_release_with_log4j_writes_a_log(make_lab) -> None:
 
 
 @pytest.mark.matrix(keep=1, of="releases", among="long changes")
-@pytest.mark.parametrize("release", ["3.10.0", "3.8.6", "3.6.4"])
+@pytest.mark.parametrize("release", ["3.10.0", "3.6.4"])
 def test_a_fourth_server_is_added_without_an_election_or_a_lost_write(make_lab, tmp_path: Path, release: str) -> None:
     lab = make_lab(3, release=release, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")

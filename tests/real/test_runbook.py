@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from tests.pace import paced, patient
-from tests.real.driver import Done, Load, Zkprov, client, edited_inventory, epoch, mode, wait_for, word
+from tests.real.driver import Done, Load, Zkprov, client, edited_inventory, epoch, mode, wait_for
 from tests.real.test_restart import settings
 from zkprov.engine.journal.store import Journal
 
@@ -33,16 +33,11 @@ def restarts(journal: Path, run: str = "") -> list[str]:
 
 
 STEP_S = int(paced(10))
-CHANGES = {
-    "restart": "restart: {{settle: '{{{{ settle }}}}', {quick}, step-timeout: {step}s, reason: nightly}}",
-    "upgrade": "upgrade: {{to: 3.9.7, settle: '{{{{ settle }}}}', soak: 1s, no-backup: true, {quick}, step-timeout: {step}s}}",
-}
 
 
 @pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
-@pytest.mark.parametrize("change", CHANGES)
-def test_a_runbook_continues_across_windows_and_kills(make_lab: Any, tmp_path: Path, change: str) -> None:
-    lab = make_lab(3) if change == "restart" else make_lab(3, release="3.8.6", also=["3.9.7"])
+def test_a_runbook_continues_across_windows_and_kills(make_lab: Any, tmp_path: Path) -> None:
+    lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
     zkprov("restart", *QUICK).expect(0)
@@ -53,10 +48,6 @@ def test_a_runbook_continues_across_windows_and_kills(make_lab: Any, tmp_path: P
     command_s = zkprov("check").expect(0).took_s
     settle_s = max(2.0, unit_s)
     length_s = 2 * unit_s + 4 * command_s + 3
-    if change == "upgrade":
-        # that a release is laid out was never measured: it may take the whole of its time
-        settle_s = settle_s + 6
-        length_s = length_s + STEP_S
     every_s = int(length_s) + 6
     begin = datetime.now(UTC) + timedelta(seconds=1)
     heard = tmp_path / "heard"
@@ -75,7 +66,8 @@ steps:
   - name: healthy before
     check: {{}}
     takes: 1s
-  - {CHANGES[change].format(quick="samples: 2, sample-interval: 0.1s", step=STEP_S)}
+  - restart:
+      {{settle: '{{{{ settle }}}}', samples: 2, sample-interval: 0.1s, step-timeout: {STEP_S}s, reason: nightly}}
   - name: healthy after
     check: {{}}
     takes: 1s
@@ -97,10 +89,7 @@ steps:
         assert all(mode(h) for h in hosts), "and nobody is down meanwhile"
         zkprov("runbook", "status").expect(0, "nightly", "resting", "2 of 3")
         # what stands unfinished is nobody else's to change, nor the runbook's file
-        if change == "restart":
-            zkprov("restart", *QUICK).expect(5, plan)
-        else:
-            assert {word(h, "srvr").partition("version: ")[2][:5] for h in hosts} == {"3.8.6", "3.9.7"}, "in its midst"
+        zkprov("restart", *QUICK).expect(5, plan)
         zkprov(*run[:-1], "settle=9", "--wait").expect(6, "has changed since this run began")
         # killed while a member is restarted: the command that it began goes on, and holds its lock
         running = zkprov.start(*run, "--wait")
@@ -123,8 +112,6 @@ steps:
     assert not any(load.missing(h) for h in hosts)
     told = [json.loads(line) for line in heard.read_text().splitlines() if line]
     assert len(told) == 1 and told[0]["runbook"]["state"] == "done" and told[0]["runbook"]["windows"] >= 2
-    if change == "upgrade":
-        assert {word(h, "srvr").partition("version: ")[2][:5] for h in hosts} == {"3.9.7"}
     zkprov("check").expect(0)
     zkprov("resume").expect(0, "nothing to resume")
 

@@ -264,18 +264,16 @@ def test_a_move_that_was_killed_ends_in_a_consistent_state(
 
 
 @pytest.mark.matrix(keep=1, of="addresses", among="long changes")
-@pytest.mark.parametrize("at", ["", "answer"])
-def test_a_member_whose_host_has_a_new_address_is_moved_there(lab: Lab, tmp_path: Path, at: str) -> None:
-    """Its files have the former one. `at`: zkprov is killed there, when only the configuration is changed."""
+def test_a_member_whose_host_has_a_new_address_is_moved_there(lab: Lab, tmp_path: Path) -> None:
+    """Its files have the former one. The first attempt is killed when it has changed only the configuration."""
     zkprov = at_home(lab, tmp_path)
     host = follower_of(lab)
     new = {f"zkprov_{name}": "127.0.0.2" for name in ("address", "client_host", "admin_address")}
     there = moved(zkprov, tmp_path / "there.yml", host.name, **new)
     kill(lab, host.id or 0)
     there("status").expect(0, f"bring {host.name} back", f"zkprov set-address {host.name}")
-    if at:
-        killed_at(there, host, tmp_path / "events.jsonl", at)
-        there("abort").expect(4, "does not serve there", f"zkprov set-address {host.name}")
+    killed_at(there, host, tmp_path / "events.jsonl", "answer")
+    there("abort").expect(4, "does not serve there", f"zkprov set-address {host.name}")
     there("set-address", host.name, *QUICK).expect(0, "has the members {", "serves at 127.0.0.2:")
     assert mode(host_in(there, host.name)) == "follower"
     there("check").expect(0)

@@ -59,7 +59,6 @@ def change_under_load(zkprov: Zkprov, system: System, *arguments: str) -> None:
     system.wait_until_it_works()
 
 
-@pytest.mark.matrix(keep=1, of="systems")
 @each(BookKeeper, ClickHouse, Kafka, Patroni)
 def test_a_healthy_system_causes_no_alarm(kind: type[System], lab: Lab, make_system, tmp_path: Path) -> None:
     system = make_system(kind)
@@ -71,7 +70,6 @@ def test_a_healthy_system_causes_no_alarm(kind: type[System], lab: Lab, make_sys
     zkprov("check").expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="systems")
 @each(BookKeeper, ClickHouse, Kafka, Patroni)
 def test_a_member_that_knows_only_the_removed_server_stops_the_run(
     kind: type[System], lab: Lab, make_system, tmp_path: Path

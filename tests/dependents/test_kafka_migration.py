@@ -18,7 +18,7 @@ from tests.real.kafka_brokers import KafkaBroker, classpath
 from tests.support.authorities import lay
 from zkprov.lab.lab import Lab
 
-pytestmark = [pytest.mark.real, pytest.mark.matrix(keep=0), pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 CLUSTER = "q1Sh-9_ISia_zwGINzRvyQ"
 MIGRATES = "zookeeper.metadata.migration.enable"
 PLAIN_LOGIN = "org.apache.kafka.common.security.plain.PlainLoginModule"

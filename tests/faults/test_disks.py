@@ -24,7 +24,6 @@ def full(file: Path, pid: int) -> None:
     resource.prlimit(pid, resource.RLIMIT_FSIZE, (size, size))
 
 
-@pytest.mark.matrix(keep=1, of="disks that fail")
 @pytest.mark.real
 def test_a_full_disk_before_the_run_changes_nothing(scene: Scene) -> None:
     journal = scene.folder / "full" / "journal.db"
@@ -41,7 +40,6 @@ def test_a_full_disk_before_the_run_changes_nothing(scene: Scene) -> None:
 
 
 @pytest.mark.real
-@pytest.mark.matrix(keep=1, of="rarer faults")
 @pytest.mark.parametrize("instant", [Instant(2, "answer")], ids=str)
 def test_a_full_disk_during_the_run_stops_it(scene: Scene, instant: Instant) -> None:
     running = scene.add()
@@ -53,7 +51,6 @@ def test_a_full_disk_during_the_run_stops_it(scene: Scene, instant: Instant) -> 
     scene.resumed()
 
 
-@pytest.mark.matrix(keep=1, of="disks that fail")
 @pytest.mark.real
 def test_the_run_continues_if_events_cannot_be_written(scene: Scene) -> None:
     """A reader that fails is told, and the run goes on: what it does is in the journal."""
@@ -61,7 +58,6 @@ def test_the_run_continues_if_events_cannot_be_written(scene: Scene) -> None:
     assert "\nserver.4=" in live_config(*scene.lab.founders), done
 
 
-@pytest.mark.matrix(keep=1, of="disks that fail")
 @pytest.mark.real
 def test_damaged_journals_and_plans_are_refused(scene: Scene) -> None:
     """All of them: one error with the file's name, exit 2, and nothing is touched."""
@@ -94,7 +90,6 @@ def test_damaged_journals_and_plans_are_refused(scene: Scene) -> None:
     scene.former(untouched=True)
 
 
-@pytest.mark.matrix(keep=1, of="wiped members")
 @pytest.mark.real
 def test_a_wiped_member_is_a_newcomer_again(scene: Scene) -> None:
     """Only `version-2` is lost. tests/real/test_season.py wipes a whole disk."""

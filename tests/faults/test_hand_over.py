@@ -11,7 +11,6 @@ from tests.real.driver import client, live_config, version_of
 
 
 @pytest.mark.real
-@pytest.mark.matrix(keep=2, of="two runs at once")
 @pytest.mark.parametrize("instant", [Instant(1, "act"), Instant(3, "act")], ids=str)
 def test_a_run_that_was_taken_over_changes_nothing_more(scene: Scene, instant: Instant) -> None:
     running = scene.add()
@@ -40,7 +39,6 @@ def _created(scene: Scene, name: str) -> int:
         return int(session.exists(f"/zkprov/{name}").czxid)
 
 
-@pytest.mark.matrix(keep=2, of="two runs at once")
 @pytest.mark.real
 def test_of_two_runs_at_once_only_one_succeeds(scene: Scene) -> None:
     first = scene.add()
@@ -53,7 +51,6 @@ def test_of_two_runs_at_once_only_one_succeeds(scene: Scene) -> None:
     assert scene.zkprov("check").code == 0
 
 
-@pytest.mark.matrix(keep=2, of="two runs at once")
 @pytest.mark.real
 def test_pause_stops_the_run_before_its_next_reconfig(scene: Scene) -> None:
     before = version_of(live_config(*scene.lab.founders))

@@ -16,7 +16,6 @@ def voter(scene: Scene) -> bool:
 
 
 @pytest.mark.real
-@pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize(
     ("instant", "how"),
     [(Instant(1, "act"), signal.SIGKILL), (Instant(3, "sample"), signal.SIGSTOP)],
@@ -39,7 +38,6 @@ def test_a_joiner_that_fails_before_it_votes_is_undone(scene: Scene, instant: In
 
 
 @pytest.mark.real
-@pytest.mark.matrix(keep=1, of="rarer faults")
 @pytest.mark.parametrize(
     ("instant", "which", "how"),
     [
@@ -90,7 +88,6 @@ def back(scene: Scene, server_id: int, how: signal.Signals) -> None:
 
 
 @pytest.mark.real
-@pytest.mark.matrix(keep=1, of="rarer faults")
 @pytest.mark.parametrize(("instant", "ends"), [(Instant(2, "undo"), "resume")], ids=str)
 def test_a_run_that_is_killed_while_it_undoes_can_be_ended(scene: Scene, instant: Instant, ends: str) -> None:
     running = scene.add("--step-timeout", "4")

@@ -13,9 +13,7 @@ from tests.faults.scene import NEW, Instant, Scene
 from tests.real.driver import live_config
 
 
-@pytest.mark.always
 @pytest.mark.real
-@pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize(
     ("instant", "late", "where"),
     [
@@ -37,7 +35,6 @@ def test_killed_and_resumed(scene: Scene, instant: Instant, late: bool, where: s
 
 
 @pytest.mark.real
-@pytest.mark.matrix(keep=2, of="adds that are killed")
 @pytest.mark.parametrize("instant", [Instant(2, "act"), Instant(3, "answer")], ids=str)
 def test_killed_and_aborted(scene: Scene, instant: Instant) -> None:
     running = scene.add()

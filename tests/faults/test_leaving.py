@@ -27,7 +27,6 @@ def scene(make_lab: MakeLab, tmp_path: Path, rng: random.Random) -> Iterator[Dep
         yield found
 
 
-@pytest.mark.matrix(keep=1, of="members that leave")
 @pytest.mark.parametrize(
     ("instant", "late", "where"),
     [(Instant(2, "act"), False, "elsewhere"), (Instant(4, "act"), True, "journal lost")],
@@ -44,7 +43,6 @@ def test_killed_and_resumed(scene: Departure, instant: Instant, late: bool, wher
     scene.resumed(scene.elsewhere if where == "elsewhere" else scene.zkprov)
 
 
-@pytest.mark.matrix(keep=1, of="members that leave")
 @pytest.mark.parametrize("instant", [Instant(2, "answer"), Instant(3, "answer")], ids=str)
 def test_killed_and_aborted(scene: Departure, instant: Instant) -> None:
     """A vote that was only given up is given back; out of the list is out, and what lies there is remembered."""
@@ -63,7 +61,6 @@ def test_killed_and_aborted(scene: Departure, instant: Instant) -> None:
         scene.given_up()
 
 
-@pytest.mark.matrix(keep=1, of="members that leave")
 @pytest.mark.parametrize("instant", [Instant(2, "answer")], ids=str)
 def test_sigterm_ends_the_run_at_once(scene: Departure, instant: Instant) -> None:
     running = scene.remove()
@@ -75,7 +72,6 @@ def test_sigterm_ends_the_run_at_once(scene: Departure, instant: Instant) -> Non
     scene.resumed()
 
 
-@pytest.mark.matrix(keep=1, of="members that leave")
 @pytest.mark.parametrize(
     ("instant", "how"),
     [(Instant(2, "act"), signal.SIGKILL), (Instant(4, "gates"), signal.SIGSTOP)],
@@ -97,7 +93,6 @@ def test_a_server_that_fails_during_its_removal_is_still_removed(
     scene.planned()
 
 
-@pytest.mark.matrix(keep=1, of="members that leave")
 @pytest.mark.parametrize("instant", [Instant(3, "sample")], ids=str)
 def test_a_removal_continues_when_another_failed_member_is_back(scene: Departure, instant: Instant) -> None:
     """With one of the rest down nobody leaves; what is done already stands, and goes on when it is back."""

@@ -55,7 +55,6 @@ def lost(lab: Lab, zkprov: Zkprov, *command: str) -> None:
     zkprov("status").expect(4, "same config", "100000000")
 
 
-@pytest.mark.matrix(keep=1, of="the longest faults")
 @pytest.mark.parametrize("how", ["resumed", "started meanwhile", "by hand"])
 def test_a_second_voter_that_dies_during_its_promotion_is_added_by_resume(one: Lab, tmp_path: Path, how: str) -> None:
     zkprov = Zkprov(one, tmp_path / "runs")
@@ -97,7 +96,6 @@ def by_hand(lab: Lab) -> None:
     wait_for(lambda: mode(lab.host(1)) == "leader" and mode(lab.host(2)) == "follower", 60, "a quorum of both")
 
 
-@pytest.mark.matrix(keep=1, of="the longest faults")
 def test_a_host_that_the_run_no_longer_holds_is_not_changed(one: Lab, tmp_path: Path) -> None:
     zkprov = Zkprov(one, tmp_path / "runs")
     second = one.host(2)
@@ -112,7 +110,6 @@ def test_a_host_that_the_run_no_longer_holds_is_not_changed(one: Lab, tmp_path: 
     assert list_file(second).read_text() == before and not LocalHost(second).service.is_active()
 
 
-@pytest.mark.matrix(keep=1, of="the longest faults")
 def test_a_repeated_bootstrap_completes_the_interrupted_promotion(software: None, tmp_path: Path) -> None:
     lab = Lab.create("foundtwo", 3, home=tmp_path / "lab", spares=0)
     try:

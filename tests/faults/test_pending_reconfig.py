@@ -76,7 +76,6 @@ def next_list(scene: Scene, server_id: int | None) -> bool:
     return any(Path(scene.lab.host(server_id or 0).config_dir).glob("zoo.cfg.dynamic.next"))
 
 
-@pytest.mark.matrix(keep=1, of="the longest faults")
 @pytest.mark.parametrize("how", ["by itself", "resume"])
 def test_a_run_survives_a_voter_that_freezes_during_the_promotion(quick: Scene, how: str) -> None:
     running, _ = stuck(quick)
@@ -101,7 +100,6 @@ def nobody_is_held(scene: Scene) -> None:
     scene.planned()
 
 
-@pytest.mark.matrix(keep=1, of="the longest faults")
 def test_the_joiner_keeps_its_vote_if_the_frozen_voter_never_returns(quick: Scene) -> None:
     """Then who is promoted votes in its place; its run waits for the one that is missing, and stops with the joiner a voter."""
     running, still = stuck(quick, wakes=False)

@@ -74,7 +74,6 @@ def scene(make_lab: MakeLab, tmp_path: Path, rng: random.Random) -> Iterator[Rol
         yield found
 
 
-@pytest.mark.matrix(keep=1, of="restarts")
 @pytest.mark.parametrize(
     ("instant", "taken_up"),
     [
@@ -96,7 +95,6 @@ def test_a_killed_rolling_restart_is_resumed_or_aborted(scene: Rolling, instant:
         scene.resumed(scene.elsewhere if taken_up == "elsewhere" else scene.zkprov)
 
 
-@pytest.mark.matrix(keep=1, of="restarts")
 @pytest.mark.parametrize(
     ("instant", "ended"),
     [
@@ -157,7 +155,6 @@ def _frozen_with_one_stopped(scene: Rolling) -> tuple[Running, int, int]:
     return running, first, other
 
 
-@pytest.mark.matrix(keep=1, of="restarts")
 def test_the_stopped_server_is_started_even_if_the_journal_cannot_be_written(scene: Rolling) -> None:
     """What cannot be recorded is not done, but for this: who was stopped is started."""
     first = next(i for i in (1, 2, 3) if i != scene.leader())
@@ -171,7 +168,6 @@ def test_the_stopped_server_is_started_even_if_the_journal_cannot_be_written(sce
     scene.everybody_votes()
 
 
-@pytest.mark.matrix(keep=1, of="restarts")
 @pytest.mark.parametrize("taken_up", ["resume", "abort"])
 def test_without_a_quorum_the_stopped_server_is_started_once_the_first_zkprov_is_gone(
     scene: Rolling, taken_up: str
@@ -191,7 +187,6 @@ def test_without_a_quorum_the_stopped_server_is_started_once_the_first_zkprov_is
     scene.everybody_votes()
 
 
-@pytest.mark.matrix(keep=1, of="restarts")
 def test_a_frozen_run_that_was_taken_over_stops_no_server(scene: Rolling) -> None:
     leader = scene.leader()
     running = scene.restart("--only", f"zk{leader}")
@@ -209,7 +204,6 @@ def test_a_frozen_run_that_was_taken_over_stops_no_server(scene: Rolling) -> Non
     scene.everybody_votes()
 
 
-@pytest.mark.matrix(keep=1, of="restarts")
 def test_files_that_do_not_start_are_rolled_back_on_the_only_server(make_lab: MakeLab, tmp_path: Path) -> None:
     """While it is down nobody can be asked for leave."""
     lab = make_lab(1)

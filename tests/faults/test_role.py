@@ -33,7 +33,6 @@ def turn(scene: Departure, to: str, *more: str) -> None:
     scene.zkprov("set-role", scene.new.name, to, *QUICK, *more).expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="members that leave")
 @pytest.mark.parametrize(
     ("instant", "to", "ends"),
     [(Instant(1, "answer"), "observer", "abort"), (Instant(1, "act"), "participant", "resume")],

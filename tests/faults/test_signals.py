@@ -28,7 +28,6 @@ def stop(running: Running, number: signal.Signals, *, again: bool = True) -> Don
 
 
 @pytest.mark.real
-@pytest.mark.matrix(keep=1, of="signals")
 @pytest.mark.parametrize(
     ("instant", "number"),
     [(Instant(0, ""), signal.SIGTERM), (Instant(2, "act"), signal.SIGINT)],
@@ -51,7 +50,6 @@ def test_a_signal_at_any_instant_stops_the_run_cleanly(scene: Scene, instant: In
 
 
 @pytest.mark.real
-@pytest.mark.matrix(keep=1, of="rarer faults")
 @pytest.mark.parametrize("instant", [Instant(3, "act")], ids=str)
 def test_a_signal_stops_the_run_while_the_ensemble_hangs(scene: Scene, instant: Instant) -> None:
     running = scene.add()
@@ -67,7 +65,6 @@ def test_a_signal_stops_the_run_while_the_ensemble_hangs(scene: Scene, instant: 
     scene.resumed()
 
 
-@pytest.mark.matrix(keep=1, of="signals")
 @pytest.mark.real
 def test_a_signal_stops_resume_while_it_waits_for_the_lock(scene: Scene) -> None:
     running = scene.add()

@@ -24,7 +24,6 @@ WRITTEN = {"reconfigEnabled", "db.autocreate", "4lw.commands.whitelist"}
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.matrix(keep=1, of="adopted by her own unit", among="stories on hosts")
 @pytest.mark.parametrize("kind", ["forking"])
 def test_a_manually_installed_static_ensemble_is_adopted(
     dana: Callable[[int], Dana],

@@ -22,7 +22,6 @@ from zkprov.inventory.read import read_inventory
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 
 
-@pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
 @pytest.mark.parametrize("layout", [DEBIAN, TARBALL, ROLE, CONFLUENT, KAFKA, BITNAMI], ids=str)
 def test_an_adopted_ensemble_grows_is_upgraded_and_is_reverted(
     make_machines: MakeMachines, tmp_path: Path, layout: Layout
@@ -55,7 +54,6 @@ def test_an_adopted_ensemble_grows_is_upgraded_and_is_reverted(
         zkprov("plan", "set-role", "zk3", "observer").expect(3, "R12", why, "zkprov adopt")
 
 
-@pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
 @pytest.mark.parametrize("layout", [CONFLUENT], ids=str)
 def test_adopted_members_are_repaired_and_replaced(make_machines, tmp_path, layout):
     """Files of a Kafka broker stay where they are."""
@@ -89,7 +87,6 @@ def test_adopted_members_are_repaired_and_replaced(make_machines, tmp_path, layo
     assert layout.zoo_cfg not in old.seen()[2]
 
 
-@pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
 def test_an_adoption_that_is_killed_at_any_moment_loses_no_write(
     make_machines: MakeMachines, tmp_path: Path, rng: random.Random
 ) -> None:
@@ -117,7 +114,6 @@ def test_an_adoption_that_is_killed_at_any_moment_loses_no_write(
     old.zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
 
 
-@pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
 def test_if_the_last_member_does_not_start_abort_reverts_all(make_machines: MakeMachines, tmp_path: Path) -> None:
     """The others have a dynamic configuration by then. It joins them with its former unit, and they can all return."""
     old = Years(make_machines, tmp_path, DEBIAN, known=("3.9.7",))
@@ -137,7 +133,6 @@ def test_if_the_last_member_does_not_start_abort_reverts_all(make_machines: Make
     old.is_as_before(static=False)
 
 
-@pytest.mark.matrix(keep=1, of="adopted layouts", among="stories on hosts")
 def test_3_4_gets_another_release_first(make_machines: MakeMachines, tmp_path: Path) -> None:
     """It has no snapshot yet, and ignores the settings. So the members restart twice, by one plan."""
     old = Years(make_machines, tmp_path, OLDEST, known=("3.5.10",))

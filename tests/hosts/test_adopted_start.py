@@ -30,7 +30,6 @@ def restart_by_hand(old):
     old.wait_until_all_serve()
 
 
-@pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize("layout", [DEBIAN, CONFLUENT, BITNAMI], ids=str)
 def test_own_flags_java_and_log_keep_counting(make_machines, tmp_path, layout):
     old = Years(make_machines, tmp_path, layout, 1)
@@ -57,7 +56,6 @@ def test_own_flags_java_and_log_keep_counting(make_machines, tmp_path, layout):
     assert not machine.shell("find /etc/systemd /var/lib /run -name 'zkprov-jars*' -o -name zkprov-start")
 
 
-@pytest.mark.matrix(keep=1, of="adopted starts")
 def test_root_gets_nothing_from_the_servers_user(make_machines, tmp_path):
     old = Years(make_machines, tmp_path, ROLE, 1)
     (machine,) = old.machines
@@ -77,7 +75,6 @@ def test_root_gets_nothing_from_the_servers_user(make_machines, tmp_path):
     assert not machine.shell("find /run/zkprov-start /var/lib/zkprov-start ! -user root -o ! -type l -perm /022")
 
 
-@pytest.mark.matrix(keep=1, of="adopted starts")
 def test_the_link_moves_and_a_jar_is_added(make_machines, tmp_path):
     old = Years(make_machines, tmp_path, LINKED, 1)
     (machine,) = old.machines
@@ -99,7 +96,6 @@ def test_the_link_moves_and_a_jar_is_added(make_machines, tmp_path):
     machine.shell("nsenter -m -t $(pgrep java) test -s /opt/other/lib/our-login-1.0.jar")
 
 
-@pytest.mark.matrix(keep=1, of="adopted starts")
 def test_adopt_repairs_a_replaced_link_and_an_edited_unit(make_machines, tmp_path):
     old = Years(make_machines, tmp_path, TARBALL, 1)
     (machine,) = old.machines
@@ -123,7 +119,6 @@ def test_adopt_repairs_a_replaced_link_and_an_edited_unit(make_machines, tmp_pat
     old.change(*ADOPT, *ALONE).expect(0, "nothing to do")
 
 
-@pytest.mark.matrix(keep=1, of="adopted starts")
 def test_a_drop_in_with_a_command_line_works_and_is_corrected(make_machines, tmp_path):
     old = Years(make_machines, tmp_path, ROLE, 1)
     (machine,) = old.machines
@@ -161,7 +156,6 @@ def freeze_command_line(machine):
     machine.shell("rm -r /var/lib/zkprov-start /etc/systemd/system/zkprov-jars-*; systemctl daemon-reload")
 
 
-@pytest.mark.matrix(keep=1, of="adopted starts")
 def test_a_shared_unit_is_neither_changed_nor_stopped(make_machines, tmp_path):
     """The inventory names the unit, as one from an earlier `discover` does."""
     old = Years(make_machines, tmp_path, ROLE, 1)
@@ -184,7 +178,6 @@ def test_a_shared_unit_is_neither_changed_nor_stopped(make_machines, tmp_path):
     assert not machine.shell("find /etc/systemd -name 'zkprov*'")
 
 
-@pytest.mark.matrix(keep=1, of="adopted starts")
 def test_a_release_in_the_install_dir_is_adopted_and_lost_files_return(make_machines, tmp_path):
     home = "/opt/zookeeper/apache-zookeeper-3.8.6-bin"
     old = Years(make_machines, tmp_path, Layout("in the install_dir", "3.8.6", f"{home}/conf", home), 1)

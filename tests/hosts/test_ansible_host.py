@@ -62,7 +62,6 @@ def misleads_nobody(machine: Machine, host: Host) -> None:
     machine.shell(f"mv {mark}.kept {mark}")
 
 
-@pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
 def test_a_joiner_is_fenced_configured_started_and_retired(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], connections: Connections, tmp_path: Path
 ) -> None:
@@ -180,7 +179,6 @@ def test_a_stopped_unit_raises_no_alarm(
         machine.shell("rm -f /etc/systemd/system/alarm.service; systemctl daemon-reload")
 
 
-@pytest.mark.matrix(keep=2, of="hosts changed by Ansible")
 def test_only_one_of_many_runs_gets_the_fence(make_machines: MakeMachines, tmp_path: Path) -> None:
     entry = inventory_host(make_machines(1), tmp_path)
     won: list[str] = []
@@ -203,7 +201,6 @@ def test_only_one_of_many_runs_gets_the_fence(make_machines: MakeMachines, tmp_p
     assert len(won) == 1
 
 
-@pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
 def test_a_manually_installed_server_keeps_its_unit_and_stays_down_when_disabled(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], connections: Connections, tmp_path: Path
 ) -> None:
@@ -252,7 +249,6 @@ def test_a_manually_installed_server_keeps_its_unit_and_stays_down_when_disabled
     assert host.service.is_active()
 
 
-@pytest.mark.matrix(keep=2, of="hosts changed by Ansible")
 def test_a_server_is_started_and_stopped_by_the_operators_commands(
     make_machines: MakeMachines, connections: Connections, tmp_path: Path
 ) -> None:
@@ -276,7 +272,6 @@ def test_a_server_is_started_and_stopped_by_the_operators_commands(
         host.service.start()
 
 
-@pytest.mark.matrix(keep=2, of="hosts changed by Ansible")
 def test_denied_access_is_reported_with_its_cause(make_machines: MakeMachines, tmp_path: Path) -> None:
     machines = make_machines(1)
     known = machines.known_hosts.read_text()
@@ -311,7 +306,6 @@ def test_denied_access_is_reported_with_its_cause(make_machines: MakeMachines, t
     assert all(one.startswith("UnreachableError") and "port 22: Connection refused" in one for one in said), said
 
 
-@pytest.mark.matrix(keep=2, of="hosts changed by Ansible")
 def test_a_host_that_is_lost_during_a_playbook_is_reported(
     make_machines: MakeMachines, connections: Connections, tmp_path: Path
 ) -> None:

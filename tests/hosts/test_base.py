@@ -12,8 +12,6 @@ from tests.hosts import base as made_of
 from tests.hosts.archive import archive
 from tests.hosts.base import Missing
 
-pytestmark = pytest.mark.matrix(keep=4, of="test machines")
-
 
 def test_sources_are_this_machines_own_and_the_distributions(tmp_path: Path) -> None:
     (tmp_path / "sources.list.d").mkdir()

@@ -20,7 +20,9 @@ pytestmark = pytest.mark.real
 LOAD = Load(writes_per_s=200, sessions=100)
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.always
+@pytest.mark.changes("bootstrap", "add", "restart", "remove")
+@pytest.mark.timeout(600)
 def test_add_restart_and_remove(operator: Callable[[int], Operator], request: pytest.FixtureRequest) -> None:
     data = Data(200_000 if request.config.getoption("--whole") else 50_000)
     made = operator(4)

@@ -18,7 +18,6 @@ def told(document: Any) -> tuple[set[str], Any]:
     return {f"{f['file']}: {s['key']}" for f in host["files"] for s in f["settings"]}, host
 
 
-@pytest.mark.matrix(keep=1, of="hosts that differ")
 @pytest.mark.timeout(300)
 def test_only_changes_after_the_installation_are_drift(operator: Callable[[int], Operator]) -> None:
     made = operator(1)

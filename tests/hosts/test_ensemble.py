@@ -77,13 +77,9 @@ def served(status: dict[str, Any]) -> tuple[str, list[int], int]:
     return ensemble["verdict"], ensemble["leaders"], len(ensemble["members"])
 
 
-@pytest.mark.always
 @pytest.mark.timeout(600)
-def test_bare_hosts_become_an_ensemble_that_grows_under_load(
-    operator: Callable[[int], Operator], request: pytest.FixtureRequest
-) -> None:
-    """By two; in a sample by one."""
-    final = 5 if request.config.getoption("--whole") else 4
+def test_bare_hosts_become_an_ensemble_that_grows_under_load(operator: Callable[[int], Operator]) -> None:
+    final = 5
     made = operator(final)
     with Arguments(PASSWORD, DIGEST) as seen:
         zkprov = made.of(3)

@@ -14,7 +14,6 @@ from tests.hosts.cuts import LIMIT_S, QUICK, Phase, Scene
 pytestmark = [
     pytest.mark.real,
     pytest.mark.timeout(900),
-    pytest.mark.matrix(keep=1, of="faults on hosts", among="stories on hosts"),
 ]
 GIVEN = ("--yes", *QUICK[3:])
 AGAIN = ("bootstrap", *GIVEN)

@@ -16,7 +16,6 @@ from tests.hosts.cuts import LIMIT_S, QUICK, Phase, Scene
 pytestmark = [
     pytest.mark.real,
     pytest.mark.timeout(900),
-    pytest.mark.matrix(keep=1, of="faults on hosts", among="stories on hosts"),
 ]
 NEW = "zk4"
 BEFORE_PROMOTION = Instant(3, "act")

@@ -29,7 +29,6 @@ QUICK = (
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.matrix(keep=1, of="incidents on hosts", among="stories on hosts")
 def test_a_split_is_detected_and_healed_over_ssh_without_a_loss(
     operator: Callable[[int], Operator], tmp_path: Path, rng: random.Random
 ) -> None:
@@ -58,7 +57,6 @@ def test_a_split_is_detected_and_healed_over_ssh_without_a_loss(
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.matrix(keep=1, of="copies on hosts", among="stories on hosts")
 def test_no_server_is_stopped_before_all_backups_are_made(operator: Callable[[int], Operator], tmp_path: Path) -> None:
     incident = Incident(operator(5), tmp_path)
     try:

@@ -59,14 +59,12 @@ def ground(named_members: Machines, zookeeper_archive, tmp_path: Path) -> Iterat
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="latent faults", among="stories on hosts")
 @pytest.mark.parametrize("name", ON_HOSTS)
 def test_a_latent_fault_is_named_before_any_act(name: str, ground: Ground) -> None:
     try_fault(ground, FAULTS[name], QUICK)
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="latent faults", among="stories on hosts")
 def test_no_listener_outlives_a_killed_zkprov(ground: Ground) -> None:
     fault = FAULTS["a firewall drops the election port"]
     follower = ground.hosts[fault.stopped]

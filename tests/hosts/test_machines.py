@@ -22,8 +22,6 @@ from tests.pace import patient
 
 ROOT = Path(__file__).resolve().parents[2]
 
-pytestmark = pytest.mark.matrix(keep=4, of="test machines")
-
 
 def ssh(machines: Machines, machine: Machine, command: str, user: str = "ops", known_hosts: Path | None = None) -> str:
     """What `command` prints; raises CalledProcessError."""

@@ -115,7 +115,6 @@ def is_healthy(zkprov: Zkprov) -> None:
     zkprov("prove", *PATIENT).expect(0, "SAFE")
 
 
-@pytest.mark.matrix(keep=1, of="setups of other tools", among="stories on hosts")
 def test_debians_package_is_healthy_and_adoption_can_be_planned(set_up: Callable[[Setup], Operator]) -> None:
     """zoo.cfg lies in a folder of root's, by update-alternatives, and `myid` beside it."""
     made = set_up(DEBIAN)
@@ -135,7 +134,6 @@ def test_debians_package_is_healthy_and_adoption_can_be_planned(set_up: Callable
     assert "no member" not in made.zkprov("plan", "configure", *PATIENT).expect(0, "leader", "zoo.cfg differs").out
 
 
-@pytest.mark.matrix(keep=1, of="setups of other tools", among="stories on hosts")
 def test_the_layout_of_an_ansible_role_is_healthy_and_adoption_can_be_planned(
     set_up: Callable[[Setup], Operator],
 ) -> None:

@@ -48,7 +48,6 @@ def test_sudo_with_a_password(
     assert [file for file in written if b"c4nary of" in file.read_bytes()] == []
 
 
-@pytest.mark.matrix(keep=1, of="other systems", among="stories on hosts")
 def test_amazon_linux_with_old_systemd(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp_path: Path
 ) -> None:

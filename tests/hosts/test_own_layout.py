@@ -91,7 +91,6 @@ def settings(machine: Machine) -> set[str]:
 
 
 @pytest.mark.timeout(400)
-@pytest.mark.matrix(keep=1, of="layouts of one's own", among="stories on hosts")
 @pytest.mark.parametrize(("kind", "joins"), [("forking", "a bare host"), ("simple", "one that she laid out too")])
 def test_a_manually_installed_ensemble_grows_in_its_own_layout(
     dana: Callable[[int], Dana], zookeeper_archive: tuple[Path, str], kind: str, joins: str
@@ -167,7 +166,6 @@ def test_a_manually_installed_ensemble_grows_in_its_own_layout(
 
 
 @pytest.mark.timeout(400)
-@pytest.mark.matrix(keep=1, of="layouts of one's own", among="stories on hosts")
 def test_each_wrong_variable_is_reported_with_its_correction(
     dana: Callable[[int], Dana], zookeeper_archive: tuple[Path, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -31,7 +31,7 @@ from tests.support.pipelines.repository import Repository
 from tests.support.pipelines.service import Service, Team
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 
-pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 VAULT_PASSWORD = "c4nary-of-the-vault"
 FIVE = ("zk1", "zk2", "zk3", "zk4", "zk5")
 OTHERS = ("zk6", "zk7", "zk8")
@@ -221,7 +221,6 @@ def assert_no_secret_is_shown(site: Site, comments: list[str]) -> None:
     assert not [secret for secret in secrets if any(secret.encode() in content for content in shown)]
 
 
-@pytest.mark.changes("create", "sync")
 def test_commits_take_an_ensemble_through_its_life(make_machines: MakeMachines, tmp_path: Path) -> None:
     with ExitStack() as ending:
         site = Site(make_machines(8), tmp_path, ending)

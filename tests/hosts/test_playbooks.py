@@ -59,7 +59,6 @@ def serves(machine: Machine) -> bool:
         return False
 
 
-@pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
 def test_the_playbooks_install_start_and_retire_a_server(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp_path: Path
 ) -> None:
@@ -156,7 +155,6 @@ def tarball(path: Path, *members: tuple[str, str]) -> dict[str, str]:
     return {"zkprov_archive": str(path), "zkprov_archive_sha512": hashlib.sha512(path.read_bytes()).hexdigest()}
 
 
-@pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
 def test_missing_or_wrong_archives_are_refused(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp_path: Path
 ) -> None:
@@ -212,7 +210,6 @@ def test_missing_or_wrong_archives_are_refused(
     assert machine.shell("stat -c '%U %a' /etc /var/lib /opt").splitlines() == ["root 755"] * 3
 
 
-@pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
 def test_a_release_is_installed_beside_the_current_one(make_machines: MakeMachines, tmp_path: Path) -> None:
     """By release.yml, as an operator plays it before the day; `current` stays, and a run of zkprov keeps its hosts to itself."""
     machines = make_machines(1)
@@ -240,7 +237,6 @@ def test_a_release_is_installed_beside_the_current_one(make_machines: MakeMachin
         )
 
 
-@pytest.mark.matrix(keep=1, of="the long ones on hosts", among="stories on hosts")
 def test_a_signed_archive_is_installed_from_a_url(make_machines: MakeMachines, tmp_path: Path) -> None:
     machines = make_machines(1)
     served = tmp_path / "served"

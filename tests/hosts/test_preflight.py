@@ -14,7 +14,6 @@ pytestmark = pytest.mark.real
 LIST = "cat /etc/zookeeper/zoo.cfg /etc/zookeeper/zoo.cfg.dynamic*"
 
 
-@pytest.mark.matrix(keep=1, of="hosts that differ")
 @pytest.mark.timeout(400)
 def test_a_joiner_that_is_not_ready_is_refused_and_nothing_is_touched(operator: Callable[[int], Operator]) -> None:
     made = operator(2)

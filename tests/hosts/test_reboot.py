@@ -67,7 +67,6 @@ class Down:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="reboots on hosts", among="stories on hosts")
 def test_machines_are_patched_and_rebooted(operator: Callable[[int], Operator]) -> None:
     made = operator(3)
     zkprov = made.of(3)

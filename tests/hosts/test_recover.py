@@ -13,7 +13,6 @@ pytestmark = pytest.mark.real
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="faults on hosts", among="stories on hosts")
 def test_stopped_units_are_started_without_a_quorum(operator: Callable[[int], Operator]) -> None:
     """The cause of a failed start comes from the journal of the unit, and the file from the host's disk."""
     made = operator(2)

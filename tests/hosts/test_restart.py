@@ -21,7 +21,6 @@ ROLL = ("--yes", "--samples", "2", "--sample-interval", "0.2")
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="restarts on hosts", among="stories on hosts")
 def test_machines_are_restarted_with_other_files(operator: Callable[[int], Operator]) -> None:
     made = operator(3)
     made.of(3)("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
@@ -94,7 +93,6 @@ def _variables(document: Any, name: str) -> dict[str, Any]:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="restarts on hosts", among="stories on hosts")
 def test_no_server_is_stopped_if_another_died_during_the_hook(operator: Callable[[int], Operator]) -> None:
     """R4 holds at the stop, not at the look before the hook: nobody is stopped whom the rest needs by then."""
     made = operator(3)

@@ -22,12 +22,11 @@ JAAS = "/etc/zookeeper/jaas.conf"
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="who gets in", among="stories on hosts")
 def test_with_sasl_unauthenticated_clients_get_nothing(
-    operator: Callable[[int], Operator], request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
+    operator: Callable[[int], Operator], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Three, and a fourth; in a sample one, and a second. No super user but by SASL."""
-    founders = 3 if request.config.getoption("--whole") else 1
+    founders = 3
     joiner = f"zk{founders + 1}"
     made = operator(founders + 1)
     variables: dict[str, Any] = {

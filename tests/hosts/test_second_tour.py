@@ -108,7 +108,6 @@ def reader(make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="the tour", among="stories on hosts")
 def test_the_tour_on_own_machines(reader: Callable[[], Reader]) -> None:
     tour = commands_for(Place.HOSTS, PAGE.read_text())
     follows = reader()

@@ -27,8 +27,6 @@ LIST = "".join(f"server.{i}=zk{i}:2888:3888:participant;2181\n" for i in (1, 2, 
 CFG = "dataDir=/var/lib/zookeeper\nreconfigEnabled=true\ndynamicConfigFile=/etc/zookeeper/zoo.cfg.dynamic.1a\n"
 WAIT = "import time\ntime.sleep(60)\nprint('{}')\n"
 
-pytestmark = pytest.mark.matrix(keep=7, of="hosts over SSH")
-
 
 @pytest.fixture
 def connections() -> Iterator[Connections]:

@@ -24,9 +24,6 @@ def discover(operator, out):
     return yaml.safe_load(out.read_text())["all"]["children"]["zookeeper"]
 
 
-@pytest.mark.always
-@pytest.mark.changes("convert")
-@pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize("layout", [DEBIAN, LINKED], ids=str)
 def test_one_run_changes_settings_unit_and_release(make_machines, tmp_path, layout):
     machines = make_machines(2, packages=layout.packages)

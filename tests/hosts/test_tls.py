@@ -60,13 +60,12 @@ def lay(machine: Machine, authority: trustme.CA, trusted: trustme.CA) -> bytes:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="who gets in", among="stories on hosts")
 @pytest.mark.parametrize("posture", [TlsMode.TLS, TlsMode.TLS_ONLY])
 def test_with_tls_foreign_clients_and_joiners_are_refused(
-    operator: Callable[[int], Operator], posture: TlsMode, tmp_path: Path, request: pytest.FixtureRequest
+    operator: Callable[[int], Operator], posture: TlsMode, tmp_path: Path
 ) -> None:
     """Three, and a fourth; in a sample, and in the mode `tls`, one and a second."""
-    founders = 3 if request.config.getoption("--whole") and posture is TlsMode.TLS_ONLY else 1
+    founders = 3 if posture is TlsMode.TLS_ONLY else 1
     joiner = f"zk{founders + 1}"
     foreigner = f"zk{founders + 2}"
     made = operator(founders + 2)

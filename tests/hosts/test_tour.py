@@ -15,7 +15,7 @@ from tests.real import tour
 from tests.real.driver import live_config
 from zkprov.model.inventory.hosts import InventoryHost
 
-pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
 
 class HostsSite:
@@ -48,12 +48,10 @@ class HostsSite:
         return port
 
 
-@pytest.mark.changes("bootstrap", *tour.OF_MEMBERS)
 def test_changes_of_members(operator: Callable[[int], Operator]) -> None:
     tour.change_members(HostsSite(operator(5), members=3))
 
 
-@pytest.mark.changes(*tour.OF_RELEASES_AND_EMERGENCIES)
 def test_releases_and_emergencies(operator: Callable[[int], Operator]) -> None:
     made = operator(2)
     del made.variables["zkprov_archive"], made.variables["zkprov_archive_sha512"]
@@ -61,6 +59,7 @@ def test_releases_and_emergencies(operator: Callable[[int], Operator]) -> None:
     tour.change_releases_and_repair(HostsSite(made, members=1))
 
 
+@pytest.mark.always
 @pytest.mark.changes("adopt", "repair", "revert")
 def test_an_adoption_is_repaired_and_reverted(make_machines: MakeMachines, tmp_path: Path) -> None:
     old = Years(make_machines, tmp_path, TARBALL, 1)

@@ -38,13 +38,12 @@ def asked(machine: Machine, at: str, port: int, say: str) -> str:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="who gets in", among="stories on hosts")
 @pytest.mark.parametrize("way", WAYS)
 def test_an_ensemble_with_closed_ports_is_created_grown_and_surveyed_through_ssh(
-    operator: Callable[[int], Operator], way: str, request: pytest.FixtureRequest
+    operator: Callable[[int], Operator], way: str
 ) -> None:
     """Three, and a fourth; in a sample, and without a firewall, one and a second."""
-    founders = 3 if request.config.getoption("--whole") and way == "closed" else 1
+    founders = 3 if way == "closed" else 1
     made = operator(founders + 1)
     if way == "closed":
         for machine in made.machines:

@@ -63,7 +63,6 @@ def all_run(old: Old, release: str) -> None:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.matrix(keep=1, of="upgrades on hosts", among="stories on hosts")
 def test_machines_are_brought_to_another_release(operator: Callable[[int], Operator], tmp_path: Path) -> None:
     old = Old(operator(3), "3.8.6", "3.9.7")
     hosts = old.hosts

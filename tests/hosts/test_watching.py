@@ -112,7 +112,6 @@ CUTS: tuple[Cut, ...] = (
 
 
 @pytest.mark.timeout(400)
-@pytest.mark.matrix(keep=1, of="false alarms on hosts", among="stories on hosts")
 @pytest.mark.parametrize("cut", CUTS)
 def test_a_partition_that_heals_is_never_called_an_incident(watched: Watched, cut: Cut, rng: Random) -> None:
     """With a client that writes wherever it can: what a leader without its quorum took, and nobody was told, is lost by right."""

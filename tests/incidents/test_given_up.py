@@ -45,7 +45,6 @@ def named_in(told: Done) -> set[str]:
     return set(re.findall(r"data moved to\s+\w+:(\S+)", told.said))
 
 
-@pytest.mark.matrix(keep=1, of="rarer ways out")
 def test_the_next_heal_names_what_the_one_before_had_fenced(broken: Broken, tmp_path: Path) -> None:
     lab, _ = broken("outage")
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -66,7 +65,6 @@ def test_the_next_heal_names_what_the_one_before_had_fenced(broken: Broken, tmp_
     salvaged_and_whole(lab, zkprov, healed, tmp_path)
 
 
-@pytest.mark.matrix(keep=1, of="rarer ways out")
 def test_an_aborted_heal_that_fenced_a_whole_side_leaves_nothing_to_heal(broken: Broken, tmp_path: Path) -> None:
     """No heal comes to an end any more whose last words they could be: `nothing to heal` has them, until they are salvaged."""
     lab, _ = broken("outage")

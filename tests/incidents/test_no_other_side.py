@@ -22,7 +22,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.writers import stop_writers
 from zkprov.model.inventory.hosts import InventoryHost
 
-pytestmark = [pytest.mark.real, pytest.mark.matrix(keep=2, of="ways out")]
+pytestmark = pytest.mark.real
 
 
 class Told:

@@ -18,7 +18,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.dead_letter import CutOff
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 
-pytestmark = [pytest.mark.real, pytest.mark.matrix(keep=1, of="rarer ways out")]
+pytestmark = pytest.mark.real
 
 AT_INFO = "-Dzkprov.log.level=INFO"  # zkprov's servers are quieter than ZooKeeper by default
 AHEAD = 100

@@ -24,7 +24,6 @@ from zkprov.model.errors import BadInput
 pytestmark = pytest.mark.real
 
 
-@pytest.mark.matrix(keep=2)
 @pytest.mark.parametrize("name", SHAPES)
 def test_each_scenario_matches_its_description(broken: Broken, tmp_path: Path, name: str) -> None:
     shape = SHAPES[name]

@@ -51,7 +51,6 @@ OTHER_KEPT = ("merged", "captured")
 """Shapes of which somebody may keep the second ensemble: what servers had before they went over to it lies on the kept side then."""
 
 
-@pytest.mark.matrix(keep=2, of="ways out")
 @pytest.mark.parametrize("name", NAMED)
 def test_each_split_is_detected_and_healed_without_a_loss(broken: Broken, tmp_path: Path, name: str) -> None:
     lab, incident = broken(name)
@@ -65,7 +64,6 @@ def test_each_split_is_detected_and_healed_without_a_loss(broken: Broken, tmp_pa
     outcomes.keep(shape=name, named=NAMED[name], seen_s=seen_s, **row)
 
 
-@pytest.mark.matrix(keep=2, of="ways out")
 @pytest.mark.parametrize("name", OTHER_KEPT)
 def test_nothing_is_lost_when_the_other_side_is_kept(broken: Broken, tmp_path: Path, name: str) -> None:
     lab, incident = broken(name)

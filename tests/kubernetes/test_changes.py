@@ -35,7 +35,6 @@ def replaced_since(namespace: Namespace, before: dict[str, str]) -> list[str]:
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.long
 def test_grows_from_3_to_7_and_is_upgraded(namespace: Namespace, operator: User) -> None:
     chart = Chart(release=OLD)
     namespace.install(chart)

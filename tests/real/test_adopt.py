@@ -75,8 +75,6 @@ def listening_everywhere(lab: Lab) -> None:
         wait_for(lambda host=host: mode(host), what="it serves again")
 
 
-@pytest.mark.always
-@pytest.mark.changes("adopt")
 def test_a_static_ensemble_is_adopted_under_load_and_grows(make_lab: Any, tmp_path: Path) -> None:
     """Each server's own line says 0.0.0.0 before; the servers must find each other by the lines after."""
     lab = make_lab(3, static=True)
@@ -141,7 +139,6 @@ def adopted(lab: Lab, zkprov: Zkprov) -> None:
     zkprov("adopt", *QUICK).expect(0, "nothing to do")
 
 
-@pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
 def test_an_aborted_adoption_can_be_completed_by_the_next_one(make_lab: Any, tmp_path: Path) -> None:
     """Before the first restart zoo.cfg is as it was; after it what stands is said, and the next adoption does the rest.
 
@@ -185,7 +182,6 @@ def test_an_aborted_adoption_can_be_completed_by_the_next_one(make_lab: Any, tmp
     assert rights(lab) == {"640"}, "ZooKeeper has written it again since"
 
 
-@pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
 def test_a_refused_adoption_writes_no_file_and_restarts_no_server(make_lab: Any, tmp_path: Path) -> None:
     """One clear error each, and nothing half done: no file is written, nobody restarted."""
     lab = make_lab(3, static=True)
@@ -238,7 +234,6 @@ def test_a_refused_adoption_writes_no_file_and_restarts_no_server(make_lab: Any,
     LocalHost(follower).service.start()
 
 
-@pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
 def test_a_killed_adoption_is_completed_without_a_lost_write(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, static=True)
     hosts = list(lab.founders)
@@ -258,7 +253,6 @@ def test_a_killed_adoption_is_completed_without_a_lost_write(make_lab: Any, tmp_
     adopted(lab, zkprov)
 
 
-@pytest.mark.matrix(keep=1, of="adoptions that meet something", among="long changes")
 def test_a_dynamic_ensemble_gets_its_missing_settings_with_one_restart_per_server(
     make_lab: Any, tmp_path: Path
 ) -> None:

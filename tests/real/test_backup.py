@@ -128,7 +128,6 @@ def changed(path: Path, how: Callable[[Path], None]) -> Path:
     return path
 
 
-@pytest.mark.matrix(keep=2)
 @pytest.mark.parametrize("what", DAMAGE)
 def test_a_damaged_backup_fails_verification(saved: Saved, what: str, tmp_path: Path) -> None:
     damage, sums_agree, words = DAMAGE[what]
@@ -206,7 +205,6 @@ def flipped(body: bytes) -> bytes:
     return bytes((*body[:-1], body[-1] ^ 1))
 
 
-@pytest.mark.matrix(keep=1, of="logs and snapshots")
 def test_transactions_that_are_logged_twice_are_not_reported_as_damage(saved: Saved, tmp_path: Path) -> None:
     kept = tmp_path / "kept"
     shutil.copytree(saved.place, kept)
@@ -228,7 +226,6 @@ def test_transactions_that_are_logged_twice_are_not_reported_as_damage(saved: Sa
         shutil.copytree(kept, saved.place)
 
 
-@pytest.mark.matrix(keep=1, of="logs and snapshots")
 @pytest.mark.parametrize("method", ["gz", "snappy"])
 def test_compressed_snapshots_are_loaded(make_lab: MakeLab, tmp_path: Path, method: str) -> None:
     lab = make_lab(1, spares=0, settings={"snapshot.compression.method": method, "snapCount": "100"})
@@ -288,7 +285,6 @@ def test_without_disk_space_nothing_is_changed(saved: Saved, tmp_path: Path) -> 
         assert "back up" not in plan.out
 
 
-@pytest.mark.matrix(keep=1, of="logs and snapshots")
 def test_an_interrupted_backup_is_partial_and_resume_repeats_it(saved: Saved, tmp_path: Path) -> None:
     """Killed while it waits for a host's folder: what is there by then is no backup, and is gone with the next."""
     lab = saved.lab

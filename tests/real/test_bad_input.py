@@ -116,7 +116,6 @@ def web(port: int) -> Iterator[None]:
         server.server_close()
 
 
-@pytest.mark.matrix(keep=1, of="ports that are taken")
 @pytest.mark.usefixtures("untouched")
 def test_a_client_port_in_use_is_refused(calm: Zkprov) -> None:
     port = calm.lab.host(4).client_port
@@ -218,7 +217,6 @@ def test_a_joiner_whose_folders_cannot_be_created_is_reported(calm: Zkprov) -> N
     calm("resume").expect(0, "nothing to resume")
 
 
-@pytest.mark.matrix(keep=1, of="ports that are taken")
 def test_a_quorum_or_election_port_in_use_undoes_the_run(calm: Zkprov) -> None:
     """Such a server would follow, be promoted, and end seconds later."""
     host = calm.lab.host(5)

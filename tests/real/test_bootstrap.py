@@ -39,8 +39,6 @@ def started(running: Running, words: str) -> None:
     wait_for(lambda: words in running._err.read_text() + running._out.read_text(), what=words)
 
 
-@pytest.mark.always
-@pytest.mark.changes("bootstrap")
 def test_three_empty_hosts_become_an_ensemble(bare: Zkprov) -> None:
     first = bare("bootstrap", *QUICK).expect(
         0, "start zk1 as the first server", "then add zk2", "then add zk3", "has the members {1,2,3}"
@@ -73,7 +71,6 @@ def test_an_unknown_release_must_be_accepted_explicitly(bare: Zkprov, tmp_path: 
     assert not any(Path(bare.lab.host(n).config_dir).exists() for n in (1, 2, 3))
 
 
-@pytest.mark.matrix(keep=1, of="bootstraps")
 @pytest.mark.parametrize("words", ["zk1: install, configure", "promote zk3"])
 def test_a_bootstrap_that_was_killed_can_be_completed(make_lab, tmp_path: Path, words: str, rng: random.Random) -> None:
     zkprov = Zkprov(make_lab(3, name="boot", start=False, spares=0), tmp_path / "runs")
@@ -142,7 +139,6 @@ def test_without_a_super_user_no_ensemble_is_created(bare: Zkprov, tmp_path: Pat
     assert not Path(bare.lab.host(1).config_dir).exists()
 
 
-@pytest.mark.matrix(keep=1, of="bootstraps")
 def test_two_bootstraps_at_once_create_only_one_ensemble(bare: Zkprov, tmp_path: Path) -> None:
     """Also where each would have another founder."""
     hosts = read_inventory(str(bare.lab.inventory_path)).hosts

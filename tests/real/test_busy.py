@@ -42,7 +42,6 @@ def unused_host(lab: Lab) -> InventoryHost:
     return next(host for host in lab.hosts if not Path(host.config_dir).parent.exists())
 
 
-@pytest.mark.always
 def test_add_node(shared: Lab, zkprov: Zkprov) -> None:
     joiner = unused_host(shared)
     with busy_change(zkprov):
@@ -50,7 +49,6 @@ def test_add_node(shared: Lab, zkprov: Zkprov) -> None:
     assert mode(joiner) == "follower"
 
 
-@pytest.mark.always
 def test_remove_the_leader(shared: Lab, zkprov: Zkprov) -> None:
     leader = leader_among(shared.hosts)
     with busy_change(zkprov):

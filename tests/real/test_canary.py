@@ -168,7 +168,6 @@ def test_a_missing_right_to_write_is_reported(three: Zkprov) -> None:
     three("unpause").expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="changes with a canary")
 def with_one_address(three: Zkprov, monkeypatch: pytest.MonkeyPatch, *arguments: str) -> Running:
     """A canary that has the super user's password, and is given only the first member."""
     assert three.lab.super_user is not None
@@ -227,7 +226,6 @@ def test_reads_that_go_backwards_fail(make_lab: Any, tmp_path: Path) -> None:
     assert writes["verdict"] == "fail" and writes["lost"] and writes["backwards"], writes
 
 
-@pytest.mark.matrix(keep=1, of="changes with a canary")
 def test_changes_report_that_no_write_was_lost(make_lab: Any, tmp_path: Path) -> None:
     """A canary of its own sees the same as that of the run."""
     lab = make_lab(3)

@@ -28,7 +28,6 @@ def tls(folder: Path, name: str, *parts: str, trusts: str = CA.pem) -> dict[str,
     }
 
 
-@pytest.mark.matrix(keep=1, of="certificates", among="long changes")
 def test_a_joiner_is_added_only_with_a_fitting_certificate(make_lab, tmp_path: Path) -> None:
     made = make_lab(3, spares=1, settings=tls(tmp_path, "good"))
     zkprov = Zkprov(made, tmp_path / "runs")
@@ -70,7 +69,6 @@ def test_a_joiner_is_added_only_with_a_fitting_certificate(make_lab, tmp_path: P
     zkprov("check").expect(0, "quorum TLS on 4 servers")
 
 
-@pytest.mark.matrix(keep=1, of="certificates", among="long changes")
 def test_bootstrap_refuses_certificates_that_do_not_fit(make_lab, tmp_path: Path) -> None:
     made = make_lab(3, start=False, spares=0, settings=tls(tmp_path, "good"))
     zkprov = Zkprov(made, tmp_path / "runs")

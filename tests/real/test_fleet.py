@@ -91,7 +91,6 @@ def test_all_ensembles_are_shown_in_one_table(fleet: Fleet) -> None:
     assert before == {name: fleet.pids(name) for name in NAMES}
 
 
-@pytest.mark.matrix(keep=1, of="fleets", among="changes of some members")
 def test_the_canary_is_changed_first_and_no_ensemble_after_a_failure(fleet: Fleet, tmp_path: Path) -> None:
     zkprov = fleet.zkprov
     events = tmp_path / "events.jsonl"
@@ -122,7 +121,6 @@ def test_the_canary_is_changed_first_and_no_ensemble_after_a_failure(fleet: Flee
     wait_for(lambda: zkprov("check", "--all").code == 0, what="a healthy fleet")
 
 
-@pytest.mark.matrix(keep=1, of="fleets", among="changes of some members")
 def test_a_signal_stops_running_changes_and_starts_no_new_one(fleet: Fleet, tmp_path: Path) -> None:
     zkprov = fleet.zkprov
     events = tmp_path / "events.jsonl"

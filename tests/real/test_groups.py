@@ -43,7 +43,6 @@ def listed(of: dict[int, list[int]]) -> dict[str, str]:
     return {f"group{g}": ":".join(str(i) for i in sorted(ids)) for g, ids in of.items()}
 
 
-@pytest.mark.matrix(keep=1, of="groups under load", among="long changes")
 def test_votes_change_one_at_a_time_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(4, seats=[Seat(1), Seat(1), Seat(2), Seat(3)])
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -93,7 +92,6 @@ def test_votes_change_one_at_a_time_under_load(make_lab: Any, tmp_path: Path) ->
     zkprov("check").expect(0, "a quorum needs most of these groups: 1 {")
 
 
-@pytest.mark.matrix(keep=1, of="groups that are adopted", among="long changes")
 def test_a_static_ensemble_with_groups_is_adopted_and_grows(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, static=True, seats=[Seat(1), Seat(2), Seat(3)])
     hosts = list(lab.founders)
@@ -114,7 +112,6 @@ def test_a_static_ensemble_with_groups_is_adopted_and_grows(make_lab: Any, tmp_p
     everywhere([*hosts, lab.host(4)], group1="1", group2="2:4", group3="3", weight4="0")
 
 
-@pytest.mark.matrix(keep=1, of="groups that are upgraded", among="long changes")
 def test_an_ensemble_with_groups_and_weights_is_upgraded_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(4, spares=0, release="3.8.6", also=["3.9.7"], seats=[Seat(1, 2), Seat(1), Seat(2, 3), Seat(3)])
     zkprov = Zkprov(lab, tmp_path / "runs")

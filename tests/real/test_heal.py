@@ -68,7 +68,6 @@ def nothing_was_stopped(done: Done, hosts: list[InventoryHost]) -> None:
     assert all(mode(h) for h in hosts), repr(done)
 
 
-@pytest.mark.matrix(keep=1, of="an outage healed", among="heals")
 def test_a_split_with_writers_on_both_sides_is_healed(make_lab: Any, tmp_path: Path) -> None:
     zkprov, ours, theirs = split(make_lab, tmp_path)
     plan = str(tmp_path / "plan.json")
@@ -154,7 +153,6 @@ def sides_in(plan: dict[str, Any]) -> dict[str, list[int]]:
     return {s["name"]: sorted(x["id"] for x in s["servers"]) for s in plan["split"]["sides"]}
 
 
-@pytest.mark.matrix(keep=1, of="heals of members that were taken over", among="heals")
 def test_the_side_with_the_data_is_kept_though_its_epoch_is_lower(make_lab: Any, tmp_path: Path) -> None:
     """The second ensemble is at the higher epoch, and took two of three over: one is left, no quorum, with all that was acknowledged."""
     lab = make_lab(3, static=True, tick_ms=500)

@@ -21,7 +21,7 @@ TOOLS = Path(sys.executable).parent
 PYTHON = getattr(sys, "_base_executable", sys.executable)
 
 # It only ends a hang: on a slow machine and a slow network an installation takes minutes.
-pytestmark = [pytest.mark.timeout(1800), pytest.mark.always]
+pytestmark = pytest.mark.timeout(1800)
 
 
 class Home:
@@ -94,16 +94,9 @@ def test_an_isolated_build_makes_an_sdist_and_from_it_a_wheel(sources: dict[str,
     assert version_of(Path(sources["wheel"].removesuffix("[lab]"))) == __version__
 
 
-only_whole = pytest.mark.matrix(keep=0, of="other ways to install")
-
-
 @pytest.mark.parametrize(
     ("install", "source"),
-    [
-        (uv, "git"),
-        pytest.param(pip, "sdist", marks=only_whole),
-        pytest.param(pipx, "wheel", marks=only_whole),
-    ],
+    [(uv, "git"), (pip, "sdist"), (pipx, "wheel")],
 )
 def test_an_installed_zkprov_runs_the_tour(
     tmp_path: Path, sources: dict[str, str], install: Callable[[Home, str], None], source: str

@@ -25,7 +25,7 @@ from tests.support.authorities import Authority, key, key_pem, lay
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 
-pytestmark = [pytest.mark.real, pytest.mark.always]
+pytestmark = pytest.mark.real
 QUICK = (
     "--timeout",
     "3",

@@ -118,7 +118,6 @@ def test_two_labs_run_at_once_and_neither_is_the_default(make_lab) -> None:
     assert modes(one, 1) == ["leader"]
 
 
-@pytest.mark.matrix(keep=1, of="labs that are damaged")
 def test_a_killed_server_is_started_again_by_up_with_its_data(make_lab) -> None:
     lab = make_lab(3)
     kill(lab, 2)
@@ -128,7 +127,6 @@ def test_a_killed_server_is_started_again_by_up_with_its_data(make_lab) -> None:
     assert "" not in modes(lab, 1, 2, 3)
 
 
-@pytest.mark.matrix(keep=1, of="labs that are damaged")
 def test_a_server_can_be_frozen_thawed_and_wiped(make_lab) -> None:
     lab = make_lab(3)
     freeze(lab, 1)
@@ -159,7 +157,6 @@ def test_a_lab_can_run_without_adminserver_and_with_few_four_letter_words(make_l
     assert host.admin is None and "admin.enableServer=false" in (Path(host.config_dir) / "zoo.cfg").read_text()
 
 
-@pytest.mark.matrix(keep=1, of="labs that are damaged")
 def test_up_killed_at_any_moment_is_finished_by_up_or_removed_by_down(make_lab, lab_home: Path) -> None:
     for i, pause_s in enumerate((0.25, 0.45, 0.6, 0.8, 1.2)):
         name = f"cut{i}"
@@ -178,7 +175,6 @@ def test_up_killed_at_any_moment_is_finished_by_up_or_removed_by_down(make_lab, 
     assert not list(lab_home.iterdir())
 
 
-@pytest.mark.matrix(keep=1, of="labs that are damaged")
 def test_down_finds_servers_whose_files_and_records_are_gone(make_lab, lab_home: Path) -> None:
     lab = make_lab(2)
     (Path(f"{lab.host(1).config_dir}.zkprov") / "server").unlink()

@@ -19,8 +19,6 @@ pytestmark = pytest.mark.real
 IN_LABS = [name for name, fault in FAULTS.items() if fault.where is not Where.HOSTS]
 
 
-@pytest.mark.always
-@pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize("name", IN_LABS)
 def test_a_latent_fault_is_named_before_any_act(name: str, make_lab, tmp_path: Path) -> None:
     fault = FAULTS[name]
@@ -47,7 +45,6 @@ def test_a_latent_fault_is_named_before_any_act(name: str, make_lab, tmp_path: P
     try_fault(Ground(Zkprov(lab, tmp_path / "runs"), lab.founders, lab.host(4), run, stop, variables), fault, QUICK)
 
 
-@pytest.mark.always
 def test_the_measurements_are_harmless_and_do_not_disturb_each_other(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, spares=0)
     zkprov = Zkprov(lab, tmp_path / "runs")

@@ -18,7 +18,6 @@ def batched(names: list[str]) -> Iterator[list[str]]:
     return (names[n : n + 1000] for n in range(0, len(names), 1000))
 
 
-@pytest.mark.matrix(keep=0, of="many znodes")
 def test_a_server_is_added_although_the_answers_to_mntr_are_long(make_lab: MakeLab, tmp_path: Path) -> None:
     lab = make_lab(3)
     names = [f"/app-{n}" for n in range(NAMES)]

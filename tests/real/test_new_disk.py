@@ -41,7 +41,6 @@ def newcomers(zkprov: Zkprov) -> list[int]:
     return [int(i) for i in zkprov("status", "--output", "json").json["ensemble"]["newcomers"]]
 
 
-@pytest.mark.matrix(keep=1, of="new disks under load", among="long changes")
 def test_a_member_with_a_new_disk_returns_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -79,7 +78,6 @@ def test_a_member_with_a_new_disk_returns_under_load(make_lab: Any, tmp_path: Pa
     zkprov("prove").expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="new disks under load", among="long changes")
 def test_a_member_with_damaged_data_syncs_from_the_others(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, spares=0)
     zkprov = Zkprov(lab, tmp_path / "runs")

@@ -55,7 +55,6 @@ def writes(host: InventoryHost) -> bool:
     return True
 
 
-@pytest.mark.matrix(keep=2)
 @pytest.mark.parametrize("ids", SUBSETS, ids=lambda ids: "".join(map(str, ids)))
 def test_stopping_servers_has_the_predicted_result(five: Zkprov, ids: tuple[int, ...]) -> None:
     hosts = up(five.lab)

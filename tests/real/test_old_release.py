@@ -93,7 +93,6 @@ def releases(hosts: tuple[InventoryHost, ...]) -> list[str]:
     return [word(h).partition("version: ")[2].partition("-")[0] for h in hosts]
 
 
-@pytest.mark.matrix(keep=1, of="ensembles before 3.5", among="long changes")
 def test_a_3_4_ensemble_is_surveyed_and_upgraded_to_3_5(old: tuple[Zkprov, tuple[InventoryHost, ...]]) -> None:
     zkprov, hosts = old
     pids = [p.pid for h in hosts for p in LocalHost(h).processes()]
@@ -120,7 +119,6 @@ def test_a_3_4_ensemble_is_surveyed_and_upgraded_to_3_5(old: tuple[Zkprov, tuple
     zkprov("downgrade", "--to", OLD, "--reason", "no", *ADD).expect(3, "unknown whether")
 
 
-@pytest.mark.matrix(keep=1, of="ensembles before 3.5", among="long changes")
 def test_members_without_a_snapshot_are_upgraded(old: tuple[Zkprov, tuple[InventoryHost, ...]]) -> None:
     """Also if zkprov is killed while a member has the line for one start."""
     zkprov, hosts = old

@@ -47,7 +47,6 @@ def leader_of(servers: dict[str, dict[str, Any]]) -> str:
     return next(name for name, row in servers.items() if row["mode"] == "leader")
 
 
-@pytest.mark.matrix(keep=1, of="observers that followers serve", among="long changes")
 def test_observers_that_sync_from_followers_are_supported(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, start=False, spares=2, tick_ms=500)
     port = lab.host(1).secure_client_port
@@ -72,7 +71,6 @@ def test_observers_that_sync_from_followers_are_supported(make_lab: Any, tmp_pat
     assert rows(zkprov)["zk4"]["observer_master"] is not None
 
 
-@pytest.mark.matrix(keep=1, of="read-only mode", among="changes of some members")
 def test_read_only_mode_hides_no_lost_quorum(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, start=False, spares=2, tick_ms=500)
     flags = [*lab.host(1).jvm_flags, "-Dreadonlymode.enabled=true"]
@@ -94,7 +92,6 @@ def test_read_only_mode_hides_no_lost_quorum(make_lab: Any, tmp_path: Path) -> N
         close(connect([lab.host(1).client], patience_s=2.0))
 
 
-@pytest.mark.matrix(keep=1, of="unusual ids", among="long changes")
 def test_ids_0_and_above_255_are_supported(make_lab: Any, tmp_path: Path) -> None:
     """Only sessions tell the ids here: there is no `conf` and no AdminServer."""
     lab = make_lab(3, start=False, spares=1, tick_ms=500, whitelist="srvr", admin=False)
@@ -111,7 +108,6 @@ def test_ids_0_and_above_255_are_supported(make_lab: Any, tmp_path: Path) -> Non
     assert [(one["id"], one["host"]) for one in retired] == [(0, "zk1")]
 
 
-@pytest.mark.matrix(keep=1, of="several addresses", among="long changes")
 def test_several_addresses_per_server_are_supported(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, start=False, spares=1, tick_ms=500)
     # ZooKeeper sorts the addresses, so the further one becomes the first

@@ -79,7 +79,6 @@ def test_a_truncated_edited_or_newer_plan_is_refused(three: Zkprov, tmp_path: Pa
     touched.nothing()
 
 
-@pytest.mark.matrix(keep=1, of="stale plans", among="changes of some members")
 def test_a_plan_is_refused_after_its_inventory_or_templates_changed(three: Zkprov, tmp_path: Path) -> None:
     touched = Touched(three.lab, "zk4")
     plan = saved(three, tmp_path / "plan.json", "zk4")
@@ -123,7 +122,6 @@ def test_all_missing_adds_every_missing_host_with_its_role_from_the_inventory(th
     touched.nothing()
 
 
-@pytest.mark.matrix(keep=1, of="stale plans", among="changes of some members")
 def test_data_that_appeared_after_planning_is_not_touched(three: Zkprov, tmp_path: Path) -> None:
     plan = saved(three, tmp_path / "plan.json", "zk4")
     data = Path(three.lab.host(4).data_log_dir) / "version-2" / "log.1"
@@ -137,7 +135,6 @@ def test_data_that_appeared_after_planning_is_not_touched(three: Zkprov, tmp_pat
     data.parent.rmdir()
 
 
-@pytest.mark.matrix(keep=1, of="stale plans", among="changes of some members")
 def test_a_plan_is_stale_for_a_recreated_ensemble_with_the_same_configuration(
     three: Zkprov, make_lab, tmp_path: Path
 ) -> None:

@@ -87,7 +87,6 @@ def test_an_unwritable_cache_is_reported(tmp_path: Path, monkeypatch: pytest.Mon
         provision.provision()
 
 
-@pytest.mark.matrix(keep=0, of="lab preparation")
 @pytest.mark.usefixtures("lab_home")
 def test_the_fast_start_is_prepared_once_and_again_when_it_is_damaged(
     copied_cache: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]

@@ -24,7 +24,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.observe.host.disk import read_host
 
-pytestmark = [pytest.mark.real, pytest.mark.always]
+pytestmark = pytest.mark.real
 RELEASES = ("3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.7")
 COMPILER = ("org.eclipse.jdt", "ecj", "3.42.0")
 """The Java of the lab has none."""

@@ -86,7 +86,6 @@ def lost(make_lab, tmp_path: Path) -> Lost:
     return Lost(make_lab(5, spares=0, tick_ms=500), tmp_path / "runs")
 
 
-@pytest.mark.matrix(keep=1, of="a quorum lost for good", among="heals")
 def test_a_permanently_lost_quorum_is_rebuilt(lost: Lost) -> None:
     zkprov = lost.zkprov
     refused = zkprov("recover", "--yes").expect(3, "Refused (R1)", "zk3: its host answers, but its disk is empty")
@@ -111,7 +110,6 @@ def test_a_permanently_lost_quorum_is_rebuilt(lost: Lost) -> None:
     assert mode(lost.hosts[2]) == "follower"
 
 
-@pytest.mark.matrix(keep=1, of="recoveries that are killed", among="heals")
 def test_a_killed_recovery_can_be_completed(lost: Lost, rng: random.Random) -> None:
     """It may still be at the disks. If it already adds a server, `resume` continues that."""
     running = lost.zkprov.start("recover", *QUICK, *SAID)

@@ -76,7 +76,6 @@ def own_ensemble(lab: Lab, *server_ids: int, copied_from: int = 0) -> Iterator[S
             LocalHost(host).data.set_aside(f"was-{'-'.join(map(str, server_ids))}")
 
 
-@pytest.mark.matrix(keep=1, of="joiners that fail")
 def test_a_joiner_that_led_or_followed_in_another_ensemble_is_refused(calm: Zkprov) -> None:
     with own_ensemble(calm.lab, 4, 5) as hosts:
         touched = Touched(calm.lab, "zk4")
@@ -180,7 +179,6 @@ def test_forged_entry_is_reported_and_can_be_cleared(calm: Zkprov) -> None:
         assert "invalid" not in calm("retired", "list").expect(0, "no removed servers").said
 
 
-@pytest.mark.matrix(keep=1, of="held locks")
 def test_a_held_lock_is_refused_with_its_holder(calm: Zkprov) -> None:
     touched = Touched(calm.lab, "zk4")
     with client(*calm.lab.founders, lab=calm.lab) as session:
@@ -191,7 +189,6 @@ def test_a_held_lock_is_refused_with_its_holder(calm: Zkprov) -> None:
     touched.nothing()
 
 
-@pytest.mark.matrix(keep=1, of="held locks")
 def test_the_lock_of_a_killed_process_is_waited_for(calm: Zkprov) -> None:
     program = (
         "import sys, time; from kazoo.client import KazooClient;"
@@ -213,7 +210,6 @@ def test_the_lock_of_a_killed_process_is_waited_for(calm: Zkprov) -> None:
     running.wait().expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="kill switch")
 def test_paused_changes_are_refused(calm: Zkprov) -> None:
     touched = Touched(calm.lab, "zk4")
     calm("pause").expect(2, "--reason")
@@ -227,7 +223,6 @@ def test_paused_changes_are_refused(calm: Zkprov) -> None:
     touched.nothing()
 
 
-@pytest.mark.matrix(keep=1, of="members that fail")
 def test_a_frozen_member_prevents_the_change(calm: Zkprov) -> None:
     follower = next(i for i in (1, 2, 3) if mode(calm.lab.host(i)) == "follower")
     touched = Touched(calm.lab, "zk4", *(h for h in calm.lab.founders if h.id != follower))
@@ -257,14 +252,12 @@ def undone(zkprov: Zkprov, name: str, *members: InventoryHost) -> None:
     zkprov("resume").expect(0, "nothing to resume")
 
 
-@pytest.mark.matrix(keep=1, of="joiners that fail")
 def test_a_joiner_without_java_is_undone(calm: Zkprov, tmp_path: Path) -> None:
     inventory = edited_inventory(calm.lab, tmp_path / "x.yml", "zk4", zkprov_java="/nowhere/java")
     calm.with_inventory(inventory).add("zk4").expect(4, "no executable /nowhere/java", "zkprov_java")
     undone(calm, "zk4")
 
 
-@pytest.mark.matrix(keep=1, of="joiners that fail")
 def test_a_joiner_that_dies_at_its_start_is_undone_and_its_log_is_quoted(calm: Zkprov, tmp_path: Path) -> None:
     """It is told as `does not start` or `ended by itself`, by whether it was still there at the first look."""
     inventory = edited_inventory(calm.lab, tmp_path / "x.yml", "zk4", zkprov_java="/bin/false")
@@ -282,7 +275,6 @@ def test_a_joiner_that_dies_at_its_start_is_undone_and_its_log_is_quoted(calm: Z
     undone(calm, "zk4")
 
 
-@pytest.mark.matrix(keep=1, of="joiners that fail")
 def test_a_frozen_joiner_is_killed_in_time(calm: Zkprov) -> None:
     host = calm.lab.host(4)
     ended = threading.Event()

@@ -18,7 +18,6 @@ def test_a_release_with_log4j_writes_a_log(make_lab) -> None:
     assert "log4j:WARN" not in (log.parent / "out.log").read_text()
 
 
-@pytest.mark.matrix(keep=1, of="releases", among="long changes")
 @pytest.mark.parametrize("release", ["3.10.0", "3.6.4"])
 def test_a_fourth_server_is_added_without_an_election_or_a_lost_write(make_lab, tmp_path: Path, release: str) -> None:
     lab = make_lab(3, release=release, tick_ms=1000)
@@ -36,7 +35,6 @@ def test_a_fourth_server_is_added_without_an_election_or_a_lost_write(make_lab, 
     zkprov("check").expect(0, "SAFE", release)
 
 
-@pytest.mark.matrix(keep=1, of="releases", among="long changes")
 def test_the_plan_notes_that_a_release_has_no_digests_and_no_autocreate(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, release="3.5.10", tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")

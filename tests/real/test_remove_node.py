@@ -165,7 +165,6 @@ def kill_follower(lab: Lab) -> InventoryHost:
     return host
 
 
-@pytest.mark.matrix(keep=1, of="members that change")
 def test_the_removal_waits_for_the_clients_of_the_server(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
     lab, zkprov = four
     leader = leader_of(list(lab.founders))
@@ -182,7 +181,6 @@ def test_the_removal_waits_for_the_clients_of_the_server(four: tuple[Lab, Zkprov
         assert session.exists("/there")
 
 
-@pytest.mark.matrix(keep=1, of="members that change")
 def test_clearing_a_retired_id_does_not_affect_the_voter_that_reuses_it(
     four: tuple[Lab, Zkprov], tmp_path: Path
 ) -> None:
@@ -200,7 +198,6 @@ def test_clearing_a_retired_id_does_not_affect_the_voter_that_reuses_it(
     assert again("status", "--output", "json").expect(0).json["ensemble"]["newcomers"].keys() == {"4"}
 
 
-@pytest.mark.matrix(keep=1, of="members that change")
 def test_a_silent_host_of_the_inventory_blocks_no_change(make_lab: Any, tmp_path: Path) -> None:
     """A host of the inventory that is switched off, here one that takes connections and says nothing, makes each look 3 s long."""
     lab = make_lab(3)
@@ -225,7 +222,6 @@ def three(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         lab.down()
 
 
-@pytest.mark.matrix(keep=3, of="changes that are refused")
 @pytest.mark.parametrize(
     ("arguments", "code", "words"),
     [

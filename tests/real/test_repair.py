@@ -18,7 +18,6 @@ from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("repair")]
-repairs = pytest.mark.matrix(keep=1, of="repairs of zoo.cfg", among="long changes")
 Hosts = Sequence[InventoryHost]
 TAKEN = re.compile(r"(?m)^(dynamicConfigFile|reconfigEnabled|standaloneEnabled|db\.auto|4lw|Digest|clientPort).*\n")
 
@@ -65,7 +64,6 @@ def is_repaired(zkprov: Zkprov, hosts: Hosts) -> None:
     zkprov("adopt", *QUICK).expect(0, "nothing to do")
 
 
-@repairs
 def test_outdated_files_are_repaired_under_the_dynamic_leader(make_lab: Any, tmp_path: Path) -> None:
     """Two of the three could elect a second leader. Only the member that was restarted meanwhile restarts."""
     lab, hosts, zkprov = adopted(make_lab, tmp_path, 5)
@@ -82,7 +80,6 @@ def test_outdated_files_are_repaired_under_the_dynamic_leader(make_lab: Any, tmp
     is_repaired(zkprov, hosts)
 
 
-@repairs
 def test_a_static_ensemble_with_all_members_becomes_dynamic_again(make_lab: Any, tmp_path: Path) -> None:
     lab, hosts, zkprov = adopted(make_lab, tmp_path, 3)
     overwrite(hosts, hosts)
@@ -96,8 +93,6 @@ def test_a_static_ensemble_with_all_members_becomes_dynamic_again(make_lab: Any,
     is_repaired(zkprov, hosts)
 
 
-@pytest.mark.always
-@pytest.mark.changes("repair")
 def test_single_lines_are_restored(make_lab: Any, tmp_path: Path) -> None:
     """The program has left `dynamicConfigFile`, but removed `reconfigEnabled` and changed the digest."""
     _, hosts, zkprov = adopted(make_lab, tmp_path, 3)
@@ -112,7 +107,6 @@ def test_single_lines_are_restored(make_lab: Any, tmp_path: Path) -> None:
     is_repaired(zkprov, hosts)
 
 
-@repairs
 def test_members_that_were_left_out_return(make_lab: Any, tmp_path: Path) -> None:
     """zk4 and zk5 would be a quorum with any of the three, also with one that lacks their last writes."""
     lab, hosts, zkprov = adopted(make_lab, tmp_path, 5)
@@ -143,7 +137,6 @@ def split(make_lab: Any, tmp_path: Path) -> tuple[list[InventoryHost], Zkprov]:
     return hosts, zkprov
 
 
-@repairs
 def test_a_second_ensemble_is_left_to_heal(make_lab: Any, tmp_path: Path) -> None:
     hosts, zkprov = split(make_lab, tmp_path)
     assert "zkprov adopt" not in zkprov("check").expect(3, "zkprov heal").said
@@ -152,7 +145,6 @@ def test_a_second_ensemble_is_left_to_heal(make_lab: Any, tmp_path: Path) -> Non
     is_repaired(zkprov, hosts)
 
 
-@repairs
 def test_the_writes_of_a_stopped_second_ensemble_are_kept(make_lab: Any, tmp_path: Path) -> None:
     """The commands of the refusal move its data aside, and find its writes."""
     hosts, zkprov = split(make_lab, tmp_path)

@@ -17,7 +17,6 @@ pytestmark = [pytest.mark.real, pytest.mark.xdist_group("replace node")]
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--drain", "0", "--season", "3s", "--reason", "a lab")
 
 
-@pytest.mark.matrix(keep=1, of="members that change")
 @pytest.mark.timeout(400)
 def test_all_three_are_replaced_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
@@ -59,7 +58,6 @@ def test_all_three_are_replaced_under_load(make_lab: Any, tmp_path: Path) -> Non
         LocalHost(host).service.stop(5)
 
 
-@pytest.mark.matrix(keep=1, of="members that change")
 def test_a_dead_member_is_removed_before_its_replacement_is_added(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -78,7 +76,6 @@ def test_a_dead_member_is_removed_before_its_replacement_is_added(make_lab: Any,
     zkprov("check").expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="members that change")
 def test_the_only_server_is_replaced(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(1)
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -100,7 +97,6 @@ def three(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[
         lab.down()
 
 
-@pytest.mark.matrix(keep=3, of="changes that are refused")
 @pytest.mark.parametrize(
     ("arguments", "code", "words"),
     [
@@ -126,7 +122,6 @@ def test_a_refused_replacement_names_its_reason(
     touched.nothing()
 
 
-@pytest.mark.matrix(keep=3, of="changes that are refused")
 def test_the_plan_shows_the_old_and_the_new_server(three: Zkprov, tmp_path: Path) -> None:
     plan = tmp_path / "plan.json"
     three("plan", "replace", "zk1", "zk4", "--out", str(plan), "--detailed-exitcode").expect(

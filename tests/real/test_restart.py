@@ -49,7 +49,6 @@ def voters(hosts: list[InventoryHost]) -> list[str]:
     return re.findall(r"^server\.(\d+)=\S+:participant", live_config(*hosts), re.MULTILINE)
 
 
-@pytest.mark.matrix(keep=1, of="releases that are restarted", among="long changes")
 def test_all_members_are_restarted_under_load_with_the_leader_last(make_lab: Any, tmp_path: Path) -> None:
     # as under a heavy load: each look meets a snapshot of what was written since the leader was asked
     lab = make_lab(3, settings={"snapCount": "20"})
@@ -91,7 +90,6 @@ def settings(lab: Lab, **more: str) -> dict[str, str]:
     return {**lab.host(1).settings, **more}
 
 
-@pytest.mark.matrix(keep=1, of="restarts of members")
 def test_new_files_are_written_and_rolled_back_if_the_server_does_not_start(three: Zkprov, tmp_path: Path) -> None:
     lab = three.lab
     hosts = list(three.lab.founders)
@@ -174,7 +172,6 @@ def test_a_refused_restart_stops_no_server(three: Zkprov, tmp_path: Path) -> Non
     assert pids(lab) == before
 
 
-@pytest.mark.matrix(keep=1, of="restarts of members")
 def test_a_member_with_a_wrong_id_is_corrected_by_the_suggested_command(three: Zkprov) -> None:
     follower = next(h for h in three.lab.founders if mode(h) == "follower")
     kill(three.lab, follower.id or 0)
@@ -186,7 +183,6 @@ def test_a_member_with_a_wrong_id_is_corrected_by_the_suggested_command(three: Z
     three("check").expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="restarts of members")
 def test_without_the_right_to_write_the_ledger_no_server_is_restarted(three: Zkprov, tmp_path: Path) -> None:
     """The ledger is the super user's: nothing can be recorded, so nothing is begun. In a fresh ensemble it is anybody's.
 
@@ -205,7 +201,6 @@ def test_without_the_right_to_write_the_ledger_no_server_is_restarted(three: Zkp
     three("remove-node", "zk4", *QUICK, "--settle", "0", "--drain", "0", "--no-backup").expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="restarts of members")
 def test_a_restart_without_handover_keeps_the_configuration(make_lab: Any, tmp_path: Path) -> None:
     """zkprov has no right to reconfig, and the ensemble has no ledger yet."""
     lab = make_lab(3)
@@ -220,7 +215,6 @@ def test_a_restart_without_handover_keeps_the_configuration(make_lab: Any, tmp_p
     assert live_config(*hosts) == config
 
 
-@pytest.mark.matrix(keep=1, of="restarts of members")
 def test_restarts_that_wait_for_the_same_lock_all_finish(make_lab: Any, tmp_path: Path) -> None:
     """The first restarts the servers to which the others are connected, and hands over leadership."""
     lab = make_lab(3)

@@ -12,7 +12,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
 
-pytestmark = [pytest.mark.real, pytest.mark.matrix(keep=1, of="restores")]
+pytestmark = pytest.mark.real
 QUICK = ("--yes", "--settle", "0s", "--samples", "1", "--sample-interval", "0.1")
 ALL = ("--wait", "--season", "1s", "--reason", "a test")
 

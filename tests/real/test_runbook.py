@@ -35,7 +35,6 @@ def restarts(journal: Path, run: str = "") -> list[str]:
 STEP_S = int(paced(10))
 
 
-@pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
 def test_a_runbook_continues_across_windows_and_kills(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -116,7 +115,6 @@ steps:
     zkprov("resume").expect(0, "nothing to resume")
 
 
-@pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
 def test_after_a_kill_outside_the_window_only_the_stopped_server_is_started(make_lab: Any, tmp_path: Path) -> None:
     """Both the runbook and its command: the timer's next call starts who was stopped, and goes no further."""
     lab = make_lab(3)
@@ -163,7 +161,6 @@ def kinds(journal: Path, run: str) -> set[str]:
     return found
 
 
-@pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
 def test_steps_of_every_kind_run_and_a_failed_one_is_retried(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
@@ -294,7 +291,6 @@ steps:
         assert not [name for name in session.get_children("/zkprov") if name.startswith("approval")]
 
 
-@pytest.mark.matrix(keep=1, of="runbooks on real servers", among="long changes")
 def test_a_sync_pauses_at_the_end_of_its_window_and_continues(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, spares=0)
     zkprov = Zkprov(lab, tmp_path / "runs")

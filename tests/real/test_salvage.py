@@ -33,7 +33,6 @@ from zkprov.storage.transactions import CONTAINER, TTL_MARK, Change
 pytestmark = [
     pytest.mark.real,
     pytest.mark.xdist_group("salvage"),
-    pytest.mark.matrix(keep=3, of="salvage", among="heals"),
 ]
 
 MANY = 100

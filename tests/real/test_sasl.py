@@ -54,8 +54,6 @@ def who_may_read(folder: Path, secrets: tuple[str, ...]) -> dict[Path, int]:
     return found
 
 
-@pytest.mark.always
-@pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize(
     ("secured", "posture"),
     [
@@ -109,7 +107,6 @@ def test_the_quorum_password_is_compared_before_any_file_is_written(
     touched.nothing()
 
 
-@pytest.mark.matrix(keep=1, of="super user not needed", among="long changes")
 def test_a_joiner_whose_password_cannot_be_compared_and_is_wrong_is_undone(
     calm: Zkprov, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -138,7 +135,6 @@ def test_a_joiner_whose_password_cannot_be_compared_and_is_wrong_is_undone(
     ],
     ids=["no SASL", "enforced", "another super user"],
 )  # fmt: skip
-@pytest.mark.matrix(keep=1)
 def test_a_joiner_with_other_sasl_settings_is_refused(
     calm: Zkprov, tmp_path: Path, everywhere: dict, words: str
 ) -> None:
@@ -234,7 +230,6 @@ def known_by_none_but_the_digest(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(founding, "_properties", lambda s: usual({k: v for k, v in s.items() if not k.endswith("superUser")}))
 
 
-@pytest.mark.matrix(keep=1, of="super user not needed", among="long changes")
 @pytest.mark.parametrize(
     ("kind", "made"),
     [

@@ -23,8 +23,6 @@ CASES = {
 
 
 @pytest.mark.real
-@pytest.mark.always
-@pytest.mark.matrix(keep=3, of="scenarios of the simulation")
 @pytest.mark.parametrize("case", CASES.values(), ids=list(CASES))
 def test_real_servers_give_the_same_outcome(case: Case, make_lab: MakeLab, tmp_path: Path) -> None:
     script = parse(case.command)

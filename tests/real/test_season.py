@@ -17,7 +17,6 @@ from zkprov.lab.outage import kill, wipe
 pytestmark = pytest.mark.real
 
 
-@pytest.mark.matrix(keep=1, of="seasons", among="long changes")
 def test_a_restart_of_all_makes_no_newcomers_and_a_wipe_does(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")

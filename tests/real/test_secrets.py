@@ -21,7 +21,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.sasl import SaslUse
 from zkprov.model.security.tls_mode import TlsMode
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("secrets"), pytest.mark.timeout(900), pytest.mark.always]
+pytestmark = [pytest.mark.real, pytest.mark.xdist_group("secrets"), pytest.mark.timeout(900)]
 RUN = " ".join(QUICK) + " --timeout 10"
 PLAN = RUN.removeprefix("--yes ")
 RECORDED = "--events events.jsonl --junit junit.xml"
@@ -375,7 +375,7 @@ def rebuilds(zkprov: Planted) -> None:
 
 
 def case_of(one: Scenario) -> object:
-    marks = [] if one.is_sampled else [pytest.mark.matrix(keep=0, of="secrets in all commands")]
+    marks = [pytest.mark.always] if one.is_sampled else []
     return pytest.param(one, id=one.run.__name__, marks=marks)
 
 

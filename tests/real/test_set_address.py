@@ -127,7 +127,6 @@ def test_a_follower_moves_under_load_and_back(lab: Lab, tmp_path: Path) -> None:
     zkprov("check").expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="moves that meet something else")
 def test_the_client_port_of_a_leader_changes_without_an_election(lab: Lab, tmp_path: Path) -> None:
     zkprov = at_home(lab, tmp_path)
     leader = leader_of(lab)
@@ -146,7 +145,6 @@ def test_the_client_port_of_a_leader_changes_without_an_election(lab: Lab, tmp_p
     assert mode(leader) == "leader"
 
 
-@pytest.mark.matrix(keep=1, of="addresses", among="long changes")
 def test_all_members_get_new_client_ports_one_at_a_time(lab: Lab, tmp_path: Path) -> None:
     """The inventory has them for all at once, and then nobody is where it says."""
     zkprov = at_home(lab, tmp_path)
@@ -194,7 +192,6 @@ def test_invalid_moves_are_refused(lab: Lab, tmp_path: Path) -> None:
     touched.nothing()
 
 
-@pytest.mark.matrix(keep=1, of="moves that meet something else")
 @pytest.mark.parametrize("port", ["client_port", "election_port"])
 def test_a_member_that_cannot_listen_at_the_new_address_is_rolled_back(lab: Lab, tmp_path: Path, port: str) -> None:
     """ZooKeeper says so in its log only, and ends after three tries of an election port."""
@@ -219,7 +216,6 @@ def test_a_member_that_cannot_listen_at_the_new_address_is_rolled_back(lab: Lab,
         pass
 
 
-@pytest.mark.matrix(keep=1, of="moves that meet something else")
 def test_a_member_that_became_leader_meanwhile_is_not_moved(lab: Lab, tmp_path: Path) -> None:
     """The list is the same, so the plan is not stale: the step looks for itself."""
     zkprov = at_home(lab, tmp_path)
@@ -239,7 +235,6 @@ def test_a_member_that_became_leader_meanwhile_is_not_moved(lab: Lab, tmp_path: 
     zkprov("check").expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="addresses", among="long changes")
 @pytest.mark.parametrize(("at", "how"), [("act", "resume"), ("answer", "abort")])
 def test_a_move_that_was_killed_ends_in_a_consistent_state(
     lab: Lab, tmp_path: Path, at: str, how: str, rng: random.Random
@@ -263,7 +258,6 @@ def test_a_move_that_was_killed_ends_in_a_consistent_state(
         assert session.exists("/zkprov/ensemble")
 
 
-@pytest.mark.matrix(keep=1, of="addresses", among="long changes")
 def test_a_member_whose_host_has_a_new_address_is_moved_there(lab: Lab, tmp_path: Path) -> None:
     """Its files have the former one. The first attempt is killed when it has changed only the configuration."""
     zkprov = at_home(lab, tmp_path)

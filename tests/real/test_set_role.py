@@ -21,7 +21,6 @@ def role(config: str, server_id: int) -> str:
     return found[1] if found else ""
 
 
-@pytest.mark.matrix(keep=1, of="members that change", among="changes of some members")
 def test_a_voter_becomes_an_observer_and_a_voter_again_under_load(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(4)
     zkprov = Zkprov(lab, tmp_path / "runs")

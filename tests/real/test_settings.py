@@ -208,7 +208,6 @@ def changed(done: Done, *words: str) -> None:
         assert false_alarm not in done.said, repr(done)
 
 
-@pytest.mark.matrix(keep=1, of="settings")
 @pytest.mark.parametrize("name", SETUPS)
 def test_status_add_node_and_restart(name: str, make_lab: MakeLab, tmp_path: Path) -> None:
     setup = SETUPS[name]
@@ -233,7 +232,6 @@ def test_status_add_node_and_restart(name: str, make_lab: MakeLab, tmp_path: Pat
     assert healthy_status(zkprov)["ensemble"]["members"] == [1, 2, 3, 4]
 
 
-@pytest.mark.matrix(keep=1, of="settings")
 def test_a_new_server_takes_the_settings_of_the_adminservers(make_lab: MakeLab, tmp_path: Path) -> None:
     zkprov = ensemble_with(Setup("admin.commandURL=/zk"), make_lab, tmp_path, listed=False)
     healthy_status(zkprov)
@@ -250,7 +248,6 @@ OBSTACLES = {
 }
 
 
-@pytest.mark.matrix(keep=1, of="settings")
 @pytest.mark.parametrize("name", OBSTACLES)
 def test_a_setting_that_prevents_changes_is_named(name: str, make_lab: MakeLab, tmp_path: Path) -> None:
     setup, remedy = OBSTACLES[name]
@@ -265,7 +262,6 @@ def test_a_setting_that_prevents_changes_is_named(name: str, make_lab: MakeLab, 
     assert zkprov.lab.processes() == processes
 
 
-@pytest.mark.matrix(keep=1, of="settings")
 def test_only_hosts_of_the_inventory_get_the_password(make_lab: MakeLab, tmp_path: Path) -> None:
     zkprov = ensemble_with(SETUPS["password required"], make_lab, tmp_path)
     healthy_status(zkprov)
@@ -283,7 +279,6 @@ def test_only_hosts_of_the_inventory_get_the_password(make_lab: MakeLab, tmp_pat
     ]
 
 
-@pytest.mark.matrix(keep=1, of="settings")
 def test_resume_waits_for_a_lock_that_min_session_timeout_prolongs(make_lab: MakeLab, tmp_path: Path) -> None:
     zkprov = ensemble_with(Setup("minSessionTimeout=25000 maxSessionTimeout=25000"), make_lab, tmp_path)
     healthy_status(zkprov)

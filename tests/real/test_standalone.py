@@ -78,7 +78,6 @@ def test_a_standalone_server_becomes_an_ensemble_with_all_its_data(make_lab: Any
     zkprov("backup", "verify").expect(0)
 
 
-@pytest.mark.matrix(keep=1, of="conversions that end early")
 def test_after_a_failure_the_server_runs_standalone_as_before(make_lab: Any, tmp_path: Path) -> None:
     old = Standalone(make_lab, tmp_path)
     hook = tmp_path / "hooks/after-restart"
@@ -93,7 +92,6 @@ def test_after_a_failure_the_server_runs_standalone_as_before(make_lab: Any, tmp
     assert not load.missing(old.host)
 
 
-@pytest.mark.matrix(keep=1, of="conversions that end early")
 @pytest.mark.parametrize("command", ["resume", "abort"])
 def test_a_killed_conversion_is_resumed_or_aborted(make_lab: Any, tmp_path: Path, command: str) -> None:
     old = Standalone(make_lab, tmp_path, lines="server.1=localhost:2888:3888\n")

@@ -16,7 +16,7 @@ from tests.real.driver import Zkprov, client, mode, wait_for, word
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("status"), pytest.mark.always]
+pytestmark = [pytest.mark.real, pytest.mark.xdist_group("status")]
 
 
 @pytest.fixture(scope="module")

@@ -74,7 +74,6 @@ def tree(kazoo: KazooClient) -> dict[str, tuple[Any, ...]]:
     return found
 
 
-@pytest.mark.always
 def test_every_fact_of_three_servers_is_read_and_they_agree(make_lab, client) -> None:
     lab = make_lab(3)
     app = client(lab.host(1).client)
@@ -113,7 +112,6 @@ def test_every_fact_of_three_servers_is_read_and_they_agree(make_lab, client) ->
     assert [c for s in hidden.servers for c in s.cons.value or ()] == []
 
 
-@pytest.mark.matrix(keep=1, of="silent members")
 def test_a_frozen_server_is_late_and_the_others_are_not(make_lab) -> None:
     lab = make_lab(3)
     with Sessions() as sessions:

@@ -70,8 +70,6 @@ def by_endpoint(lab: Lab, count: int, files: ClientFiles) -> tuple[str, ...]:
     return "--connect", endpoints, "--ca-file", files.ca, "--cert-file", files.cert, "--key-file", files.key
 
 
-@pytest.mark.always
-@pytest.mark.matrix(keep=1)
 def test_a_tls_ensemble_gets_a_new_server(zkprov: Zkprov) -> None:
     lab = zkprov.lab
     posture = zkprov.lab.host(1).posture
@@ -102,7 +100,6 @@ def test_a_tls_ensemble_gets_a_new_server(zkprov: Zkprov) -> None:
         zkprov("prove", *by_endpoint(lab, 4, files), inventory=False).expect(0, "SAFE")
 
 
-@pytest.mark.matrix(keep=1, of="secured and grown", among="changes of some members")
 def test_a_certificate_alone_authorizes_changes(make_lab, tmp_path: Path) -> None:
     """From bare hosts on: no password anywhere, the super user is who has the certificate; without one nobody gets in (3.7 and later)."""
     lab: Lab = make_lab(3, start=False, spares=0, posture=TlsMode.TLS)
@@ -119,7 +116,6 @@ def test_a_certificate_alone_authorizes_changes(make_lab, tmp_path: Path) -> Non
     nobody_gets_in(HostPort("127.0.0.1", lab.host(1).client_port))
 
 
-@pytest.mark.matrix(keep=1, of="certificates", among="long changes")
 def test_tls_settings_in_jvm_flags_are_checked(make_lab, tmp_path: Path) -> None:
     """Stores that no zoo.cfg names are looked into; of sslQuorum, which counts in zoo.cfg alone, it is told that it does nothing."""
     lab: Lab = make_lab(1, posture=TlsMode.TLS, spares=0)
@@ -147,7 +143,6 @@ def test_tls_settings_in_jvm_flags_are_checked(make_lab, tmp_path: Path) -> None
     assert speaks_tls(one.secure_client_port, files) and not speaks_tls(one.election_port, files)
 
 
-@pytest.mark.matrix(keep=1, of="certificates", among="long changes")
 def test_no_upgrade_to_a_release_that_would_reject_the_certificates(make_lab, tmp_path: Path) -> None:
     """3.9.5 ignores that the certificates have only a name, while the server lines have its address."""
     lab: Lab = make_lab(3, posture=TlsMode.QUORUM, release="3.9.5", also=["3.9.7"], spares=0, start=False)
@@ -171,7 +166,6 @@ def calm(software: None, tmp_path_factory: pytest.TempPathFactory):
         lab.down()
 
 
-@pytest.mark.matrix(keep=1, of="clients without access")
 @pytest.mark.parametrize(
     ("changed", "words"),
     [

@@ -14,7 +14,6 @@ from zkprov.model.security.tls_mode import TlsMode
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("tls")]
 
 
-@pytest.mark.matrix(keep=1, of="changes of the TLS mode", among="long changes")
 def test_servers_change_to_plain_text_and_back(make_lab, tmp_path):
     lab = make_lab(3, spares=0, posture=TlsMode.QUORUM)
     files = certificates.client_files(lab.folder / "tls")
@@ -47,7 +46,6 @@ def test_servers_change_to_plain_text_and_back(make_lab, tmp_path):
     assert not any("portUnification" in text for text in texts)
 
 
-@pytest.mark.matrix(keep=1, of="changes of the TLS mode", among="long changes")
 def test_clients_change_one_by_one(make_lab, tmp_path):
     """Both ports are open until the last client uses TLS."""
     lab = make_lab(3, spares=0, posture=TlsMode.QUORUM)

@@ -34,7 +34,6 @@ def with_a_broken(lab: Lab, path: Path, release: str, host: str, *, there: bool 
     )
 
 
-@pytest.mark.matrix(keep=1, of="releases that are left", among="long changes")
 @pytest.mark.parametrize(
     "old, new", [("3.9.7", "3.10.0"), ("3.8.6", "3.9.7"), ("3.7.2", "3.8.6"), ("3.6.4", "3.7.2"), ("3.5.10", "3.6.4")]
 )
@@ -87,7 +86,6 @@ def test_all_members_are_upgraded_and_downgraded_under_load(make_lab: Any, tmp_p
     assert not any(load.missing(h) for h in hosts)
 
 
-@pytest.mark.matrix(keep=1, of="upgrades that meet something", among="long changes")
 def test_a_server_that_does_not_start_is_rolled_back_and_an_interrupted_run_is_resumed(
     make_lab: Any, tmp_path: Path
 ) -> None:

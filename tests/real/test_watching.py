@@ -110,7 +110,6 @@ Round = Callable[[Zkprov, random.Random, bool], None]
 ROUNDS = (rolling_restart, leader_killed, paused, add_and_remove, cut_off)
 
 
-@pytest.mark.matrix(keep=1)
 @pytest.mark.parametrize("transient", ROUNDS)
 def test_a_transient_state_is_never_reported_as_an_incident(
     watched: tuple[Zkprov, Watch], transient: Round, rng: random.Random, request: pytest.FixtureRequest

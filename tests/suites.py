@@ -55,7 +55,8 @@ _WORKERS = min(os.cpu_count() or 1, 4)
 # Tests of one file share servers, so a file stays on one worker (xdist 3.8 does not see its own groups with pytest 9.2).
 _BY_FILE = ("loadscope", "--no-loadscope-reorder")
 SAMPLE = (
-    Suite("unit", 4, _WORKERS),
+    # many unit tests wait for a process or a time limit
+    Suite("unit", 4.5, _WORKERS + 1),
     Suite("cases", 0.25, _WORKERS),
     Suite("simulation", 1.5, _WORKERS),
     # together, so that no worker idles beside the one long test on hosts

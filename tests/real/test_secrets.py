@@ -96,7 +96,7 @@ def looks(zkprov: Planted) -> None:
     assert "metricsProvider.token" in (zkprov.written / "found.yml").read_text()
 
 
-@scenario("plan add-node, show, apply, report, history, remove-node", sampled=True)
+@scenario("plan add-node, show, apply, report, history, remove-node")
 def grows(zkprov: Planted) -> None:
     """The inventory does not even name most of the members' lines, and the joiner gets them from a saved plan."""
     zkprov.write_inventory("unaware", zkprov_kept_settings=["vendor.password"])
@@ -112,7 +112,7 @@ def grows(zkprov: Planted) -> None:
     zkprov(f"remove-node zk4 {RUN} --drain 0 --output json")
 
 
-@scenario("plan add-node", sampled=True)
+@scenario("plan add-node")
 def reads_each_source(zkprov: Planted) -> None:
     for source in SOURCES[1:]:
         zkprov(f"plan add-node zk5 {PLAN} --output json --out {source}.plan", inventory=source)

@@ -18,11 +18,11 @@ demo: $(STAMP)
 check: $(STAMP)
 	@.ci/check
 
-# Runs the same sample of all suites every time. For another sample: ZKPROV_SEED=7 make test.
+# The tests without servers, and each kind of change once on real servers. For another sample: ZKPROV_SEED=7 make test.
 test: $(STAMP)
 	@.ci/test
 
-# Runs every test with all of its parameters. This takes hours.
+# Runs every test that has not passed on the present code. All of them take hours.
 test-all: $(STAMP)
 	@.ci/test --whole
 

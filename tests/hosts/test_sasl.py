@@ -25,7 +25,7 @@ JAAS = "/etc/zookeeper/jaas.conf"
 def test_with_sasl_unauthenticated_clients_get_nothing(
     operator: Callable[[int], Operator], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Three, and a fourth; in a sample one, and a second. No super user but by SASL."""
+    """Three, and a fourth. No super user but by SASL."""
     founders = 3
     joiner = f"zk{founders + 1}"
     made = operator(founders + 1)

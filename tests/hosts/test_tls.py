@@ -64,7 +64,7 @@ def lay(machine: Machine, authority: trustme.CA, trusted: trustme.CA) -> bytes:
 def test_with_tls_foreign_clients_and_joiners_are_refused(
     operator: Callable[[int], Operator], posture: TlsMode, tmp_path: Path
 ) -> None:
-    """Three, and a fourth; in a sample, and in the mode `tls`, one and a second."""
+    """Three, and a fourth; in the mode `tls`, one and a second."""
     founders = 3 if posture is TlsMode.TLS_ONLY else 1
     joiner = f"zk{founders + 1}"
     foreigner = f"zk{founders + 2}"

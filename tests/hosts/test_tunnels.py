@@ -42,7 +42,7 @@ def asked(machine: Machine, at: str, port: int, say: str) -> str:
 def test_an_ensemble_with_closed_ports_is_created_grown_and_surveyed_through_ssh(
     operator: Callable[[int], Operator], way: str
 ) -> None:
-    """Three, and a fourth; in a sample, and without a firewall, one and a second."""
+    """Three, and a fourth; without a firewall, one and a second."""
     founders = 3 if way == "closed" else 1
     made = operator(founders + 1)
     if way == "closed":

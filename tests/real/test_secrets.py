@@ -49,16 +49,15 @@ SCENARIOS: list[Scenario] = []
 
 
 def scenario(commands: str, *, sampled: bool = False) -> Callable[[Callable[[Planted], None]], None]:
-    """Register a scenario that runs these commands. Unless it is `sampled`, it runs only with `--whole`."""
+    """Register a scenario that runs these commands. If it is `sampled`, `make test` runs it."""
     return lambda run: SCENARIOS.append(Scenario(run, tuple(commands.split(", ")), sampled))
 
 
 @pytest.fixture(scope="module")
-def planted(software: None, tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Planted]:
+def planted(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Planted]:
     folder = tmp_path_factory.mktemp("secrets")
-    also = [FORMER] if pytestconfig.option.whole else []
     lab = Lab.create(
-        "planted", 3, spares=2, also=also, posture=TlsMode.QUORUM, secured=SaslUse.BOTH, home=folder / "labs"
+        "planted", 3, spares=2, also=[FORMER], posture=TlsMode.QUORUM, secured=SaslUse.BOTH, home=folder / "labs"
     )
     with Webhook() as webhook:
         try:

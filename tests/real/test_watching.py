@@ -78,7 +78,7 @@ def leader_killed(zkprov: Zkprov, _: random.Random, __: bool) -> None:
     LocalHost(killed).service.start()
 
 
-def paused(zkprov: Zkprov, rng: random.Random, whole: bool) -> None:
+def paused(zkprov: Zkprov, rng: random.Random) -> None:
     """A server that stands still for longer than its limits, and goes on: a deposed leader that has not noticed yet."""
     host = leader_of(zkprov.lab.founders) if rng.random() < 0.7 else rng.choice(zkprov.lab.founders)
     others = [h for h in zkprov.lab.founders if h != host]
@@ -86,13 +86,13 @@ def paused(zkprov: Zkprov, rng: random.Random, whole: bool) -> None:
     frozen = time.monotonic()
     try:
         wait_for(lambda: any(mode(h) == "leader" for h in others), what="a leader among the others")
-        wait_for(lambda: time.monotonic() - frozen > (20 if whole else 3), 30)
+        wait_for(lambda: time.monotonic() - frozen > 20, 30)
     finally:
         thaw(zkprov.lab, host.id or 0)
     await_settled(zkprov.lab.founders, patient(60))
 
 
-def cut_off(zkprov: Zkprov, rng: random.Random, whole: bool) -> None:
+def cut_off(zkprov: Zkprov, rng: random.Random) -> None:
     """A majority stands still, as behind a partition, until the one that is left serves no more; then the network heals."""
     left = rng.choice(zkprov.lab.founders)
     others = [h for h in zkprov.lab.founders if h != left]
@@ -106,19 +106,19 @@ def cut_off(zkprov: Zkprov, rng: random.Random, whole: bool) -> None:
     await_settled(zkprov.lab.founders, patient(60))
 
 
-Round = Callable[[Zkprov, random.Random, bool], None]
+Round = Callable[[Zkprov, random.Random], None]
 ROUNDS = (rolling_restart, leader_killed, paused, add_and_remove, cut_off)
 
 
 @pytest.mark.parametrize("transient", ROUNDS)
 def test_a_transient_state_is_never_reported_as_an_incident(
-    watched: tuple[Zkprov, Watch], transient: Round, rng: random.Random, request: pytest.FixtureRequest
+    watched: tuple[Zkprov, Watch], transient: Round, rng: random.Random
 ) -> None:
     zkprov, watch = watched
     up_again(zkprov.lab.founders)
     before = watch.now()
     with Load(zkprov.lab.founders, per_s=50) as load:
-        transient(zkprov, rng, request.config.option.whole)
+        transient(zkprov, rng)
         up_again(zkprov.lab.founders)
         # a digest that a server counted as another than it should be is cleared by an equal one, one every 128 transactions
         watch.after(len(watch.looks()), "safe")

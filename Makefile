@@ -34,10 +34,11 @@ test-containers: $(STAMP)
 test-kubernetes: $(STAMP)
 	@.ci/test --whole kubernetes
 
-# Simulates every failure of every kind of change. For a sample: SCENARIOS=2000 PAIRS=50 SEED=7 make explore.
+# Simulates every kind of change with every kind of fault, in about half an hour on two cores.
+# For a sample: SCENARIOS=2000 PAIRS=20 SEED=7 make explore. For every point: POINTS=all make explore.
 explore: $(STAMP)
-	@$(PY) -m tests.simulation.explore $(if $(SCENARIOS),--scenarios $(SCENARIOS)) $(if $(SEED),--seed $(SEED))
-	@$(PY) -m tests.simulation.explore --pairs $(or $(PAIRS),1000) $(if $(SEED),--seed $(SEED))
+	@$(PY) -m tests.simulation.explore $(if $(POINTS),--points $(POINTS)) $(if $(SCENARIOS),--scenarios $(SCENARIOS)) \
+	  $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED))
 
 # Mutation testing: counts the defects in the safety core that the fast tests catch.
 # For a part: FILES=zkprov/engine/run/gates.py SAMPLE=25 make mutants.

@@ -2,71 +2,129 @@
 
 from __future__ import annotations
 
+import re
+from collections import Counter
 from pathlib import Path
 from random import Random
 
 import pytest
 
 from tests.cases.cases import read
-from tests.simulation.explore.agreement import check_agreement, states
+from tests.simulation.explore.__main__ import main
+from tests.simulation.explore.agreement import play_states, states
 from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.checked_play import VIOLATED
-from tests.simulation.explore.every_point import scenarios_of
+from tests.simulation.explore.every_point import combinations_of, scenarios_in
 from tests.simulation.explore.findings import play_all
 from tests.simulation.explore.rules import REPLACEMENTS
+from tests.simulation.explore.selection import EVERY_POINT, Selection, fault_scenarios, jobs_of
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import counterexample, short_scenarios
 from tests.simulation.explore.syncs import IN_SYNC, play_pairs
 
 ROOT = Path(__file__).parents[2]
 RULE_CASES = [case for case in read((Path(__file__).parent / "scenarios/rules.txt").read_text()) if case.command]
+KILLED_PAIR = 4
+"""The seed of a pair whose sync has something to do, so that each sample has a kill."""
 
 
 @pytest.fixture
 def draw(pytestconfig):
-    """Draws `few` of some scenarios, or a hundred times as many with `--whole`."""
+    """Draws `few` of some scenarios, or `many` with `--whole`. `make explore` plays far more."""
 
-    def some(scenarios, few):
-        count = few * (100 if pytestconfig.option.whole else 1)
-        return Random(pytestconfig.option.seed).sample(scenarios, min(count, len(scenarios)))
+    def some(scenarios, few, many):
+        return Random(pytestconfig.option.seed).sample(scenarios, many if pytestconfig.option.whole else few)
 
     return some
 
 
-@pytest.mark.timeout(600)
 @pytest.mark.parametrize("change", CHANGES, ids=lambda change: change.name)
-@pytest.mark.parametrize("few", [1, pytest.param(8, marks=pytest.mark.slow)])
-def test_a_fault_at_any_point_breaks_no_promise(change, few, draw):
-    findings = play_all(draw(list(scenarios_of(change)), few))
-    assert findings.scenarios
+def test_a_fault_at_any_point_breaks_no_promise(change, pytestconfig):
+    count = 15 if pytestconfig.option.whole else 2
+    # with one seed, all changes would get the same faults
+    seed = pytestconfig.option.seed * len(CHANGES) + CHANGES.index(change)
+    findings = play_all(fault_scenarios(Selection([change.name], scenarios=count, seed=seed)))
+    assert findings.scenarios == count
     assert not findings.counts, findings.as_scenarios()
 
 
+@pytest.mark.parametrize("change", CHANGES, ids=lambda change: change.name)
+def test_the_default_has_every_fault_with_every_way_to_continue(change):
+    """The expected kinds are written out here, and the drawn ones are read from the text of the scenarios."""
+    of_servers = ("crash", "bounce", "freeze", "wipe", "partition", "cut off", "power off", "break start", "slow sync")
+    faults = ("", *of_servers, "lose answer", "lose request")
+    ways = (("", ""), ("interrupt", ""), ("kill", ""), ("kill", "abort"), ("kill", "elsewhere resume"))
+    expected = {(fault, way) for fault in faults for way in ways} - {("", ("", ""))}
+
+    drawn = Counter()
+    for scenario in set(fault_scenarios(Selection([change.name]))):
+        trigger, *afterwards, _ = scenario[len(change.before) + 1 :]
+        signal, fault = re.fullmatch(r"at .+: (kill|interrupt|)(?:; )?(.*?)(?: zk.*)?", trigger).groups()
+        drawn[fault, (signal, afterwards[-1] if afterwards else "")] += 1
+    assert drawn == dict.fromkeys(expected, Selection().points)
+
+
+def test_the_default_has_every_exploration_and_takes_about_half_an_hour_on_two_cores():
+    jobs = jobs_of(Selection())
+    sizes = Counter()
+    for job in jobs:
+        sizes[job.exploration] += job.size
+    assert sizes == {
+        "faults": Selection().points * sum(len(combinations_of(change)) for change in CHANGES),
+        "short": len(short_scenarios()),
+        "agreement": len(list(states())),
+        "pairs": Selection().pairs,
+        "sequences": Selection().sequences,
+    }
+    assert sum(job.cost_s for job in jobs) / 2 < 35 * 60
+
+
+def test_the_seed_draws_the_points_and_all_points_can_be_played():
+    first, again, other = (fault_scenarios(Selection(["start"], seed=seed)) for seed in (1, 1, 2))
+    assert first == again != other
+    (change,) = (change for change in CHANGES if change.name == "start")
+    everything = [scenario for combination in combinations_of(change) for scenario in scenarios_in(combination)]
+    assert fault_scenarios(Selection(["start"], points=EVERY_POINT)) == everything
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
+def test_the_command_ends_with_one_summary(capsys):
+    assert main(["start", "short", "--scenarios", "3", "--jobs", "1"]) == 0
+    printed = capsys.readouterr()
+    assert "expected time" in printed.err
+    _, faults, short, end = printed.out.splitlines()
+    assert faults.split()[:4] == ["faults", "3", "of", "3"]
+    assert short.split()[:4] == ["short", "1", "of", "1"]
+    assert end.startswith("finished after") and end.endswith("0 broke a promise")
+
+
 def test_a_short_scenario_breaks_no_promise(draw):
-    findings = play_all(draw(short_scenarios(), 5))
+    findings = play_all(draw(short_scenarios(), 5, 50))
     assert findings.scenarios
     assert not findings.counts, findings.as_scenarios()
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(1200)
+@pytest.mark.timeout(600)
 def test_a_random_sequence_breaks_no_promise(pytestconfig):
-    findings = play_sequences(500 if pytestconfig.option.whole else 20, pytestconfig.option.seed)
+    findings = play_sequences(50 if pytestconfig.option.whole else 10, pytestconfig.option.seed)
     assert findings.changes
     assert not findings.counts, findings.as_scenarios()
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(3600)
+@pytest.mark.timeout(600)
 def test_a_random_pair_of_inventories_ends_in_sync_or_in_a_refusal(draw):
-    findings = play_pairs(draw(range(1 << 32), 12), kills=1)
+    findings = play_pairs([KILLED_PAIR, *draw(range(1 << 32), 3, 20)], kills=1)
     assert not findings.counts, findings.as_scenarios()
     assert any(ending.startswith("killed") and ending.endswith(IN_SYNC) for ending in findings.endings)
 
 
 def test_all_commands_agree_on_each_stop(draw):
-    for state in [("healthy 3", "close quorum port zk1"), ("healthy 3", "overwrite zk1"), *draw(list(states()), 2)]:
-        check_agreement(state)
+    known = [("healthy 3", "close quorum port zk1"), ("healthy 3", "overwrite zk1")]
+    findings = play_states([*known, *draw(list(states()), 2, 15)])
+    assert not findings.counts, findings.as_scenarios()
 
 
 def counterexample_in_file(rule):
@@ -85,9 +143,9 @@ def test_the_manual_shows_each_counterexample_and_its_outcome_with_the_rule(rule
 
 
 @pytest.mark.slow
-@pytest.mark.matrix(keep=1)
-@pytest.mark.timeout(600)
-@pytest.mark.parametrize("rule", REPLACEMENTS)
-def test_the_search_finds_the_counterexample_of_the_manual(rule):
-    case = counterexample_in_file(rule)
-    assert counterexample(rule) == "\n".join((*case.command, "----", case.printed))
+@pytest.mark.timeout(900)
+def test_the_search_finds_the_counterexamples_of_the_manual(pytestconfig):
+    """The search for R4 ends soonest. The others play up to all short scenarios."""
+    for rule in REPLACEMENTS if pytestconfig.option.whole else ["R4"]:
+        case = counterexample_in_file(rule)
+        assert counterexample(rule) == "\n".join((*case.command, "----", case.printed))

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import product
 
+from tests.simulation.explore.findings import Findings, last_line
 from tests.simulation.explore.properties import Promise, Violation
 from tests.simulation.scene import Scene
 
@@ -34,6 +35,18 @@ def states() -> Iterator[tuple[str, ...]]:
         yield (*setup, "release 3.8.6")
         for fault, member in product(FAULTS, MEMBERS):
             yield (*setup, "release 3.8.6", f"{fault} {member}", "wait 30s")
+
+
+def play_states(some: Iterable[tuple[str, ...]]) -> Findings:
+    """Each state counts as one scenario."""
+    findings = Findings()
+    for state in some:
+        findings.scenarios += 1
+        try:
+            check_agreement(state)
+        except Exception as wrong:
+            findings.note(state, last_line(wrong))
+    return findings
 
 
 def check_agreement(state: Sequence[str]) -> None:

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from functools import cache
+from itertools import pairwise, product
+from random import Random
+from typing import NamedTuple
 
 from tests.simulation.explore.changes import Change
 from tests.simulation.explore.checked_play import play_checked
@@ -13,6 +16,33 @@ Scenario = tuple[str, ...]
 
 FAULTS_OF_A_SERVER = ("crash", "bounce", "freeze", "wipe", "partition", "cut off", "power off", "break start")
 OTHER_FAULTS = ("lose answer", "lose request")
+FAULTS = (*(f"{fault} {{}}" for fault in FAULTS_OF_A_SERVER), "slow sync {} 30s", *OTHER_FAULTS)
+"""The kinds of faults. `{}` stands for a server."""
+NO_FAULT = ""
+
+
+class Way(NamedTuple):
+    """A way to continue. `signal`: what zkprov gets at the point. `afterwards`: the lines before `follow all`."""
+
+    signal: str = ""
+    afterwards: tuple[str, ...] = ()
+
+
+WAYS = (
+    Way(),
+    Way("interrupt"),
+    Way("kill"),
+    Way("kill", ("wait 15s", "abort")),
+    Way("kill", ("wait 15s", "elsewhere resume")),
+)
+
+
+class Combination(NamedTuple):
+    """Its scenarios differ only in the point, and in the server that the fault hits."""
+
+    change: Change
+    fault: str
+    way: Way
 
 
 def numbered(points: Sequence[str]) -> list[str]:
@@ -33,30 +63,40 @@ def points_of(change: Change) -> tuple[str, ...]:
     return tuple(numbered(played.player.stage.points))
 
 
-def faults_of(change: Change) -> list[str]:
-    on_servers = [f"{fault} {server}" for fault in FAULTS_OF_A_SERVER for server in change.servers]
-    return [*on_servers, *(f"slow sync {server} 30s" for server in change.servers), *OTHER_FAULTS]
+def combinations_of(change: Change) -> list[Combination]:
+    pairs = product((NO_FAULT, *FAULTS), WAYS)
+    return [Combination(change, fault, way) for fault, way in pairs if fault != NO_FAULT or way.signal]
 
 
-def scenarios_of(change: Change) -> Iterator[Scenario]:
-    """A kill between two acts leaves one state, so it is placed only after the first of them.
+def scenarios_in(combination: Combination) -> list[Scenario]:
+    """One scenario for each point and each server, in the order of the points."""
+    change, fault, way = combination
+    faults = dict.fromkeys(fault.format(server) for server in change.servers)
+    actions = ["; ".join(filter(None, (way.signal, fault))) for fault in faults]
+    return [
+        (*change.before, change.command, f"at {point}: {action}", *way.afterwards, "follow all")
+        for point in points_of(change)
+        if _is_distinct(point, way)
+        for action in actions
+    ]
 
-    A fault without a kill is placed on both sides, because zkprov surveys in between. A record in the journal is
-    the exception: it takes no time, and neither reads nor changes the world, so a fault after it equals one before it.
+
+def _is_distinct(point: str, way: Way) -> bool:
+    """Whether the point gives a scenario that its neighbour does not give.
+
+    A kill between two acts leaves one state, so it is placed only after the first of them. A fault without a kill is
+    placed on both sides, because zkprov surveys in between. A record in the journal is the exception: it takes no
+    time, and neither reads nor changes the world, so a fault after it equals one before it.
     """
+    if way.signal == "kill":
+        return not point.startswith("before ")
+    return bool(way.signal) or not point.startswith("after journal ")
 
-    def scenario(point: str, actions: str, *afterwards: str) -> Scenario:
-        return (*change.before, change.command, f"at {point}: {actions}", *afterwards, "follow all")
 
-    for point in points_of(change):
-        yield scenario(point, "interrupt")
-        if not point.startswith("after journal "):
-            for fault in faults_of(change):
-                yield scenario(point, fault)
-        if point.startswith("before "):
-            continue
-        for ending in ((), ("wait 15s", "abort"), ("wait 15s", "elsewhere resume")):
-            yield scenario(point, "kill", *ending)
-        for fault in faults_of(change):
-            yield scenario(point, f"kill; {fault}")
-            yield scenario(point, f"kill; {fault}", "wait 15s", "abort")
+def draw_from(combination: Combination, count: int, seed: int) -> list[Scenario]:
+    """Divides the change into `count` phases, and draws one scenario from each. A larger count gives all scenarios."""
+    scenarios = scenarios_in(combination)
+    count = min(count, len(scenarios))
+    random = Random(f"{seed} {combination}")
+    borders = [len(scenarios) * phase // count for phase in range(count + 1)]
+    return [random.choice(scenarios[first:end]) for first, end in pairwise(borders)]

@@ -51,7 +51,8 @@ class Findings:
             self.note(scenario, played.text)
 
     def note(self, scenario: Scenario, text: str) -> None:
-        kind = re.sub(r"zk\d+|\{[\d,]+\}( \+\d+o)*", "…", text.splitlines()[-1])
+        violation = text.rpartition(VIOLATED)[2].partition("\n")[0]
+        kind = re.sub(r"zk\d+|\{[\d,]+\}( \+\d+o)*", "…", violation)
         self.counts[kind] += 1
         self.broken.append((kind, scenario))
         self._keep(kind, scenario, text)

@@ -1,0 +1,130 @@
+"""Chooses what each exploration plays, and divides that into jobs."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Collection, Iterator, Sequence
+from functools import partial
+from math import ceil
+from random import Random
+from typing import NamedTuple, TypeVar
+
+from tests.simulation.explore.agreement import play_states, states
+from tests.simulation.explore.branches import batches_of, play_together
+from tests.simulation.explore.changes import CHANGES, Change
+from tests.simulation.explore.every_point import Scenario, combinations_of, draw_from
+from tests.simulation.explore.findings import Findings, play_all
+from tests.simulation.explore.sequences import play_sequences
+from tests.simulation.explore.short_scenarios import short_scenarios
+from tests.simulation.explore.syncs import play_pairs
+
+T = TypeVar("T")
+
+FAULTS = "faults"
+SHORT = "short"
+AGREEMENT = "agreement"
+PAIRS = "pairs"
+SEQUENCES = "sequences"
+COST_S = {FAULTS: 0.1, SHORT: 0.1, AGREEMENT: 0.7, PAIRS: 3.0, SEQUENCES: 0.4}
+"""Exploration → the usual CPU time of one scenario, state, pair or sequence. It only serves to estimate the time."""
+KINDS = (*COST_S, *(change.name for change in CHANGES))
+EVERY_POINT = sys.maxsize
+JOB_S = 10.0
+
+
+class Selection(NamedTuple):
+    """The defaults are those of `make explore`.
+
+    `kinds`: explorations, or the changes whose faults are explored
+    `points`: how many scenarios are drawn from each combination of a change, a fault and a way to continue
+    `scenarios`: if given, the number of all these scenarios. The short scenarios, the states and the sequences
+        shrink in proportion
+    `kills`: at how many points the sync of each pair is killed
+    """
+
+    kinds: Collection[str] = KINDS
+    points: int = 10
+    scenarios: int | None = None
+    pairs: int = 150
+    kills: int = 4
+    sequences: int = 200
+    shrink: bool = True
+    seed: int = 1
+
+
+class Job(NamedTuple):
+    """`size`: how many scenarios, states, pairs or sequences it plays."""
+
+    exploration: str
+    size: int
+    play: Callable[[], Findings]
+
+    @property
+    def cost_s(self) -> float:
+        return self.size * COST_S[self.exploration]
+
+
+def jobs_of(selection: Selection) -> list[Job]:
+    """In random order, so that a run that ends early has seen many kinds, and its pace predicts its end."""
+    random = Random(selection.seed)
+    share = _share_of_default(selection)
+    jobs = [Job(FAULTS, len(batch), partial(play_together, batch)) for batch in batches_of(fault_scenarios(selection))]
+    if SHORT in selection.kinds:
+        jobs += _divide(SHORT, _draw_share(short_scenarios(), share, random), play_all)
+    if AGREEMENT in selection.kinds:
+        jobs += _divide(AGREEMENT, _draw_share(list(states()), share, random), play_states)
+    if PAIRS in selection.kinds:
+        seeds = Random(selection.seed).sample(range(1 << 32), selection.pairs)
+        jobs += _divide(PAIRS, seeds, partial(play_pairs, kills=selection.kills))
+    if SEQUENCES in selection.kinds:
+        jobs += _sequence_jobs(selection, ceil(selection.sequences * share))
+    random.shuffle(jobs)
+    return jobs
+
+
+def fault_scenarios(selection: Selection) -> list[Scenario]:
+    """The same number of scenarios from each combination, as far as `selection.scenarios` allows."""
+    combinations = [combination for change in _changes_in(selection) for combination in combinations_of(change)]
+    if not combinations:
+        return []
+    if selection.scenarios is None:
+        counts = dict.fromkeys(combinations, selection.points)
+    else:
+        each, rest = divmod(selection.scenarios, len(combinations))
+        with_one_more = set(Random(selection.seed).sample(combinations, rest))
+        counts = {combination: each + (combination in with_one_more) for combination in combinations}
+    drawn = (draw_from(combination, count, selection.seed) for combination, count in counts.items() if count)
+    return [scenario for scenarios in drawn for scenario in scenarios]
+
+
+def _changes_in(selection: Selection) -> list[Change]:
+    return [change for change in CHANGES if FAULTS in selection.kinds or change.name in selection.kinds]
+
+
+def _share_of_default(selection: Selection) -> float:
+    if selection.scenarios is None:
+        return 1.0
+    by_default = Selection().points * sum(len(combinations_of(change)) for change in CHANGES)
+    return min(1.0, selection.scenarios / by_default)
+
+
+def _draw_share(items: Sequence[T], share: float, random: Random) -> list[T]:
+    return random.sample(items, ceil(len(items) * share))
+
+
+def _job_size(exploration: str) -> int:
+    return ceil(JOB_S / COST_S[exploration])
+
+
+def _divide(exploration: str, items: Sequence[T], play: Callable[[Sequence[T]], Findings]) -> Iterator[Job]:
+    size = _job_size(exploration)
+    for first in range(0, len(items), size):
+        part = items[first : first + size]
+        yield Job(exploration, len(part), partial(play, part))
+
+
+def _sequence_jobs(selection: Selection, count: int) -> Iterator[Job]:
+    random = Random(selection.seed)
+    for done in range(0, count, _job_size(SEQUENCES)):
+        size = min(_job_size(SEQUENCES), count - done)
+        yield Job(SEQUENCES, size, partial(play_sequences, size, random.getrandbits(32), shrink=selection.shrink))

@@ -72,10 +72,10 @@ def aborted_result(run: ActiveRun, abort: Abort, state: ServerState) -> Result:
     )
 
 
-def with_missing_members(run: ActiveRun, result: Result) -> Result:
+def with_missing_members(run: ActiveRun, result: Result, *, start_options: str = "") -> Result:
     """The result, whose commands begin with those for the members that are down. Most other commands need all members.
 
-    A result with an exit code has the commands for its member already.
+    A result with an exit code has the commands for its member already. `start_options`: for `zkprov restart`.
     """
     if result.exit_code:
         return result
@@ -89,7 +89,7 @@ def with_missing_members(run: ActiveRun, result: Result) -> Result:
     if topology.live is None or not missing_ids:
         return result
 
-    suggestions = list(start_members(health))
+    suggestions = list(start_members(health, options=start_options))
     # `start_members` has commands only for the servers whose client port is closed
     closed = [facts for facts in topology.members if facts.srvr.outcome is FactOutcome.REFUSED]
     if not suggestions or len(closed) < len(missing_ids):

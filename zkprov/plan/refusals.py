@@ -165,8 +165,12 @@ def refuse_by_gate(gate: GateResult, command: str, starts: Suggestions = ()) -> 
     )
 
 
-def start_members(health: Health, ids: Set[int] | None = None) -> Suggestions:
-    """How to start the members that are down, each as its disk requires. `ids`: consider only these members."""
+def start_members(health: Health, ids: Set[int] | None = None, *, options: str = "") -> Suggestions:
+    """How to start the members that are down, each as its disk requires.
+
+    `ids`: consider only these members
+    `options`: further options of `zkprov restart`
+    """
     topology = health.topology
     if topology.live is None:
         return ()
@@ -186,7 +190,8 @@ def start_members(health: Health, ids: Set[int] | None = None) -> Suggestions:
     if not startable:
         return tuple(repairs)
     purpose = "starts them, if their hosts run" if len(startable) > 1 else "starts it, if its host runs"
-    return (Suggestion(f"zkprov restart --only {','.join(startable)}", purpose), *repairs)
+    command = f"zkprov restart --only {','.join(startable)} {options}".rstrip()
+    return (Suggestion(command, purpose), *repairs)
 
 
 def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:

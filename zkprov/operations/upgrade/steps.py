@@ -8,6 +8,8 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.handler import StepHandler, Summary, nothing_to_undo
 from zkprov.engine.journal.event_kinds import Acting
@@ -26,6 +28,7 @@ from zkprov.operations.restart.steps import RollingHandler
 from zkprov.operations.upgrade.release_switch import commands_to_one_release
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step, releases_before, target_release
+from zkprov.plan.start_checks import OTHER_RELEASE
 from zkprov.plan.step import Step, StepKind
 
 
@@ -105,7 +108,17 @@ class UpgradeHandler(RollingHandler):
         result = msgspec.structs.replace(result, stands=f"{result.stands}; {state}", next=(*result.next, *commands))
         if not commands:
             return result
-        return msgspec.structs.replace(with_missing_members(run, result), exit_code=ExitCode.NOT_HEALTHY)
+        result = with_missing_members(run, result, start_options=_start_options(run, releases))
+        return msgspec.structs.replace(result, exit_code=ExitCode.NOT_HEALTHY)
+
+
+def _start_options(run: ActiveRun, releases: Iterable[Release]) -> str:
+    """What `zkprov restart` needs to start the members that are down. `releases`: those of all members.
+
+    It refuses a release that no running member has, such as that of the first member that was upgraded.
+    """
+    reported = running_releases(topology_of(run.ensemble.surveys.recent(clients=False))).values()
+    return "" if set(releases) <= set(reported) else f"--accept {OTHER_RELEASE}"
 
 
 def _running_releases(run: ActiveRun, step: Step) -> dict[int, str]:

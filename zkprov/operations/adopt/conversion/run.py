@@ -33,6 +33,11 @@ from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
 
+STAYS_IN_LEDGER = (
+    "the ledger (/zkprov) may still list this run as unfinished",
+    "in that case, the next `zkprov adopt` stops and shows how to end it there",
+)
+
 
 class ConversionRun(ConversionSteps):
     """A conversion from its beginning to its end. The runner carries out the last step, which needs the ledger."""
@@ -62,6 +67,9 @@ class ConversionRun(ConversionSteps):
                 result = msgspec.structs.replace(result, stands=f"{self.name} leads an ensemble of one", next=(check,))
             else:
                 result = msgspec.structs.replace(result, undone=self.roll_back(), stands=self._unchanged)
+                if record.head == len(plan.steps):
+                    # only the last step writes to the ledger, and zkprov changes no znode of a standalone server
+                    result = msgspec.structs.replace(result, evidence=STAYS_IN_LEDGER)
             self.release_with_copies(self.host)
         except (GateFailed, ZkprovError) as error:
             return self._stopped(error, then=(ABORT, RESUME))

@@ -13,8 +13,8 @@ from tests.cases.cases import read
 from tests.simulation.explore.__main__ import main
 from tests.simulation.explore.agreement import play_states, states
 from tests.simulation.explore.changes import CHANGES
-from tests.simulation.explore.checked_play import VIOLATED
-from tests.simulation.explore.every_point import combinations_of, scenarios_in
+from tests.simulation.explore.checked_play import VIOLATED, play_checked
+from tests.simulation.explore.every_point import WAYS, combinations_of, scenarios_in
 from tests.simulation.explore.findings import play_all
 from tests.simulation.explore.rules import REPLACEMENTS
 from tests.simulation.explore.selection import EVERY_POINT, Selection, fault_scenarios, jobs_of
@@ -53,7 +53,7 @@ def test_the_default_has_every_fault_with_every_way_to_continue(change):
     """The expected kinds are written out here, and the drawn ones are read from the text of the scenarios."""
     of_servers = ("crash", "bounce", "freeze", "wipe", "partition", "cut off", "power off", "break start", "slow sync")
     faults = ("", *of_servers, "lose answer", "lose request")
-    ways = (("", ""), ("interrupt", ""), ("kill", ""), ("kill", "abort"), ("kill", "elsewhere resume"))
+    ways = (("", ""), ("interrupt", ""), ("kill", ""), ("kill", "abort"), ("kill", "elsewhere resume RUN"))
     expected = {(fault, way) for fault in faults for way in ways} - {("", ("", ""))}
 
     drawn = Counter()
@@ -85,6 +85,11 @@ def test_the_seed_draws_the_points_and_all_points_can_be_played():
     (change,) = (change for change in CHANGES if change.name == "start")
     everything = [scenario for combination in combinations_of(change) for scenario in scenarios_in(combination)]
     assert fault_scenarios(Selection(["start"], points=EVERY_POINT)) == everything
+
+
+def test_another_machine_really_continues_the_killed_run():
+    played = play_checked(("healthy 3", "spare zk4", "add zk4", "at after reconfig: kill", *WAYS[-1].afterwards))
+    assert played.text.splitlines()[-1] == "done; members {1,2,3,4}"
 
 
 @pytest.mark.slow

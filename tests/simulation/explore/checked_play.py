@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
+from tests.simulation.explore import truth
 from tests.simulation.explore.operator import Words, follow_all
 from tests.simulation.explore.properties import CheckedStage, Violation
 from tests.simulation.explore.rules import without_rule
@@ -15,6 +17,8 @@ from tests.simulation.language.views import view
 from tests.simulation.outcome import CommandOutcome
 
 VIOLATED = "VIOLATED: "
+RUN = "RUN"
+"""In a command, this word stands for the id of the ledger's unfinished run. It is left out if there is none."""
 
 
 class CheckedPlayer(Player):
@@ -25,6 +29,9 @@ class CheckedPlayer(Player):
         if isinstance(action, Show):
             self.lines.append(view(self.stage, action))
             return
+        if isinstance(action, Command) and RUN in (action.words or ()):
+            words = (truth.open_run(self.stage.world) if word == RUN else word for word in action.words)
+            action = replace(action, words=tuple(filter(None, words)))
         if not isinstance(action, FollowAll):
             super().do(action, running)
             return

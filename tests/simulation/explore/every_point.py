@@ -10,7 +10,7 @@ from random import Random
 from typing import NamedTuple
 
 from tests.simulation.explore.changes import Change
-from tests.simulation.explore.checked_play import play_checked
+from tests.simulation.explore.checked_play import RUN, play_checked
 
 Scenario = tuple[str, ...]
 
@@ -33,7 +33,8 @@ WAYS = (
     Way("interrupt"),
     Way("kill"),
     Way("kill", ("wait 15s", "abort")),
-    Way("kill", ("wait 15s", "elsewhere resume")),
+    # another machine continues only a run that the operator names
+    Way("kill", ("wait 15s", f"elsewhere resume {RUN}")),
 )
 
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 
 from tests.simulation.explore import truth
 from tests.simulation.explore.properties import RISKS, CheckedStage, Promise, Violation
-from tests.simulation.language.script import Fault
+from tests.simulation.language.script import Fault, Operator
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.oracle import is_healthy, live_config
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT, NAME_DIFFERENCES
@@ -51,6 +51,7 @@ def follow_all(stage: CheckedStage, last: CommandOutcome, run: Callable[[Words],
         state = _state(stage)
         untried = [words for words in (*advice, STATUS) if words is None or (words, state) not in tried]
         if not untried and state in skipped_in:
+            # the operator has skipped a manual step in this state, and that step may be the way out
             return _story(done, "manual step")
         if not untried:
             raise Violation(Promise.NO_DEAD_END, _story(done, "nothing new is suggested"))
@@ -72,12 +73,16 @@ def follow_all(stage: CheckedStage, last: CommandOutcome, run: Callable[[Words],
             is_repaired = True
             continue
 
+        # the servers notice a partition only after syncLimit, so the last command could not know of a fresh one
         is_first = (
             not is_fresh_cut and bool(advice) and words == advice[0] and words in map(_pasted, last.suggestions[:1])
         )
         tried.add((words, state))
         stage.wait(_suggested_wait_s(last, words))
         last = run(words)
+        if _asks_to_name_run(stage, last):
+            words = (*words, truth.open_run(stage.world))
+            last = run(words)
         done.append(shlex.join(words))
         if _is_rejected(stage, last, was_first_suggestion=is_first):
             end = f"the suggestion is not accepted (exit {last.exit_code})"
@@ -127,6 +132,13 @@ def _suggested_wait_s(last: CommandOutcome, words: Words) -> float:
     purposes = (suggestion.purpose for suggestion in last.suggestions if _pasted(suggestion) == words)
     match = re.search(r"again, in (\d+) min", next(purposes, ""))
     return 60.0 * (int(match[1]) + 1) if match else 0.0
+
+
+def _asks_to_name_run(stage: CheckedStage, outcome: CommandOutcome) -> bool:
+    """Whether zkprov wants a confirmation for a run that another machine has continued, because no ACL protects the ledger."""
+    with_its_id = f"{outcome.name} {truth.open_run(stage.world)}"
+    asks = outcome.exit_code == ExitCode.WRONG_USAGE and any(with_its_id in command for command in outcome.commands)
+    return asks and outcome.name in ("resume", "abort") and truth.has_run(stage.journals[Operator.ELSEWHERE])
 
 
 def _is_rejected(stage: CheckedStage, outcome: CommandOutcome, *, was_first_suggestion: bool) -> bool:

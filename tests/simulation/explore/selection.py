@@ -25,7 +25,7 @@ SHORT = "short"
 AGREEMENT = "agreement"
 PAIRS = "pairs"
 SEQUENCES = "sequences"
-COST_S = {FAULTS: 0.1, SHORT: 0.1, AGREEMENT: 0.7, PAIRS: 3.0, SEQUENCES: 0.4}
+COST_S = {FAULTS: 0.13, SHORT: 0.1, AGREEMENT: 0.5, PAIRS: 3.0, SEQUENCES: 0.7}
 """Exploration → the usual CPU time of one scenario, state, pair or sequence. It only serves to estimate the time."""
 KINDS = (*COST_S, *(change.name for change in CHANGES))
 EVERY_POINT = sys.maxsize

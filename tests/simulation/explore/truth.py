@@ -7,6 +7,7 @@ from tests.simulation.journal import JournalFile
 from tests.simulation.world.links import passes
 from tests.simulation.world.machine import Data, Machine, Server
 from tests.simulation.world.oracle import live_config
+from tests.simulation.world.server_files import DoesNotStart, read_startup
 from tests.simulation.world.world import World
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
@@ -46,6 +47,10 @@ def is_open_in(journal: JournalFile) -> bool:
     return bool(journal.database.execute("SELECT 1 FROM run WHERE state IN ('running', 'stopped')").fetchone())
 
 
+def has_run(journal: JournalFile) -> bool:
+    return bool(journal.database.execute("SELECT 1 FROM run").fetchone())
+
+
 def fenced_members(world: World) -> list[str]:
     config = live_config(world)
     members = config.ids if config else frozenset()
@@ -56,6 +61,14 @@ def has_overwritten_zoo_cfg(world: World) -> bool:
     """Whether a server runs with a dynamic configuration that its zoo.cfg no longer names."""
     dynamic = (server.machine for server in world.servers if server.config.version and server.reconfig_enabled)
     return any(POINTER not in machine.files.get(machine.host.zoo_cfg, POINTER) for machine in dynamic)
+
+
+def may_start_empty(machine: Machine) -> bool:
+    """Whether the machine's files let its server vote without any data."""
+    try:
+        return read_startup(machine).may_start_empty
+    except DoesNotStart:
+        return False
 
 
 def working_servers(world: World) -> frozenset[int]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import product
+from itertools import product, takewhile
 
 from tests.simulation.explore.findings import Findings, last_line
 from tests.simulation.explore.properties import Promise, Violation
@@ -70,10 +70,14 @@ def check_agreement(state: Sequence[str]) -> None:
         _require(not (is_allowed and is_complete) or outcome.exit_code == 0, f"{outcome}\nfails, but {looked_at.last}")
 
     forbidden = [member for member, is_allowed in may_stop.items() if not is_allowed]
-    for lines in CHANGES_OF_ALL if forbidden and is_complete else ():
+    for lines in CHANGES_OF_ALL if forbidden else ():
         changed = Scene(*state)
         outcome = changed.play(*lines)
-        stopped = {act.split()[1] for act in changed.acts} & set(forbidden)
+        touched = [act.split()[1] for act in changed.acts]
+        if not is_complete:
+            # a restart first brings back the member that is missing; after that, the answers of ok-to-stop are outdated
+            touched = list(takewhile(serving.__contains__, touched))
+        stopped = set(touched) & set(forbidden)
         _require(not stopped, f"{outcome}\nstops {stopped}, which ok-to-stop forbids")
 
 

@@ -26,15 +26,30 @@ class KeptWrites:
     def __init__(self) -> None:
         self._kept: dict[str, Transaction] = {}
         self._given_up: tuple[Transaction, ...] = ()
+        self._divergences: Mapping[str, int] = {}
 
-    def begin(self, on_disks: Mapping[str, Transaction], kept: Collection[str], ends: Collection[Transaction]) -> None:
-        """`on_disks`: by `acknowledged_on_disks`. `ends`: `World.acknowledged` at the same moment."""
+    def begin(
+        self,
+        on_disks: Mapping[str, Transaction],
+        kept: Collection[str],
+        ends: Collection[Transaction],
+        divergences: Mapping[str, int],
+    ) -> None:
+        """`on_disks`: by `acknowledged_on_disks`. `ends`: `World.acknowledged` at the same moment.
+
+        `divergences`: machine → `Data.divergence`, which tells different data with equal transactions apart
+        """
+        self._divergences = divergences
         self._kept = {name: last for name, last in on_disks.items() if name in kept}
         self._given_up = tuple(ends)
 
     def forget(self, names: Collection[str]) -> None:
         """For disks that a fault has destroyed or replaced since."""
         self._kept = {name: last for name, last in self._kept.items() if name not in names}
+
+    def forget_divergences(self) -> None:
+        """For a fault that has changed the data of a server since."""
+        self._divergences = {}
 
     def give_up_destroyed(self, world: World) -> None:
         """For writes whose last disk a fault has destroyed."""
@@ -51,4 +66,6 @@ class KeptWrites:
         def is_kept(last: Transaction) -> bool:
             return present.contains(last) and all(present.contains(end) for end in later if end.contains(last))
 
-        return [name for name, last in self._kept.items() if not is_kept(last)]
+        divergence = world.leaders[0].data.divergence
+        replaced = {name for name, kept in self._divergences.items() if kept != divergence}
+        return [name for name, last in self._kept.items() if name in replaced or not is_kept(last)]

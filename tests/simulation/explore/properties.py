@@ -19,15 +19,28 @@ from tests.simulation.world.oracle import has_lost_writes, is_healthy, live_conf
 from zkprov.checks.overall import Condition
 from zkprov.engine.journal.events import Event
 from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Role
 from zkprov.plan.run_state import OPEN_STATES, State
 
-FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "manually add", "manually remove", "diverge", "old list"})
+FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "old list"})
 """Faults that can split an ensemble, or lose its writes, without any mistake of zkprov."""
-REPAIRS = frozenset({"heal", "recover", "bootstrap", "backup"})
+REPAIRS = frozenset({"heal", "recover", "bootstrap", "restore"})
 """Commands that stop a quorum, discard a history or found an ensemble on purpose."""
 REMOVALS = frozenset({"remove-node", "replace-node", "set-role", "sync"})
 RISKS = frozenset({"--accept", "--override", "--season"})
-RECORDS = ("journal", "write", "lock", "create", "delete", "transaction", "backup", "mark-disk", "unfence", "test")
+RECORDS = (
+    "journal",
+    "write",
+    "lock",
+    "create",
+    "delete",
+    "transaction",
+    "backup",
+    "mark-disk",
+    "unfence",
+    "test",
+    "set the ACL",
+)
 """The acts that change neither a server nor the configuration."""
 LONGEST_S = 3 * 3600.0
 """A command that takes longer counts as endless."""
@@ -61,6 +74,7 @@ class Violation(Exception):
 
 class Moment(NamedTuple):
     config: Members | None
+    leaders: frozenset[int]
     working: frozenset[int]
     is_safe: bool
     is_stalled: bool
@@ -87,9 +101,14 @@ class CheckedStage(SimulatedStage):
         self._may_lose_writes = False
         self._kept_writes = KeptWrites()
         self._is_founding = setup.empty
+        # only a static configuration and ZooKeeper 3.5 excuse an empty server that votes; R5 forbids it elsewhere
         self._empty_servers_vote = setup.static or setup.release.startswith("3.5.")
+        self._is_standalone = setup.standalone
         self._counts_newcomers = setup.without_rule != "R2"
         self._surveys_at_fault = -1
+        self._surveys_at_loss = -1
+        """`World.surveys` when a fault last took a working server away."""
+        self._surveys_at_foreign_change = -1
         self.faults_seen = 0
         self._before = self._now()
         self._violation: Violation | None = None
@@ -106,11 +125,16 @@ class CheckedStage(SimulatedStage):
         """How many commands have begun or continued a run."""
         return sum(bool(outcome.events) for outcome in self.outcomes)
 
+    @property
+    def _is_being_founded(self) -> bool:
+        return self._is_founding and not truth.is_founded(self.world)
+
     def _now(self) -> Moment:
         world = self.world
         has_closed_port = any(machine.quorum_port_closed for machine in world.machines.values())
         return Moment(
             config=live_config(world),
+            leaders=frozenset(leader.id for leader in world.leaders),
             working=truth.working_servers(world),
             is_safe=not two_leaders_are_possible(world),
             is_stalled=has_closed_port and not truth.can_write(world),
@@ -121,20 +145,32 @@ class CheckedStage(SimulatedStage):
         if of_newcomers:
             fault = replace(fault, servers=tuple(machine.name for machine in self.newcomers.machines))
         is_first_wipe = fault.verb == "wipe" and all(earlier.verb != "wipe" for earlier in self.faults)
+        working_before = truth.working_servers(self.world)
+        is_being_founded = self._is_being_founded
         super().cause(fault)
         self.faults.append(fault)
         if not truth.has_ledger(self.world):
             # without a ledger, zkprov cannot know since when a disk has voted
             self.newcomers.note(founders=True)
         self.fault_at = self.world.now
-        self._may_lose_writes |= fault.verb in FOREIGN_CHANGES or (fault.verb == "wipe" and self._empty_servers_vote)
+        self._may_lose_writes |= fault.verb in FOREIGN_CHANGES
+        if fault.verb == "wipe" and self._empty_servers_vote:
+            may_start_empty = any(truth.may_start_empty(self.world.machines[name]) for name in fault.servers)
+            # a standalone server has the only copy of its data, and a rollback lets it start empty again
+            self._may_lose_writes |= may_start_empty or self._is_standalone
+        if fault.verb == "diverge":
+            self._kept_writes.forget_divergences()
         if fault.verb in ("wipe", "restore"):
             # a new ensemble has a single voter at first
-            self._may_lose_writes |= self._is_founding
+            self._may_lose_writes |= is_being_founded
             self._kept_writes.forget(fault.servers)
             self._kept_writes.give_up_destroyed(self.world)
-        self._surveys_at_fault = self.world.surveys
         self._before = self._now()
+        self._surveys_at_fault = self.world.surveys
+        if fault.verb in FOREIGN_CHANGES:
+            self._surveys_at_foreign_change = self.world.surveys
+        if working_before - self._before.working:
+            self._surveys_at_loss = self.world.surveys
         if is_first_wipe and of_newcomers:
             self._check_writes_are_stored()
 
@@ -158,17 +194,19 @@ class CheckedStage(SimulatedStage):
         self._write_off(words)
         self.faults_seen = faults_before
         watcher = _Watcher(self, words, listener)
-        on_disks = acknowledged_on_disks(world) if words[0] in REPAIRS else {}
+        on_disks = acknowledged_on_disks(world) if _kind_of(words) in REPAIRS else {}
+        divergences = {name: world.machines[name].data.divergence for name in on_disks if words[0] == "heal"}
         ends = tuple(world.acknowledged)
         outcome = super().run(words, operator, watcher)
         if (outcome.events or watcher.acts) and (kept := _kept_by(outcome, on_disks)):
-            self._kept_writes.begin(on_disks, kept, ends)
+            self._kept_writes.begin(on_disks, kept, ends, divergences)
             if wiped := [name for f in self.faults[faults_before:] if f.verb == "wipe" for name in f.servers]:
                 self._kept_writes.forget(wiped)
                 self._kept_writes.give_up_destroyed(world)
         self.outcomes.append(outcome)
-        if outcome.exit_code or not outcome.events:
-            # a run that succeeds has last judged the ensemble at its last gates
+        # a run that succeeds has last judged the ensemble at its last gates, and Ctrl-C may end one without a survey
+        has_ended_at_once = watcher.was_interrupted and self._surveys_at_fault == world.surveys
+        if (outcome.exit_code or not outcome.events) and not has_ended_at_once:
             self.faults_seen = len(self.faults)
         if self._violation is not None:
             raise self._violation
@@ -190,9 +228,10 @@ class CheckedStage(SimulatedStage):
 
     def note_purpose(self, words: Sequence[str]) -> None:
         if words[0] not in ("resume", "abort"):
-            is_founding_sync = words[0] in ("sync", "apply") and self._is_founding and not truth.is_founded(self.world)
-            self._purpose = ("bootstrap", *words[1:]) if is_founding_sync else words
-        self._may_lose_writes |= words[0] in REPAIRS - {"bootstrap"}
+            is_founding_sync = words[0] in ("sync", "apply") and self._is_being_founded
+            self._purpose = ("bootstrap" if is_founding_sync else _kind_of(words), *words[1:])
+        # a repair gives up writes on purpose; `KeptWrites` judges those that it must keep
+        self._may_lose_writes |= _kind_of(words) in REPAIRS - {"bootstrap"}
 
     def before_act(self, words: Sequence[str]) -> None:
         self.note_purpose(words)
@@ -210,23 +249,25 @@ class CheckedStage(SimulatedStage):
         return self._violation is None
 
     def _broken_by(self, act: str, purpose: str, before: Moment, after: Moment) -> Promise | None:
-        unseen = self.faults[-1].verb if self.faults and self._surveys_at_fault == self.world.surveys else ""
-        if before.is_safe and not after.is_safe and unseen not in FOREIGN_CHANGES:
+        # zkprov cannot know of a fault between its last survey and its act
+        if self._surveys_at_foreign_change == self.world.surveys:
+            return None
+        if before.is_safe and not after.is_safe:
             return Promise.ONE_QUORUM
-        if before.config is None or after.config is None or purpose in REPAIRS or RISKS.intersection(self._purpose):
+        if before.config is None or after.config is None or purpose in REPAIRS:
             return None
-        if unseen not in ("", "manually add", "manually remove"):
-            return None
-        # with fewer than three voters, each restart ends the quorum, and the plan says so
-        # a server that was started with an overwritten zoo.cfg cannot rejoin, and the plan announces the outage
-        is_reuniting = purpose == "adopt" and self._has_started_overwritten()
-        has_lost_quorum = before.spare >= 0 > after.spare and not before.is_stalled
-        if has_lost_quorum and len(after.config.voters) > 2 and not is_reuniting:
+        if "--override" in self._purpose:
+            return None  # the operator has switched a rule off
+        is_loss_unseen = self._surveys_at_loss == self.world.surveys
+        if before.spare >= 0 > after.spare and not is_loss_unseen and not self._may_end_quorum(act, purpose, before):
             return Promise.QUORUM_KEPT
         if act != "reconfig":
             return None
-        if purpose in REMOVALS and before.spare >= 1 > after.spare and not self._hands_over(before, after):
+        has_lost_spare = before.spare >= 1 > after.spare and not is_loss_unseen
+        if purpose in REMOVALS and has_lost_spare and not self._hands_over(before, after):
             return Promise.SPARE_KEPT
+        if "--season" in self._purpose:
+            return None  # the operator has chosen another newcomer period than `truth.NEWCOMER_S`
         if (entries := truth.ledger(self.world)) is not None and entries.founding:
             return None  # an unfinished bootstrap has no data to lose, whichever command continues it
         newcomers = {machine.host.id or 0 for machine in self.newcomers.machines}
@@ -235,14 +276,30 @@ class CheckedStage(SimulatedStage):
             return Promise.NEWCOMERS
         return None
 
+    def _may_end_quorum(self, act: str, purpose: str, before: Moment) -> bool:
+        """Whether the act is a stop that cannot be avoided. No reconfig may end the quorum."""
+        assert before.config is not None
+        if act == "reconfig":
+            return False
+        # with fewer than three voters, each restart ends the quorum, and the plan says so
+        is_too_small = len(before.config.voters) < 3
+        # a server that was started with an overwritten zoo.cfg cannot rejoin, and the plan announces the outage
+        is_reuniting = purpose == "adopt" and self._has_started_overwritten()
+        # behind a closed quorum port, clients cannot write anyway, and the stop brings the writes back
+        return is_too_small or is_reuniting or before.is_stalled
+
     def _has_started_overwritten(self) -> bool:
         since = dropwhile(lambda fault: fault.verb not in ("overwrite", "old list"), self.faults)
         return any(fault.verb in ("bounce", "start", "reboot", "repair") for fault in since)
 
     def _hands_over(self, before: Moment, after: Moment) -> bool:
-        """Whether a voter has become an observer for a moment, which a replacement does before it stops a leader."""
+        """Whether the leader has become an observer for a moment, which costs no more than its restart."""
         assert before.config is not None and after.config is not None
-        return self._purpose[0] != "set-role" and before.config.ids == after.config.ids
+        if self._purpose[0] == "set-role" or before.config.ids != after.config.ids:
+            return False
+        hosts = (machine.host for machine in self.world.machines.values())
+        wanted_voters = {host.id for host in hosts if host.role is Role.PARTICIPANT}
+        return before.config.voters - after.config.voters <= before.leaders & wanted_voters
 
     def _check_writes(self) -> None:
         if has_lost_writes(self.world) and not self._may_lose_writes:
@@ -264,25 +321,32 @@ class CheckedStage(SimulatedStage):
         result = outcome.result
         config = live_config(world)
         if result is None:
-            if outcome.exit_code in (2, 3, 5, 6) and acts and outcome.name not in ("resume", "abort", *REPAIRS):
+            # a recovery has no result; it ends itself with 6 if a disk has changed since its plan
+            has_ended_itself = outcome.exit_code == 6 and outcome.name in ("recover", "backup")
+            if outcome.exit_code in (2, 3, 5, 6) and acts and not has_ended_itself:
                 raise Violation(Promise.TRUE_RESULT, f"exit {outcome.exit_code} after {acts[0]}")
             return
         is_open = bool(result.run) and truth.open_run(world) == result.run
         if result.state in OPEN_STATES:
-            is_resumable = is_open or truth.is_open_in(self.journals[operator]) or outcome.name in REPAIRS
+            is_resumable = is_open or truth.is_open_in(self.journals[operator])
             _require(outcome.exit_code in (3, 4, 5, 7), f"exit {outcome.exit_code} of an unfinished run")
             _require(is_resumable, "the run is called unfinished, but has ended")
             return
-        # `heal` must be able to end without a quorum, and says that the ledger does not know that yet
+        # an abort must work without a quorum, and after the rollback to a standalone server; neither has a ledger to write
+        can_reach_ledger = truth.can_write(world) and config is not None and bool(config.servers)
         _require(
-            not is_open or (result.state is State.ABORTED and not truth.can_write(world)),
+            not is_open or (result.state is State.ABORTED and not can_reach_ledger),
             f"the run is called {result.state}, but is unfinished",
         )
         # a start of too few servers is done, but its exit code says that there is still no quorum
         lacks_quorum = outcome.name in ("restart", "resume") and outcome.exit_code == 4 and not world.leaders
         # after a repair, `adopt` makes a second plan, to which the exit code belongs
-        has_second_plan = outcome.name == "adopt" and (outcome.refusal or outcome.error) is not None
-        if result.state is not State.ABORTED and not lacks_quorum and not has_second_plan:
+        has_second_plan = (
+            outcome.name == "adopt" and (outcome.refusal or outcome.error) is not None and result.state is State.DONE
+        )
+        # an abort is what the operator has asked for: it ends with 0, or with 4 if it leaves something to repair
+        is_wanted_abort = outcome.name == "abort" and result.state is State.ABORTED
+        if not (is_wanted_abort or lacks_quorum or has_second_plan):
             _require(
                 (outcome.exit_code == 0) is (result.state is State.DONE), f"{result.state}, exit {outcome.exit_code}"
             )
@@ -294,15 +358,24 @@ class CheckedStage(SimulatedStage):
             _require(said[1] == str(config), f"it prints the members {said[1]}, but they are {config}")
         held = [m.name for m in world.machines.values() if m.fence and m.fence[0] == result.run and m.answers]
         if "--ledger-only" in outcome.words:
-            return
+            return  # this option promises to leave the hosts alone
+        # zkprov has no address for a host that the inventory lacks
         held = [name for name in held if name not in world.unlisted]
         _require(not held, f"the run is {result.state}, but {', '.join(held)} has its fence")
+
+
+def _kind_of(words: Sequence[str]) -> str:
+    """The command. Of the commands for backups, only `restore` is a repair."""
+    return "restore" if tuple(words[:2]) == ("backup", "restore") else words[0]
 
 
 def _kept_by(outcome: CommandOutcome, with_data: Collection[str]) -> Collection[str]:
     """The machines whose data the command promises to keep; none if it is no repair, or only continues one."""
     if outcome.name == "heal" and outcome.plan is not None and outcome.plan.split is not None:
-        return [server.name for server in outcome.plan.split.kept.servers]
+        # the operator's choice counts, not the side that the plan keeps
+        named = next((value for option, value in pairwise(outcome.words) if option == "--keep"), "")
+        sides = {side.name: [server.name for server in side.servers] for side in outcome.plan.split.sides}
+        return sides.get(named.upper()) or next((names for names in sides.values() if named in names), [named])
     if outcome.name != "recover":
         return ()
     confirmed = [word.partition("=")[0] for word in outcome.words if "=" in word]

@@ -108,12 +108,14 @@ class _Sync:
         if outcome.exit_code == ExitCode.WRONG_USAGE and command.startswith("elsewhere"):
             # no ACL protects the simulated ledger, so the operator must name its run
             outcome = self._play(f"{command} {truth.open_run(self._stage.world)}")
-        if outcome.exit_code and outcome.result is None and command.startswith("elsewhere"):
+        is_known_elsewhere = bool(truth.open_run(self._stage.world))
+        if outcome.exit_code and outcome.result is None and command.startswith("elsewhere") and not is_known_elsewhere:
             # until the ledger has the run, only the first machine knows of it
             outcome = self._play(command.removeprefix("elsewhere "))
         if outcome.result is not None and outcome.result.state is State.DONE and command.endswith("resume"):
             self._require_in_sync()
         elif outcome.result is not None and outcome.result.state is not State.ABORTED:
+            # an abort may end with 4, if it leaves members on two releases; the next sync must repair that
             _require(not outcome.exit_code, f"{outcome.name} ends with {outcome.exit_code}")
         self._judge(self._play("wait 15s", self._pair.command))
 

@@ -1,0 +1,57 @@
+"""Breaks `heal` and `recover` on purpose, to show that the promise "no acknowledged write is lost" can fail."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.explore.checked_play import play_checked
+from tests.simulation.explore.properties import Promise
+from zkprov.operations.heal import plan as heal_plan
+from zkprov.operations.recover import plan as recover_plan
+
+SPLIT = ("healthy 3", "spare zk4, zk5, zk6, zk7", "outage zk4, zk5, zk6, zk7")
+HEALS = {
+    "old side": (*SPLIT, "zkprov heal --keep zk1"),
+    "letter": (*SPLIT, "zkprov heal --keep A"),
+    "resumed": (*SPLIT, "zkprov heal --keep zk1", "after step 1: kill", "wait 15s", "resume"),
+    "diverged data": ("healthy 3", "diverge zk1", "wait 5s", "zkprov heal --keep zk3"),
+}
+ONE_OUTDATED_DISK = ("healthy 5", "crash zk5", "wait 5s", "wipe zk1, zk2, zk3", "wait 5s")
+RECOVER = "zkprov recover --wiped zk1=disk --wiped zk2=disk --wiped zk3=disk"
+RECOVERIES = {
+    "at once": (*ONE_OUTDATED_DISK, RECOVER),
+    "repeated": (*ONE_OUTDATED_DISK, RECOVER, "at after stop zk4: kill", "wait 15s", RECOVER),
+}
+
+
+def assert_keeps_writes(scenario: tuple[str, ...]) -> None:
+    played = play_checked(scenario)
+    assert played.violation is None and played.text.splitlines()[-1].startswith("done"), played.text
+
+
+def assert_loses_writes(scenario: tuple[str, ...]) -> None:
+    played = play_checked(scenario)
+    assert played.violation is not None and played.violation.promise is Promise.NO_LOST_WRITE, played.text
+
+
+@pytest.mark.parametrize("scenario", HEALS.values(), ids=HEALS)
+def test_a_heal_that_keeps_the_wrong_side_breaks_the_promise(scenario, monkeypatch):
+    assert_keeps_writes(scenario)
+    find_named_side = heal_plan._find_named_side
+
+    def find_other_side(name, sides, survey):
+        named = find_named_side(name, sides, survey)
+        return next(side for side in sides if side is not named)
+
+    monkeypatch.setattr(heal_plan, "_find_named_side", find_other_side)
+    assert_loses_writes(scenario)
+
+
+@pytest.mark.parametrize("scenario", RECOVERIES.values(), ids=RECOVERIES)
+def test_a_recovery_from_the_most_outdated_disk_breaks_the_promise(scenario, monkeypatch):
+    assert_keeps_writes(scenario)
+    rebuild = recover_plan._RecoveryPlanner._rebuild
+    monkeypatch.setattr(
+        recover_plan._RecoveryPlanner, "_rebuild", lambda planner, ranked, gone: rebuild(planner, ranked[::-1], gone)
+    )
+    assert_loses_writes(scenario)

@@ -58,6 +58,7 @@ def check_agreement(state: Sequence[str]) -> None:
     verdicts = {gate.gate: gate.verdict for gate in looked_at.last.status.gates}
     is_complete = verdicts["members answer"] == "pass" and verdicts["same config"] != "unknown"
 
+    # only a server that serves can be stopped; the restart of another one is a repair, which needs no permission
     may_stop = {}
     for (question, change), member in product(QUESTIONS.items(), set(MEMBERS) & set(serving)):
         is_allowed = looked_at.play(f"zkprov {question} {member}").exit_code == 0

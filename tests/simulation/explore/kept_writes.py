@@ -58,6 +58,7 @@ class KeptWrites:
 
     def lost_from(self, world: World) -> list[str]:
         """The machines whose writes a healthy ensemble lacks. Writes that have continued their history count too."""
+        # until the repair has ended, the side that is given up may still lead
         if not self._kept or not is_healthy(world):
             return []
         present = world.leaders[0].applied

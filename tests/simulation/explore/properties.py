@@ -212,6 +212,7 @@ class CheckedStage(SimulatedStage):
             raise self._violation
         self._check_writes()
         was_alone = len(self.faults) == faults_before and self.commands == commands_before + 1
+        # a fault or a second command may have changed the world since zkprov wrote its result
         if was_alone and not outcome.killed:
             self._check_result(outcome, operator, config_before, watcher.acts)
             if was_well and not watcher.was_interrupted:
@@ -230,7 +231,7 @@ class CheckedStage(SimulatedStage):
         if words[0] not in ("resume", "abort"):
             is_founding_sync = words[0] in ("sync", "apply") and self._is_being_founded
             self._purpose = ("bootstrap" if is_founding_sync else _kind_of(words), *words[1:])
-        # a repair gives up writes on purpose; `KeptWrites` judges those that it must keep
+        # a repair gives up writes on purpose; `KeptWrites` judges those that `heal` and `recover` must keep
         self._may_lose_writes |= _kind_of(words) in REPAIRS - {"bootstrap"}
 
     def before_act(self, words: Sequence[str]) -> None:
@@ -255,7 +256,7 @@ class CheckedStage(SimulatedStage):
         if before.is_safe and not after.is_safe:
             return Promise.ONE_QUORUM
         if before.config is None or after.config is None or purpose in REPAIRS:
-            return None
+            return None  # a repair stops a quorum, or begins with one voter, on purpose
         if "--override" in self._purpose:
             return None  # the operator has switched a rule off
         is_loss_unseen = self._surveys_at_loss == self.world.surveys

@@ -267,6 +267,8 @@ class CheckedStage(SimulatedStage):
         has_lost_spare = before.spare >= 1 > after.spare and not is_loss_unseen
         if purpose in REMOVALS and has_lost_spare and not self._hands_over(before, after):
             return Promise.SPARE_KEPT
+        if is_loss_unseen and self.faults[-1].verb == "wipe":
+            return None  # the wipe has made a voter a newcomer since the last survey
         if "--season" in self._purpose:
             return None  # the operator has chosen another newcomer period than `truth.NEWCOMER_S`
         if (entries := truth.ledger(self.world)) is not None and entries.founding:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from itertools import product
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import product, takewhile
 
+from tests.simulation.explore.findings import Findings, last_line
 from tests.simulation.explore.properties import Promise, Violation
 from tests.simulation.scene import Scene
 
@@ -36,6 +37,18 @@ def states() -> Iterator[tuple[str, ...]]:
             yield (*setup, "release 3.8.6", f"{fault} {member}", "wait 30s")
 
 
+def play_states(some: Iterable[tuple[str, ...]]) -> Findings:
+    """Each state counts as one scenario."""
+    findings = Findings()
+    for state in some:
+        findings.scenarios += 1
+        try:
+            check_agreement(state)
+        except Exception as wrong:
+            findings.note(state, last_line(wrong))
+    return findings
+
+
 def check_agreement(state: Sequence[str]) -> None:
     """Plays each command on its own copy of the ensemble. Raises `Violation`."""
     looked_at = Scene(*state)
@@ -45,6 +58,7 @@ def check_agreement(state: Sequence[str]) -> None:
     verdicts = {gate.gate: gate.verdict for gate in looked_at.last.status.gates}
     is_complete = verdicts["members answer"] == "pass" and verdicts["same config"] != "unknown"
 
+    # only a server that serves can be stopped; the restart of another one is a repair, which needs no permission
     may_stop = {}
     for (question, change), member in product(QUESTIONS.items(), set(MEMBERS) & set(serving)):
         is_allowed = looked_at.play(f"zkprov {question} {member}").exit_code == 0
@@ -57,10 +71,14 @@ def check_agreement(state: Sequence[str]) -> None:
         _require(not (is_allowed and is_complete) or outcome.exit_code == 0, f"{outcome}\nfails, but {looked_at.last}")
 
     forbidden = [member for member, is_allowed in may_stop.items() if not is_allowed]
-    for lines in CHANGES_OF_ALL if forbidden and is_complete else ():
+    for lines in CHANGES_OF_ALL if forbidden else ():
         changed = Scene(*state)
         outcome = changed.play(*lines)
-        stopped = {act.split()[1] for act in changed.acts} & set(forbidden)
+        touched = [act.split()[1] for act in changed.acts]
+        if not is_complete:
+            # a restart first brings back the member that is missing; after that, the answers of ok-to-stop are outdated
+            touched = list(takewhile(serving.__contains__, touched))
+        stopped = set(touched) & set(forbidden)
         _require(not stopped, f"{outcome}\nstops {stopped}, which ok-to-stop forbids")
 
 

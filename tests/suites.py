@@ -164,6 +164,8 @@ def _pytest_command(suite: Suite, run: Run, tally: Path, left_out: list[str]) ->
 
 def _print_progress(suite: Suite, tally: Path, earlier: int, began: float) -> None:
     so_far = read_tally(tally)
+    if not so_far.to_run:
+        return  # pytest still collects
     ended = len(so_far.passed) + len(so_far.failed) + len(so_far.skipped)
     tests = f"{ended:,} of {so_far.to_run + earlier:,} tests, {len(so_far.failed)} failed"
     minutes = (time.monotonic() - began) / 60

@@ -50,6 +50,8 @@ def context_of(files: ClientFiles, named: str = "zkprov_{}_file") -> ssl.SSLCont
 
     # `create_default_context` would also trust the system's authorities, if ours cannot be read
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    # Debian's Python leaves that to the system's configuration
+    context.minimum_version = ssl.TLSVersion.TLSv1_2
     try:
         check_file(files.ca, KEY_FILE)
         context.load_verify_locations(files.ca)

@@ -135,6 +135,8 @@ def _new_transport(configuration: Any) -> _Transport:
     from kubernetes.client.rest import RESTClientObject
 
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    # Debian's Python leaves that to the system's configuration
+    tls.minimum_version = ssl.TLSVersion.TLSv1_2
     if not configuration.verify_ssl:
         tls.check_hostname = False
         tls.verify_mode = ssl.CERT_NONE

@@ -13,6 +13,11 @@ from zkprov.remote.process import server_owner
 
 UID = 54321
 SECRET = "c4nary-that-only-root-may-read"
+TRUSTED = "return status.st_uid in (0, os.geteuid())"
+OF_OWNER = "if status.st_uid == uid:"
+OF_GROUP = "elif status.st_gid in groups:"
+# root needs no replacement, but a run as root must notice when these lines change
+assert all(line in Path(safe_files.__file__).read_text() for line in (TRUSTED, OF_OWNER, OF_GROUP))
 
 
 class AnotherUser:
@@ -36,12 +41,9 @@ class AnotherUser:
 
     def _without_trust(self, text: str) -> str:
         """A program for hosts, to which the same files are another user's."""
-        rule = "return found.st_uid in (0, os.geteuid())"
-        assert "def is_trusted" not in text or rule in text
-        owner = "shift = 6 if found.st_uid == uid else 3 if found.st_gid in groups else 0"
-        assert "def allows" not in text or owner in text
-        text = text.replace(owner, f"shift = 6 if (found.st_dev, found.st_ino) in {self._given or ()!r} else 0")
-        return text.replace(rule, f"{rule} and (found.st_dev, found.st_ino) not in {self._given or ()!r}")
+        is_given = f"(status.st_dev, status.st_ino) in {self._given or ()!r}"
+        text = text.replace(OF_OWNER, f"if {is_given}:").replace(OF_GROUP, "elif False:")
+        return text.replace(TRUSTED, f"{TRUSTED} and not {is_given}")
 
     def gets(self, *paths: Path) -> None:
         for path in paths:

@@ -80,8 +80,8 @@ def test_a_tag_does_not_change_the_version(tmp_path: Path) -> None:
 
 def test_an_sdist_builds_and_knows_its_version(tmp_path: Path) -> None:
     archive = built(copied(tmp_path / "copied"), "sdist")
-    with tarfile.open(archive) as files:
-        files.extractall(tmp_path / "unpacked", filter="data")
+    (tmp_path / "unpacked").mkdir()
+    run("tar", "-xf", str(archive), cwd=tmp_path / "unpacked")
     (folder,) = (tmp_path / "unpacked").iterdir()
     assert version_of(built(folder)) == __version__
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import hashlib
+
 import msgspec
 
 MAX_BUFFER = "-Djute.maxbuffer="
@@ -16,13 +18,17 @@ class Jvm(msgspec.Struct, frozen=True):
         None if no server was seen. A heap of the default size is left out
     `memory_kb`: memory of the host; 0 if unknown
     `own_unit`: whether the host has a unit that zkprov did not write, which decides the flags there
-    `digests`: of all flags without passwords, also of those that suit only this host
+    `digests`: SHA-256 of all flags without passwords, also of those that suit only this host
     """
 
     flags: tuple[str, ...] | None = None
     memory_kb: int = 0
     own_unit: bool = False
     digests: tuple[str, ...] = ()
+
+    def runs_with(self, flag: str) -> bool:
+        """Whether the server is known to have this flag."""
+        return flag in (self.flags or ()) or hashlib.sha256(flag.encode()).hexdigest() in self.digests
 
     @property
     def was_read(self) -> bool:

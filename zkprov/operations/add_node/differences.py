@@ -15,7 +15,6 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.operations.add_node.member_defaults import IGNORE_UNKNOWN, comparable_value
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, flags_in
 from zkprov.plan.difference import Difference
-from zkprov.remote.read.jvm import digest_of
 
 
 def differences_from_members(
@@ -51,8 +50,7 @@ def _of_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> Iterator[Diffe
     common = common_settings([flags_in("\n".join(map(public_flag, flags))) for flags in running])
     heap = (f"-Xmx{host.heap}",) if host.heap and not host.is_local else ()
     for flag in (*heap, *host.jvm_flags):
-        is_usual = any(flag in (jvm.flags or ()) or digest_of(flag) in jvm.digests for jvm in member_jvms)
-        if not running or flag == IGNORE_UNKNOWN or is_usual:
+        if not running or flag == IGNORE_UNKNOWN or any(jvm.runs_with(flag) for jvm in member_jvms):
             continue
         for name, value in flags_in(public_flag(flag)).items():
             yield _difference(f"{FLAGS} {name}", common.get(name), value)

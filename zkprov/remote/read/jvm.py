@@ -40,13 +40,9 @@ def suitable(flags: List[str]) -> List[str]:
     return [flag for flag in fitting if flag != default and not names_password(flag)]
 
 
-def digest_of(flag: str) -> str:
-    return hashlib.sha256(os.fsencode(flag)).hexdigest()
-
-
 def describe_flags(flags: Optional[List[str]]) -> Dict[str, Any]:
     """The fields `flags` and `digests` of `zkprov.model.host.jvm.Jvm`."""
-    digests = [digest_of(flag) for flag in flags or () if not names_password(flag)]
+    digests = [hashlib.sha256(os.fsencode(flag)).hexdigest() for flag in flags or () if not names_password(flag)]
     return {"flags": flags and suitable(flags), "digests": digests}
 
 

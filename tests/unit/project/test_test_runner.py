@@ -135,7 +135,7 @@ def test_a_suite_is_counted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
 def test_a_suite_that_hangs_shows_its_progress_and_is_stopped(tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.setattr(suites, "PROGRESS_S", 0)
     text = "import time\ndef test_quick(): pass\ndef test_slow(): time.sleep(600)\n"
-    result = run_suite(tmp_path, monkeypatch, text, hang_s=paced(4))
+    result = run_suite(tmp_path, monkeypatch, text, hang_s=pace.patient(4))
     assert re.fullmatch(r"unit: stopped, no test has begun or ended for .*/test_it\.py::test_slow", result.failed[0])
     assert "unit: 1 of 2 tests, 0 failed" in capsys.readouterr().out
 

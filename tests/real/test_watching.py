@@ -59,11 +59,11 @@ def carried_out(zkprov: Zkprov, *command: str) -> None:
     wait_for(done, 120, f"the end of {command}")
 
 
-def rolling_restart(zkprov: Zkprov, _: random.Random, __: bool) -> None:
+def rolling_restart(zkprov: Zkprov, _: random.Random) -> None:
     carried_out(zkprov, "restart", *QUICK)
 
 
-def add_and_remove(zkprov: Zkprov, _: random.Random, __: bool) -> None:
+def add_and_remove(zkprov: Zkprov, _: random.Random) -> None:
     carried_out(zkprov, "add-node", "zk4", *QUICK)
     carried_out(zkprov, "remove-node", "zk4", *QUICK)
     attest = ("retired", "attest", "4", "--wiped", "--reason", "a test")
@@ -71,7 +71,7 @@ def add_and_remove(zkprov: Zkprov, _: random.Random, __: bool) -> None:
     carried_out(zkprov, *attest)
 
 
-def leader_killed(zkprov: Zkprov, _: random.Random, __: bool) -> None:
+def leader_killed(zkprov: Zkprov, _: random.Random) -> None:
     killed = leader_of(zkprov.lab.founders)
     kill(zkprov.lab, killed.id or 0)
     wait_for(lambda: any(mode(h) == "leader" for h in zkprov.lab.founders if h != killed), what="another leader")

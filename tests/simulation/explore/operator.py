@@ -13,7 +13,7 @@ import shlex
 from collections.abc import Callable, Sequence
 
 from tests.simulation.explore import truth
-from tests.simulation.explore.properties import RISKS, CheckedStage, Promise, Violation
+from tests.simulation.explore.properties import CheckedStage, Promise, Violation
 from tests.simulation.language.script import Fault, Operator
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.oracle import is_healthy, live_config
@@ -28,6 +28,7 @@ SYNC_LIMIT_S = 10.0
 MOST_COMMANDS = 14
 STATUS = ("status",)
 ONLY_LOOK = frozenset({*SECTIONS[LOOKING], "history", "report", "plan"})
+RISKS = frozenset({"--accept", "--override", "--season"})
 HARMLESS = frozenset({"resume", "abort", "restart", "replace-node", "remove-node", "set-address", "bootstrap", "sync"})
 _NOT_FOLLOWED = (str(ADVICE_DURING_SPLIT), str(NAME_DIFFERENCES), "zkprov salvage")
 """A warning, and commands that only read znodes or logs, whose content the simulation does not have."""

@@ -27,7 +27,6 @@ FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "old list"})
 REPAIRS = frozenset({"heal", "recover", "bootstrap", "restore"})
 """Commands that stop a quorum, discard a history or found an ensemble on purpose."""
 REMOVALS = frozenset({"remove-node", "replace-node", "set-role", "sync"})
-RISKS = frozenset({"--accept", "--override", "--season"})
 RECORDS = (
     "journal",
     "write",

@@ -34,7 +34,7 @@ test-containers: $(STAMP)
 test-kubernetes: $(STAMP)
 	@.ci/test --whole kubernetes
 
-# Simulates every kind of change with every kind of fault, in about half an hour on two cores.
+# Simulates every kind of change with every kind of fault.
 # For a sample: SCENARIOS=2000 PAIRS=20 SEED=7 make explore. For every point: POINTS=all make explore.
 explore: $(STAMP)
 	@$(PY) -m tests.simulation.explore $(if $(POINTS),--points $(POINTS)) $(if $(SCENARIOS),--scenarios $(SCENARIOS)) \

@@ -177,6 +177,8 @@ class _OutcomeRecorder:
             why = str(report.longrepr[2] if isinstance(report.longrepr, tuple) else report.longrepr)
             why = why.removeprefix("Skipped: ")
             self.skipped.append((report.nodeid, why))
+        elif report.failed:
+            why = report.longreprtext  # pytest prints it only at its end, which may be an hour away
         self._record(report.nodeid, outcome, why)
 
     def _record(self, test: str, outcome: str, why: str = "", **more: float) -> None:

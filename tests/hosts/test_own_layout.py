@@ -57,8 +57,10 @@ class Dana:
         group = yaml.safe_load(yaml.safe_dump(self.document))["all"]["children"]["kafka_zk"]
         assert set(group["hosts"]) == {m.name for m in self.machines}, "the docs are of as many"
         group["hosts"] = {m.name: {"ansible_host": m.address} for m in self.machines[:count]}
-        archive = {k: self.made.variables[k] for k in ("zkprov_archive", "zkprov_archive_sha512")}
-        given = {**group["vars"], **reached, **archive, **changes}
+        (release,) = group["vars"]["zkprov_releases"].values()
+        release["archive"] = self.made.variables["zkprov_archive"]
+        release["sha512"] = self.made.variables["zkprov_archive_sha512"]
+        given = {**group["vars"], **reached, **changes}
         group["vars"] = {k: v for k, v in given.items() if v is not None}
         path = self.folder / "own.yml"
         path.write_text(yaml.safe_dump({"all": {"children": {"kafka_zk": group}}}))
@@ -209,7 +211,7 @@ def test_each_wrong_variable_is_reported_with_its_correction(
     plan = wrong("plan", "add", "zk4").expect(0, "tickTime must be the same on all servers", "heap 128m")
 
     # nothing at all, on hosts where servers plainly run
-    wrong = she.inventory(**{v: None for v in she.variables() if v not in ("zkprov_release",)})
+    wrong = she.inventory(**{v: None for v in she.variables() if v not in ("zkprov_release", "zkprov_releases")})
     wrong("status").expect(4, runs)
     wrong("bootstrap", "--yes").expect(3, "R5", "another ZooKeeper server uses zk1", runs, "zkprov_other_servers")
     for machine in she.machines:

@@ -36,7 +36,7 @@ VOTERS = ["server.1participant", "server.2participant", "server.3participant"]
 
 
 def started(running: Running, words: str) -> None:
-    wait_for(lambda: words in running._err.read_text() + running._out.read_text(), what=words)
+    wait_for(lambda: words in running._err.read_text() + running._out.read_text(), 90, words)
 
 
 def test_three_empty_hosts_become_an_ensemble(bare: Zkprov) -> None:

@@ -102,7 +102,6 @@ class CheckedStage(SimulatedStage):
         self._is_founding = setup.empty
         # only a static configuration and ZooKeeper 3.5 excuse an empty server that votes; R5 forbids it elsewhere
         self._empty_servers_vote = setup.static or setup.release.startswith("3.5.")
-        self._is_standalone = setup.standalone
         self._counts_newcomers = setup.without_rule != "R2"
         self._surveys_at_fault = -1
         self._surveys_at_loss = -1
@@ -155,8 +154,7 @@ class CheckedStage(SimulatedStage):
         self._may_lose_writes |= fault.verb in FOREIGN_CHANGES
         if fault.verb == "wipe" and self._empty_servers_vote:
             may_start_empty = any(truth.may_start_empty(self.world.machines[name]) for name in fault.servers)
-            # a standalone server has the only copy of its data, and a rollback lets it start empty again
-            self._may_lose_writes |= may_start_empty or self._is_standalone
+            self._may_lose_writes |= may_start_empty
         if fault.verb == "diverge":
             self._kept_writes.forget_divergences()
         if fault.verb in ("wipe", "restore"):

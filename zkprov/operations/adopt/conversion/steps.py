@@ -25,8 +25,9 @@ from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.server_start import PROBE_INTERVAL_S, StartWatch, log_advice
 from zkprov.hosts import backups
 from zkprov.hosts.parts.service import STOP_S
-from zkprov.model.errors import InterruptedRun, StaleError, ZkprovError
+from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.backup import BackupInfo, name_of
+from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.conversion.plan import MYID
@@ -180,7 +181,7 @@ class ConversionSteps(QuorumlessRun):
     def roll_back(self) -> str:
         """Let the server run standalone with its former files. Returns what was done, in words; empty if nothing was changed.
 
-        Raises `GateFailed` if it does not serve then, and the errors of `Host`.
+        Raises `GateFailed` if it does not serve then, `NotHealthyError` if its data is gone, and the errors of `Host`.
         """
         step = self.restart
         host = self.host
@@ -193,6 +194,7 @@ class ConversionSteps(QuorumlessRun):
             began = self.clock.monotonic()
 
             if not keeps_running:
+                self._check_has_data()
                 self.events.emit(Undoing(what=f"{self.name}: stop, restore its files, start as a standalone server"))
                 host.service.stop(STOP_S)
                 self.files.forget_dynamic_config(self.plan.id, self.attempt)
@@ -207,6 +209,16 @@ class ConversionSteps(QuorumlessRun):
             host.service.start()
             self._await(is_standalone, "serve", began)
         return f"{self.name} has its former files, and serves as a standalone server again"
+
+    def _check_has_data(self) -> None:
+        """Raises `NotHealthyError` if the data is gone. With its former zoo.cfg, the server would start empty."""
+        # a server that has started on an empty disk has files there, but no transaction
+        if self.host.data.logged_transaction():
+            return
+        raise NotHealthyError(
+            f"{self.name} has lost its data, and would serve an empty tree as a standalone server",
+            remedy=manual_step(f"stop {self.name}, put its data back into {self.host.host.data_dir}, and start it"),
+        )
 
     def _is_switched(self) -> bool:
         """Whether this run has changed which release the next start runs."""

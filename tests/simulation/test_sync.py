@@ -2,8 +2,16 @@
 
 from __future__ import annotations
 
+import msgspec
+import pytest
+
+from tests.simulation.edges.disk import read_disk
 from tests.simulation.scene import Scene
+from tests.simulation.world.world import World
 from zkprov.model.exit_codes import ExitCode
+from zkprov.model.host.disk_facts import Disk, Recreation
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.survey.facts import Fact
 from zkprov.plan.plan import Plan
 
 UPGRADE_WITH_SETTING = ("release 3.8.6", "leader zk3", "edit all release=3.9.5 settings.maxClientCnxns=5")
@@ -64,3 +72,43 @@ def test_a_new_heap_is_shown_without_the_rest_of_the_command_line() -> None:
 def test_drift_is_not_searched_while_a_joiner_is_unfinished() -> None:
     scene = Scene("healthy 3", "spare zk4, zk5", "sync", "at after start zk4: kill", "wait 15s")
     assert scene.play("zkprov sync --detailed-exitcode").exit_code == ExitCode.BUSY
+
+
+def _as_containers(monkeypatch: pytest.MonkeyPatch, outdated: set[str]) -> None:
+    """Each restart creates a new container. For the hosts that are in `outdated` by then, it has another image."""
+
+    def read_container(world: World, host: InventoryHost) -> Fact[Disk]:
+        fact = read_disk(world, host)
+        recreation = Recreation(
+            source="compose.yml",
+            config=fact.value.acting,
+            my_id=host.id,
+            image="zookeeper:3.8.6" if host.name in outdated else "zookeeper:3.9.5",
+            running_image="zookeeper:3.9.5",
+            is_outdated=host.name in outdated,
+            is_on_restart=True,
+            keeps_config=True,
+        )
+        return msgspec.structs.replace(fact, value=msgspec.structs.replace(fact.value, recreation=recreation))
+
+    monkeypatch.setattr("tests.simulation.edges.machines.read_disk", read_container)
+
+
+@pytest.mark.parametrize("command", ["zkprov restart --config", "sync"])
+def test_new_settings_do_not_replace_outdated_containers(monkeypatch: pytest.MonkeyPatch, command: str) -> None:
+    _as_containers(monkeypatch, {"zk1", "zk2", "zk3"})
+    scene = Scene("healthy 3", "edit all settings.maxClientCnxns=5", checked=False)
+    outcome = scene.play(command)
+    assert outcome.exit_code == ExitCode.NOT_HEALTHY
+    assert "outdated containers" in outcome.refusal.headline
+    assert not scene.acts
+
+
+@pytest.mark.parametrize("command", ["zkprov restart --config", "sync"])
+def test_a_definition_that_changes_during_the_run_stops_it(monkeypatch: pytest.MonkeyPatch, command: str) -> None:
+    outdated = set()
+    _as_containers(monkeypatch, outdated)
+    scene = Scene("healthy 3", "leader zk3", "edit all settings.maxClientCnxns=5", checked=False)
+    result = scene.play(command, at={"after start zk1": lambda: outdated.add("zk2")}).result
+    assert "compose.yml has changed since the plan was made" in result.headline
+    assert not [act for act in scene.acts if "zk2" in act]

@@ -308,6 +308,7 @@ class ActiveRun(PlanRun):
         self.gates.unneeded = self.traits.unneeded_gates(self.plan)
         if self.plan.first_number != former.first_number:
             self.gates.releases = None
+            self.gates.check_survey = None
 
     @property
     def reconfigurer(self) -> Reconfigurer:

@@ -158,10 +158,8 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     unneeded_gates = frozenset(NEEDED) if handing_over is None else frozenset()
     refusal = (
         refuse_for_state(health, request.command, unneeded=unneeded_gates)
-        or _refuse_outdated(health.topology, asked, request)
         or ImageCheck(health.topology, set(request.options.accepted), request.command).refusal(recreations)
-        or refuse_during_change(health, asked, request.options.overrides.keys(), request.command)
-        or refuse_loss_of_quorum(health, live, asked, request)
+        or refuse_restarts(health, live, asked, request)
         or _refuse_reboots(asked, request)
     )
     if refusal:
@@ -196,6 +194,17 @@ def members_to_restart(topology: Topology, names: Sequence[str]) -> tuple[str, .
     staying = tuple(name for name in names if not is_being_removed(change, ids[name]))
     outdated = tuple(name for name in staying if is_outdated(topology, name) or gets_other_members(change, ids[name]))
     return outdated or staying
+
+
+def refuse_restarts(
+    health: Health, live: Members, asked: Sequence[Leaver], request: RestartRequest, in_sync: Set[int] | None = None
+) -> Refusal | None:
+    """Why these members must not restart one after the other, by `restart` or in a sync. See `refuse_loss_of_quorum`."""
+    return (
+        _refuse_outdated(health.topology, asked, request)
+        or refuse_during_change(health, asked, request.options.overrides.keys(), request.command)
+        or refuse_loss_of_quorum(health, live, asked, request, in_sync)
+    )
 
 
 def _refuse_outdated(topology: Topology, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:

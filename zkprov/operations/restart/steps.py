@@ -513,8 +513,7 @@ class RestartHandler(RollingHandler):
     """For plans that only restart members."""
 
     def prepare(self, run: ActiveRun, step: Step) -> Step:
-        if not run.whole_plan.parts:
-            run.gates.check_survey = lambda health: recreation_steps.check_definitions(run.plan, health)
+        run.gates.check_survey = lambda health: recreation_steps.check_definitions(run.plan, health)
         return super().prepare(run, step)
 
     def summary(self, run: ActiveRun) -> Summary:

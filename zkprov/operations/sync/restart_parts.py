@@ -16,6 +16,7 @@ from zkprov.operations.restart.plan import (
     in_restart_order,
     leader_among,
     refuse_loss_of_quorum,
+    refuse_restarts,
     restart_notes,
     rolling_steps,
     why_no_handover,
@@ -72,10 +73,6 @@ class _Roll:
             self._no_handover = why_no_handover(draft.health, leader, draft.in_sync, request, draft.members)
         self.handing_over = None if self._no_handover else leader
 
-    def refuse_loss_of_quorum(self) -> Refusal | None:
-        draft = self._draft
-        return refuse_loss_of_quorum(draft.health, draft.members, self.asked, self._request, draft.in_sync)
-
     def append(self, kind: PlanKind, steps: Sequence[Step]) -> None:
         """Appends its steps to the draft."""
         draft = self._draft
@@ -125,7 +122,7 @@ def plan_rounds(
     if not named:
         return None
     roll = _Roll(draft, named, request)
-    if refusal := roll.refuse_loss_of_quorum():
+    if refusal := refuse_restarts(draft.health, draft.members, roll.asked, request, draft.in_sync):
         return refusal
     with_rounds = msgspec.structs.replace(request, rounds=tuple(rounds))
     roll.append(PlanKind.RESTART, rolling_steps(roll.restart, roll.handing_over, with_rounds))
@@ -140,7 +137,9 @@ def _plan_release(draft: Draft, behind: Sequence[HostedMember], switch: SwitchRe
     if isinstance(path, Refusal):
         return path
     roll = _Roll(draft, behind, switch)
-    if refusal := refuse_hosts(draft.health, roll.asked, path, draft.inventory, switch) or roll.refuse_loss_of_quorum():
+    if refusal := refuse_hosts(draft.health, roll.asked, path, draft.inventory, switch):
+        return refusal
+    if refusal := refuse_loss_of_quorum(draft.health, draft.members, roll.asked, switch, draft.in_sync):
         return refusal
 
     old = Release.parse(draft.releases[behind[0].server.id])

@@ -13,8 +13,10 @@ from tests.simulation.step_views import events, records_and_acts, state_in_journ
 from tests.simulation.well_formed import check_well_formed
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import NotRecorded
+from zkprov.engine.steps.dependents import DependentChecks
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, StaleError
 from zkprov.plan.run_state import State
+from zkprov.plan.step import Step
 
 ADD = "add zk4 --step-timeout 5s"
 JOINER_FAILS = (ADD, "before step 3: crash zk4")
@@ -52,6 +54,40 @@ def test_a_finished_run_is_reported_and_recorded_as_done(scene: Scene) -> None:
 def test_a_run_reports_what_it_could_not_check() -> None:
     scene = Scene("healthy 3", "spare zk4", "no digests zk1, zk2, zk3, zk4", ADD)
     assert ["digests" in line for line in scene.last.result.unchecked] == [True]
+
+
+def test_a_run_that_began_without_a_quorum_reports_what_it_could_not_check() -> None:
+    others = "zk4, zk5, zk6, zk7"
+    scene = Scene("healthy 3", f"spare {others}", f"outage {others}", f"no digests zk1, zk2, zk3, {others}")
+    result = scene.play("zkprov heal --keep zk1").result
+    assert result.state is State.DONE
+    assert any("digests" in line for line in result.unchecked)
+
+
+@pytest.mark.parametrize("number", [1, 2, 3])
+def test_an_error_between_two_steps_stops_at_the_next_one(scene: Scene, number: int) -> None:
+    def before(_checks: DependentChecks, step: Step) -> None:
+        if step.number == number:
+            raise NotHealthyError("no answer")
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(DependentChecks, "before", before)
+        scene.play(ADD)
+    result = result_of(scene, State.STOPPED, 7)
+    assert result.headline.startswith(f"Stopped at step {number} of")
+    assert (result.undone, result.next) == ("", ("zkprov resume",))
+    assert not events(scene, "step.failed") and "stop zk4" not in scene.acts
+    assert scene.play("resume").result.state is State.DONE
+
+
+@pytest.mark.parametrize("check", ["begin", "after_last_step"])
+def test_an_error_before_or_after_all_steps_undoes_nothing(scene: Scene, check: str) -> None:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(DependentChecks, check, lambda _checks: raises(NotHealthyError("no answer"))())
+        scene.play(ADD)
+    result = result_of(scene, State.STOPPED, 7)
+    assert (result.undone, result.next) == ("", ("zkprov resume",))
+    assert scene.play("resume").result.state is State.DONE
 
 
 def test_a_failed_gate_is_named_with_its_time_limit_and_remedy(scene: Scene) -> None:

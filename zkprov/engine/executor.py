@@ -7,6 +7,7 @@ A run ends in one of these ways:
 
     all steps succeed                 DONE      `_record_done`
     a signal, a pause, a takeover     STOPPED   `record_stop`
+    an error between two steps        STOPPED   `record_stop`
     a step fails, and is undone       UNDONE    `_undone_result`
     a step fails, and effects remain  STOPPED   `_stop_halfway`
     a step and its undo fail          STOPPED   `_stop_after_failed_undo`
@@ -17,6 +18,7 @@ A run ends in one of these ways:
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Iterator
 from functools import partial
 from typing import Any, Literal, NamedTuple
 
@@ -148,14 +150,28 @@ class Executor(ActiveRun):
         self.canary = self.ensemble.servers.canary(self.ensemble, connect, self.ledger.acl, folder)
         return self.canary
 
-    def carry_out(self, first: int = 1) -> Result:
-        """Runs the steps from number `first` on. Problems do not raise an exception, but end with a result."""
+    def carry_out(self, first: int, *, continues: bool) -> Result:
+        """Runs the steps from number `first` on. Problems do not raise an exception, but end with a result.
+
+        `continues`: whether the attempt has begun without a quorum. It is announced already, and its dependents are not
+        watched: they have had no working ensemble, so there is no baseline.
+        """
         self.first = first
-        self.enter_part(first)
+        last = self.whole_plan.last_number
+        first_step = self.whole_plan.step_numbered(first)
+        if first > 1:
+            # without this, a stop before that step would record step 1, and `resume` would repeat finished steps
+            self.current_step = first_step
         try:
-            self.dependents.before(self.plan.step_numbered(first))
-            self.take_steps(first, self.whole_plan.last_number)
-            self.dependents.after_last_step()
+            with self._stopping_at(first_step):
+                if not continues:
+                    self.announce()
+                    self.dependents.begin()
+                self.enter_part(first)
+                self.dependents.before(first_step)
+            self.take_steps(first, last)
+            with self._stopping_at(self.whole_plan.step_numbered(last)):
+                self.dependents.after_last_step()
         except (GateFailed, ZkprovError) as error:
             return self._end_after_error(error)
         except Exception:
@@ -163,6 +179,17 @@ class Executor(ActiveRun):
             self._try_record_stop(self.current_step.number if self.current_step else 1)
             raise
         return self._record_done()
+
+    @contextlib.contextmanager
+    def _stopping_at(self, step: Step) -> Iterator[None]:
+        """For the time between two steps. An error there is not the failure of a step, so it only stops the run at `step`."""
+        try:
+            yield
+        except InterruptedRun:
+            raise
+        except (GateFailed, ZkprovError) as error:
+            self.move_to(step)
+            raise InterruptedRun(str(error), remedy=suggestions_then(error, RESUME)) from error
 
     def _record_done(self) -> Result:
         """Releases the hosts, and records that the run is done."""
@@ -205,14 +232,16 @@ class Executor(ActiveRun):
 
     def before_next_step(self, step: Step) -> None:
         """Checks the time and the dependents. If there is no time for `step`, moves to it and raises `InterruptedRun`."""
-        if shortage := find_time_shortage(self.whole_plan, step.number, self.finish_by, self.clock, self.journal):
-            # `resume` takes the clients that it finds as its baseline, so a lost client must be reported now
-            self.dependents.clients.confirm(stops_next=False)
-            self.move_to(step)
-            raise InterruptedRun(f"too little time before {shortage.finish_by}: {shortage.reason}", remedy=RESUME)
-        self.dependents.before(step)
+        with self._stopping_at(step):
+            if shortage := find_time_shortage(self.whole_plan, step.number, self.finish_by, self.clock, self.journal):
+                # `resume` takes the clients that it finds as its baseline, so a lost client must be reported now
+                self.dependents.clients.confirm(stops_next=False)
+                self.move_to(step)
+                raise InterruptedRun(f"too little time before {shortage.finish_by}: {shortage.reason}", remedy=RESUME)
+            self.dependents.before(step)
 
     def prepare(self, step: Step) -> Step:
+        self.dependents.check_joiner(step)
         self.gates.always_excused = excused_ids(self.plan, step.number)
         step = self.handler.prepare(self, step)
         self.current_step = step
@@ -304,15 +333,11 @@ class Executor(ActiveRun):
             return self.record_stop(step, error, undone=restart_text)
         if isinstance(error, InterruptedRun):
             return self.record_stop(step, error)
-        if isinstance(error, StaleError):
-            interruption = InterruptedRun(error.problem, place=error.place, remedy=suggestions_for(error))
-            return self.record_stop(step, interruption)
+        if isinstance(error, StaleError) or step is None:
+            return self.record_stop(step, InterruptedRun(str(error), remedy=suggestions_for(error)))
         if self.stop.is_set():
             return self.record_stop(step, signal_error())
-
-        assert step is not None  # noqa: S101 - only a step raises other errors
-        failure = self._report_failure(step, error)
-        return self._undo_after(failure)
+        return self._undo_after(self._report_failure(step, error))
 
     def _report_failure(self, step: Step, error: RunError) -> _Failure:
         """Emits the events of a failed step, and puts the error into words."""

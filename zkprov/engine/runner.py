@@ -51,7 +51,7 @@ from zkprov.ensemble.surveys.moved_members import locate_moved_members, survey_a
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
-from zkprov.model.errors import BusyError, InterruptedRun, NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
+from zkprov.model.errors import BusyError, NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import RESUME, STATUS, Suggestion, suggestion_lines
 from zkprov.model.survey.facts import Survey
@@ -417,9 +417,7 @@ class Runner:
             self.begin(plan, head, attempt)
             ensure_ledger(self.ensemble, ledger, plan)
             executor = self._open_run(plan, access, head, attempt)
-            with writing(executor.open_canary()) as canary:
-                result = complete(executor.carry_out(head))
-                return emit_run_ended(executor, with_canary_stats(canary, result))
+            return self._carry_out(executor, head, complete)
 
     def end_in_ledger(self, plan: Plan, head: int, attempt: int) -> None:
         """Records in the ledger that a run is aborted, if the ledger has it as unfinished."""
@@ -470,18 +468,10 @@ class Runner:
     def _document(self, plan: Plan, state: State, head: int, attempt: int) -> RunDocument:
         return RunDocument(run=plan.id, state=state, head=head, attempt=attempt, who=self.who, plan=plan)
 
-    def _carry_out(self, executor: Executor, first: int) -> Result:
-        """Runs the steps from number `first` on, while the canary writes."""
+    def _carry_out(self, executor: Executor, first: int, complete: Callable[[Result], Result] | None = None) -> Result:
+        """Runs the steps from number `first` on, while the canary writes. `complete`: only from `continue_with_quorum`."""
         with writing(executor.open_canary()) as canary:
-            if first > 1:
-                # without this, a stop before that step would record step 1, and `resume` would repeat finished steps
-                executor.current_step = executor.whole_plan.step_numbered(first)
-            try:
-                executor.announce()
-                executor.dependents.begin()
-            except InterruptedRun as interruption:
-                result = executor.record_stop(executor.current_step, interruption)
-            else:
-                result = executor.carry_out(first)
-            result = with_canary_stats(canary, executor.with_warnings(result))
-            return emit_run_ended(executor, result)
+            result = executor.carry_out(first, continues=complete is not None)
+            if complete is not None:
+                result = complete(result)
+            return emit_run_ended(executor, with_canary_stats(canary, executor.with_warnings(result)))

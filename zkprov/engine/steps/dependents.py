@@ -67,20 +67,21 @@ class DependentChecks:
                 self._may_have_strays = True
 
     def before(self, step: Step) -> None:
-        """Called before each step.
-
-        Raises `InterruptedRun` if a system has lost a member, or if its command fails.
-
-        Raises `GateFailed` if clients are on a joiner. When the joiner is removed again, they go to a member.
-        """
+        """Called before each step. Raises `InterruptedRun` if a system has lost a member, or if its command fails."""
         if step.kind in WAITING:
             self.clients.glance()
             return
         if self._has_begun:
             self.clients.confirm(stops_next=step.kind in STOPPING)
-            self._check_strays(step)
+            if not _adds_member(step):
+                self._check_strays(step)
         self._ask_commands()
         _ask_brokers(self._run, step)
+
+    def check_joiner(self, step: Step) -> None:
+        """Raises `GateFailed` if `step` adds a member that has clients. When the joiner is removed again, they go to a member."""
+        if _adds_member(step) and self._has_clients:
+            self._wait_for_strays(step)
 
     def after_last_step(self) -> None:
         """Raises `InterruptedRun` like `before`."""
@@ -94,20 +95,19 @@ class DependentChecks:
             if dependent.command:
                 _ask_command(self._run, dependent)
 
+    @property
+    def _has_clients(self) -> bool:
+        return self._has_begun and any(state.holders for _, state in self.clients.accepted.systems)
+
     def _check_strays(self, step: Step | None) -> None:
         """Checks that no client of the dependents is on a server that is no member. `step`: the next one, if there is any."""
-        has_clients = any(state.holders for _, state in self.clients.accepted.systems)
-        if not has_clients:
+        if not (self._has_clients and self._may_have_strays):
             return
-        if step is not None and _adds_member(step):
-            self._run.move_to(step)  # a failure undoes this step
+        try:
             self._wait_for_strays(step)
-        elif self._may_have_strays:
-            try:
-                self._wait_for_strays(step)
-            except GateFailed as error:
-                raise InterruptedRun(error.gate.summary, remedy=(STOP_THAT_SERVER, RESUME)) from None
-            self._may_have_strays = False
+        except GateFailed as error:
+            raise InterruptedRun(error.gate.summary, remedy=(STOP_THAT_SERVER, RESUME)) from None
+        self._may_have_strays = False
 
     def _wait_for_strays(self, step: Step | None) -> None:
         """Raises `GateFailed` if a client of the dependents is still on a server that is no member after `ELSEWHERE_S`.

@@ -76,6 +76,7 @@ class Setup:
 
     `prepare`: runs while the servers are stopped, and returns variables for the inventory
     `digests`: why they are not compared; empty if they must be
+    `has_pace`: whether `mntr` of each voter has the counters for the gate `pace`
     `says`: what the plan of `add-node` must say
     """
 
@@ -84,6 +85,7 @@ class Setup:
     prepare: Callable[[Lab], dict[str, Any]] = as_it_is
     role: str = "participant"
     digests: str = ""
+    has_pace: bool = True
     says: tuple[str, ...] = ()
     is_for_new_server: bool = True
 
@@ -93,10 +95,11 @@ class Setup:
 
 
 SETUPS = {
-    "only srvr": Setup(lab={"whitelist": "srvr", "admin": False}, digests="no AdminServer is known"),
+    "only srvr": Setup(lab={"whitelist": "srvr", "admin": False}, digests="no AdminServer is known", has_pace=False),
     "only the AdminServer, small znodes": Setup(
         "admin.commandURL=/zk/admin admin.idleTimeout=500 admin.snapshot.enabled=false",
         {"whitelist": "ruok", "jvm_flags": (*founding.JVM_FLAGS, "-Djute.maxbuffer=65536")},
+        has_pace=False,
     ),
     "HTTPS": Setup("admin.forceHttps=true admin.needClientAuth=true", {"posture": TlsMode.QUORUM}, trust_the_servers),
     "HTTPS without a CA": Setup(
@@ -106,6 +109,7 @@ SETUPS = {
         "admin.portUnification=true leader.closeSocketAsync=true learner.closeSocketAsync=true "
         "metricsProvider.className=org.apache.zookeeper.metrics.impl.NullMetricsProvider",
         {"posture": TlsMode.QUORUM, "whitelist": "*"},
+        has_pace=False,
     ),
     "Prometheus": Setup(
         "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider "
@@ -113,7 +117,7 @@ SETUPS = {
         {"jvm_flags": founding.JVM_FLAGS},
         add_prometheus,
     ),
-    "leader without clients": Setup("leaderServes=no"),
+    "leader without clients": Setup("leaderServes=no", has_pace=False),
     "storage": Setup(
         "syncEnabled=false digest.enabled=false snapshot.compression.method=gz forceSnapshotSync=true snapCount=20 "
         "serializeLastProcessedZxid.enabled=false closeSessionTxn.enabled=false forceSync=no flushDelay=20 "
@@ -179,7 +183,7 @@ def healthy_status(zkprov: Zkprov) -> Any:
     def status() -> Any:
         done = zkprov("status", "--output", "json", "--timeout", "10")
         unknown = {gate["gate"] for gate in done.json["gates"] if gate["verdict"] != "pass"}
-        return done.json if done.code == 0 and unknown <= {"digests", "next start"} else None
+        return done.json if done.code == 0 and unknown <= {"digests", "next start", "pace"} else None
 
     return wait_for(status, 40, "a status in which all gates pass")
 
@@ -215,7 +219,9 @@ def test_status_add_node_and_restart(name: str, make_lab: MakeLab, tmp_path: Pat
     assert healthy_status(zkprov)["ensemble"]["spare"] == 1
 
     cause_transactions(zkprov, DIGEST_EVERY + 2)
-    digests = gate_of(healthy_status(zkprov), "digests")
+    status = healthy_status(zkprov)
+    assert gate_of(status, "pace")["verdict"] == ("pass" if setup.has_pace else "unknown")
+    digests = gate_of(status, "digests")
     assert digests["verdict"] == ("unknown" if setup.digests else "pass"), digests
     assert setup.digests in digests["summary"]
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.support.surveys import members
-from zkprov.checks.readiness.pace import LOGGED, LOGGED_MS, QUEUED, LogCounters, keeping_pace, log_counters, pace_of
+from zkprov.checks.readiness.pace import QUEUED, LogCounters, keeping_pace, log_counters, pace_of
 
 LIVE = members([1, 2, 3])
 
@@ -37,6 +37,8 @@ def test_a_slow_a_stuck_and_an_idle_voter_are_told_apart():
 
 
 def test_counters_are_read_as_each_provider_writes_them():
-    assert log_counters({QUEUED: "3", LOGGED: "2.0", LOGGED_MS: "1.5E3"}) == (3, 2, 1500)
-    assert log_counters({QUEUED: "3", LOGGED: "NaN", LOGGED_MS: "1"}) is None
+    summary = "sync_processor_queue_and_flush_time_ms"
+    assert log_counters({QUEUED: "3", f"zk_cnt_{summary}": "2", f"zk_sum_{summary}": "15"}) == (3, 2, 15)
+    assert log_counters({QUEUED: "3.0", f"zk_{summary}_count": "2.0", f"zk_{summary}_sum": "1.5E3"}) == (3, 2, 1500)
+    assert log_counters({QUEUED: "3.0", f"zk_{summary}_count": "NaN", f"zk_{summary}_sum": "1.0"}) is None
     assert log_counters({QUEUED: "3"}) is None

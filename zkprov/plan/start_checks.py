@@ -7,12 +7,13 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.checks.readiness.risks import NEXT_START
 from zkprov.model.config import jaas
 from zkprov.model.exit_codes import ExitCode
-from zkprov.model.host.start_facts import UNCHANGED, Obstacle, StartChange, StartFacts, StartPart
+from zkprov.model.host.start_facts import UNCHANGED, DataFaultKind, Obstacle, StartChange, StartFacts, StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.release.upgrade_path import may_step
 from zkprov.model.rules import Rule
@@ -49,12 +50,14 @@ class PlannedStart(NamedTuple):
 
     `installs`: whether the plan provides its jars, which are not there yet
     `former`: the release that it ran before; empty if unknown
+    `gets_snapshot`: whether the plan lets it start without a snapshot, after which it writes one
     """
 
     host: str
     change: StartChange = UNCHANGED
     installs: bool = False
     former: str = ""
+    gets_snapshot: bool = False
 
 
 def start_of_step(plan: Plan, step: Step) -> PlannedStart:
@@ -68,7 +71,9 @@ def start_of_step(plan: Plan, step: Step) -> PlannedStart:
         as_before_adoption=bool(step.layout),
     )
     former = releases_before(plan, step.number).get(step.server, "")
-    return PlannedStart(step.host, change, installs=step.layout not in ("", FORMER), former=former)
+    installs = step.layout not in ("", FORMER)
+    gets_snapshot = any(other.host == step.host and TRUST_EMPTY in other.settings for other in plan.steps)
+    return PlannedStart(step.host, change, installs=installs, former=former, gets_snapshot=gets_snapshot)
 
 
 def planned_starts(plan: Plan) -> list[PlannedStart]:
@@ -89,17 +94,25 @@ def planned_starts(plan: Plan) -> list[PlannedStart]:
 
 def _restart_before_first_step(plan: Plan, step: Step, *, changes_layout: bool) -> PlannedStart:
     """`changes_layout`: whether this step or an earlier one changes how the host's unit starts the server."""
-    change = msgspec.structs.replace(start_of_step(plan, step).change, as_before_adoption=changes_layout)
+    start = start_of_step(plan, step)
+    change = msgspec.structs.replace(start.change, as_before_adoption=changes_layout)
     installs = step.layout != FORMER and (bool(step.release) or changes_layout)
-    return PlannedStart(step.host, change, installs=installs)
+    return start._replace(change=change, installs=installs, former="")
 
 
 def judge_planned(topology: Topology, start: PlannedStart, facts: Fact[StartFacts]) -> StartVerdict:
     """Judge a start without the obstacles that its step removes."""
     planned = Release.read(start.change.release)
     former = Release.read(start.former)
+    if start.gets_snapshot and facts.value is not None:
+        facts = msgspec.structs.replace(facts, value=_with_snapshot(facts.value))
     verdict = judge_start(topology, start.host, facts, planned, former)
     return verdict.without(StartPart.JARS, StartPart.RELEASE) if start.installs else verdict
+
+
+def _with_snapshot(on_host: StartFacts) -> StartFacts:
+    faults = tuple(fault for fault in on_host.data.faults if fault.kind is not DataFaultKind.NO_SNAPSHOT)
+    return msgspec.structs.replace(on_host, data=msgspec.structs.replace(on_host.data, faults=faults))
 
 
 def not_accepted(verdict: StartVerdict, plan: Plan) -> StartVerdict:

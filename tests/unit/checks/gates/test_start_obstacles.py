@@ -15,7 +15,16 @@ from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.gates.start_obstacles import ADOPT
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Purpose, Verdict
-from zkprov.model.host.start_facts import Listener, Obstacle, ServerJar, StartFacts, StartPart
+from zkprov.model.host.start_facts import (
+    DataFacts,
+    DataFault,
+    DataFaultKind,
+    Listener,
+    Obstacle,
+    ServerJar,
+    StartFacts,
+    StartPart,
+)
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.start_checks import judge_planned, planned_starts, with_start_checks
@@ -112,6 +121,14 @@ def test_an_upgrade_needs_a_java_for_its_release(java: int, planned: bool) -> No
     made = ensemble("3.9.5", java_major=java, obstacles=NO_JARS)
     plan = restart(made, 2)
     plan = plan.with_step(msgspec.structs.replace(plan.steps[0], release="3.10.0"))
+    assert isinstance(checked(made, plan), Plan) is planned
+
+
+@pytest.mark.parametrize(("settings", "planned"), [((), False), (("snapshot.trust.empty=true",), True)])
+def test_a_member_needs_no_snapshot_if_its_step_lets_it_start_without(settings, planned) -> None:
+    made = ensemble("3.4.14", data=DataFacts((DataFault(DataFaultKind.NO_SNAPSHOT, "none"),)))
+    plan = restart(ensemble(), 2)
+    plan = plan.with_step(msgspec.structs.replace(plan.steps[0], release="3.5.10", settings=settings))
     assert isinstance(checked(made, plan), Plan) is planned
 
 

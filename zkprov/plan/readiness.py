@@ -61,12 +61,22 @@ def not_waived(risks: Iterable[Risk], plan: Plan) -> list[Risk]:
 
 def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command: str) -> Plan | Refusal:
     """The plan with what is waived or unchecked, or why it is refused."""
-    risks = [risk for step in plan.steps for risk in risks_of_step(topology, readiness, plan, step)]
+    risks: list[Risk] = []
+    for step in plan.steps:
+        risks += risks_of_step(topology, _still_valid_at(step, plan, readiness), plan, step)
     if remaining := not_waived(risks, plan):
         return _refuse(remaining[0], command)
     waived = dict.fromkeys(line for risk in risks for line in (risk.what, *risk.evidence))
     unchecked = (*plan.unchecked, *unmeasured_lines(topology, readiness), NEVER_CHECKED)
     return msgspec.structs.replace(plan.with_notes(*waived), unchecked=unchecked)
+
+
+def _still_valid_at(step: Step, plan: Plan, readiness: Readiness) -> Readiness:
+    """If the members get new files before a server joins, their TLS of now says nothing. That step tries it again."""
+    earlier = [other for other in plan.steps if other.number < step.number]
+    if step.kind in JOINING and any(other.kind is StepKind.RESTART and other.files for other in earlier):
+        return readiness._replace(links=tuple(link for link in readiness.links if not link.is_about_files))
+    return readiness
 
 
 def _refuse(risk: Risk, command: str) -> Refusal:

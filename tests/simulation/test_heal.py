@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from tests.simulation.edges import machines
+from tests.simulation.edges.disk import read_disk
 from tests.simulation.explore import truth
 from tests.simulation.scene import Scene
 from tests.simulation.test_client import Operator
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.heal.set_aside_disks import find_moved_data
 from zkprov.plan.run_state import State
 
@@ -52,3 +55,14 @@ def test_salvage_finds_a_heal_of_another_machine_in_the_ledger(scene: Scene) -> 
     operator = Operator(scene.world, "zk1")
     for named in ("last", run[:4]):
         assert find_moved_data(named, "", operator.ensemble, scene.journal).side.file == f"stranded-{run}"
+
+
+def test_a_server_without_a_leader_whose_disk_is_unread_may_be_another_side(monkeypatch) -> None:
+    scene = Scene("healthy 3", "partition zk1", "wait 15s", checked=False)
+    too_slow = Fact("disk", FactOutcome.TIMEOUT)
+    monkeypatch.setattr(
+        machines, "read_disk", lambda world, host: too_slow if host.name == "zk1" else read_disk(world, host)
+    )
+    outcome = scene.play("zkprov heal")
+    assert outcome.exit_code == 4
+    assert "cannot determine the side of zk1" in outcome.text

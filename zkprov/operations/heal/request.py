@@ -10,7 +10,7 @@ import msgspec
 from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import member_at, own_config
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.cluster.unread_hosts import suggest_reaching
+from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
@@ -72,13 +72,18 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
         trigger_new_digest(ensemble, health)
         # a server that has just stopped serving may be on another side without a leader; the next survey reads its disk
         no_new_side = servers_without_leader(survey) <= servers_without_leader(earlier)
-        if is_one_side and no_new_side and not awaits_digest(health.gates):
+        # without its disk, a server that runs and does not serve may be such a side too
+        unread = unread_hosts(survey, [facts.name for facts in survey.servers if facts.up and not facts.serving])
+        if is_one_side and no_new_side and not unread and not awaits_digest(health.gates):
             return None
         earlier = survey
 
     if not is_one_side:
         problem = f"there is an incident, but only one side is visible: {health.gate(Gate.NO_INCIDENT).summary}"
         raise NotHealthyError(problem, place="sides", remedy=(STATUS, HEAL_AGAIN))
+    if unread:
+        problem = f"cannot determine the side of {', '.join(unread)}: no leader there, and the disk was not read"
+        raise NotHealthyError(problem, place="sides", remedy=(*suggest_reaching(unread), HEAL_AGAIN))
     if awaits_digest(health.gates):
         digests = health.gate(Gate.DIGESTS)
         problem = f"cannot determine whether all servers have the same data: {digests.summary}"

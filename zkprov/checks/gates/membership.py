@@ -35,7 +35,7 @@ from zkprov.model.cluster.quorum import tolerated_failures, tolerated_text
 from zkprov.model.cluster.server import Server
 from zkprov.model.cluster.server_ids import EXTENDED_TYPES, HIGHEST_WITH_TTL, has_extended_types
 from zkprov.model.release.release import TABLE, Release
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import AVOID_BALANCER, FactOutcome, Mode, ServerFacts, ZabState
 
 
@@ -281,10 +281,10 @@ def release_allowed(
     if planned is None:
         objections.extend(_mixed_releases(names_by_release))
         passed = f"all run {releases}"
-        remedy = Suggestion(f"zkprov upgrade --to {_upgrade_target(names_by_release)}")
+        remedy = (*_third_voter_first(topology), Suggestion(f"zkprov upgrade --to {_upgrade_target(names_by_release)}"))
     else:
         passed = f"all run the planned release: {releases}"
-        remedy = Suggestion("zkprov status", "compare the releases of all members")
+        remedy = (Suggestion("zkprov status", "compare the releases of all members"),)
     return gate_result(
         Gate.RELEASE,
         objections.failed,
@@ -294,6 +294,15 @@ def release_allowed(
         required=planned is not None or purpose is Purpose.CHANGE,
         if_failed=remedy,
     )
+
+
+def _third_voter_first(topology: Topology) -> Suggestions:
+    """Of two voters, none may restart. That is the state after an upgrade was aborted during its handover."""
+    observers = [server.id for server in topology.live_servers if not server.votes]
+    if len(topology.live_voters) != 2 or not observers:
+        return ()
+    name = topology.name_of(observers[0])
+    return (Suggestion(f"zkprov set-role {name} participant", "first, because none of two voters may restart"),)
 
 
 def _check_planned_release(name: str, release: Release, allowed: Set[str] | None) -> Objection | None:

@@ -500,12 +500,15 @@ class RollingHandler(Handler):
             return super().state_after_abort(run, step, live)
         member = live.get(step.server)
         meant = run.plan.server(step.server)
+        lacks_vote = member is not None and meant.votes and not member.votes
+        vote = (Suggestion(f"zkprov set-role {step.host} participant"),) if lacks_vote else ()
         if not run.ensemble.probes.ask(step.host).serving:
             see_log = manual_step(log_advice(run.ensemble.inventory_host(step.host), run.ensemble.inventory.path))
             again = Suggestion(f"zkprov restart --only {step.host}")
-            return ServerState("does not serve", needs=(see_log, again))
-        if member is not None and meant.votes and not member.votes:
-            return ServerState("is an observer now", needs=(Suggestion(f"zkprov set-role {step.host} participant"),))
+            text = "does not serve, and is an observer now" if lacks_vote else "does not serve"
+            return ServerState(text, needs=(see_log, again, *vote))
+        if lacks_vote:
+            return ServerState("is an observer now", needs=vote)
         return ServerState(f"serves{_change_text(step)}")
 
 

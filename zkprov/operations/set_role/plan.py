@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from zkprov.checks.changes.stop_or_remove import configuration_unknown, member_named, voters_in_sync, why_vote_must_stay
+from zkprov.checks.cluster.releases import too_old
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.health import Health
@@ -14,6 +15,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
 from zkprov.operations.proved_steps import make_step, refuse_two_quorums, with_wait
+from zkprov.operations.set_role.traits import SET_ROLE
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in, quorum_size
 from zkprov.plan.observer_masters import refuse_observers_without_follower
@@ -52,7 +54,8 @@ def plan_role(health: Health, inventory: Inventory, request: SetRoleRequest) -> 
         return refusal_for(configuration_unknown(health), request.command)
     if server.role is request.role:
         return plan_of(health, live, inventory, request, kind=PlanKind.SET_ROLE, steps=())
-    if refusal := refuse_for_state(health, request.command):
+    unneeded = frozenset() if too_old(health.topology) else SET_ROLE.never_needs
+    if refusal := refuse_for_state(health, request.command, unneeded):
         return refusal
 
     target = with_new_role(server, live, inventory, request)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from zkprov.checks.gate_names import Gate
 from zkprov.model.cluster.server import Role
 from zkprov.plan.commands import joiner_names, leaver_names
 from zkprov.plan.plan import Plan
@@ -13,4 +14,5 @@ def _set_role(plan: Plan) -> list[str]:
     return ["set-role", *joiner_names(plan), *leaver_names(plan), str(role)]
 
 
-SET_ROLE = Traits(command_words=_set_role)
+# an aborted upgrade can leave its former leader an observer, without whose vote no upgrade is possible
+SET_ROLE = Traits(command_words=_set_role, never_needs=frozenset({Gate.RELEASE}))

@@ -17,6 +17,7 @@ from tests.simulation.explore.properties import CheckedStage, Promise, Violation
 from tests.simulation.language.script import Fault, Operator
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.oracle import is_healthy, live_config
+from zkprov.checks.changes.lost_quorum import OLDER_DATA
 from zkprov.checks.incidents.incident import ADVICE_DURING_SPLIT, NAME_DIFFERENCES
 from zkprov.cli import LOOKING, SECTIONS
 from zkprov.model.exit_codes import ExitCode
@@ -180,7 +181,10 @@ def _is_question(outcome: CommandOutcome) -> bool:
         return False
     if outcome.name == "heal":
         return outcome.exit_code == ExitCode.WRONG_USAGE and "--keep" not in outcome.words
-    return any(re.search(r" --(wiped|dead) \S+=WHY", command) for command, _ in outcome.refusal.next)
+    commands = [command for command, _ in outcome.refusal.next]
+    # only the command itself reads how far each disk reaches, and so finds that a hanging server has the newest data
+    needs_hanging_server = commands[:1] == [""] and any(f"--accept {OLDER_DATA}" in command for command in commands)
+    return needs_hanging_server or any(re.search(r" --(wiped|dead) \S+=WHY", command) for command in commands)
 
 
 def _is_all_well(stage: CheckedStage) -> bool:

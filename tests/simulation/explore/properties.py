@@ -17,10 +17,12 @@ from tests.simulation.language.stage import Listener, Running
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.oracle import has_lost_writes, is_healthy, live_config, two_leaders_are_possible
 from zkprov.checks.overall import Condition
+from zkprov.engine.journal.event_kinds import StepBegun
 from zkprov.engine.journal.events import Event
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role
 from zkprov.plan.run_state import OPEN_STATES, State
+from zkprov.plan.step import StepKind
 
 FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "old list"})
 """Faults that can split an ensemble, or lose its writes, without any mistake of zkprov."""
@@ -103,11 +105,11 @@ class CheckedStage(SimulatedStage):
         # only a static configuration and ZooKeeper 3.5 excuse an empty server that votes; R5 forbids it elsewhere
         self._empty_servers_vote = setup.static or setup.release.startswith("3.5.")
         self._counts_newcomers = setup.without_rule != "R2"
-        self._surveys_at_fault = -1
         self._surveys_at_loss = -1
         """`World.surveys` when a fault last took a working server away."""
         self._surveys_at_foreign_change = -1
         self.faults_seen = 0
+        self.is_restart_step = False
         self._before = self._now()
         self._violation: Violation | None = None
         self._purpose: Sequence[str] = ()
@@ -163,7 +165,6 @@ class CheckedStage(SimulatedStage):
             self._kept_writes.forget(fault.servers)
             self._kept_writes.give_up_destroyed(self.world)
         self._before = self._now()
-        self._surveys_at_fault = self.world.surveys
         if fault.verb in FOREIGN_CHANGES:
             self._surveys_at_foreign_change = self.world.surveys
         if working_before - self._before.working:
@@ -201,9 +202,8 @@ class CheckedStage(SimulatedStage):
                 self._kept_writes.forget(wiped)
                 self._kept_writes.give_up_destroyed(world)
         self.outcomes.append(outcome)
-        # a run that succeeds has last judged the ensemble at its last gates, and Ctrl-C may end one without a survey
-        has_ended_at_once = watcher.was_interrupted and self._surveys_at_fault == world.surveys
-        if (outcome.exit_code or not outcome.events) and not has_ended_at_once:
+        # a run that succeeds has last judged the ensemble at its last gates, and Ctrl-C ends one without a judgement
+        if (outcome.exit_code or not outcome.events) and not watcher.was_interrupted:
             self.faults_seen = len(self.faults)
         if self._violation is not None:
             raise self._violation
@@ -299,7 +299,9 @@ class CheckedStage(SimulatedStage):
             return False
         hosts = (machine.host for machine in self.world.machines.values())
         wanted_voters = {host.id for host in hosts if host.role is Role.PARTICIPANT}
-        return before.config.voters - after.config.voters <= before.leaders & wanted_voters
+        # a sync may restart the leader first, and take its vote for good later
+        returning = before.leaders if self.is_restart_step else before.leaders & wanted_voters
+        return before.config.voters - after.config.voters <= returning
 
     def _check_writes(self) -> None:
         if has_lost_writes(self.world) and not self._may_lose_writes:
@@ -423,8 +425,10 @@ class _Watcher:
 
     def on_event(self, event: Event, running: Running) -> None:
         self._running = running
-        if event.kind == "gates":
+        if event.kind == "gates" and not self.was_interrupted:
             self._stage.faults_seen = len(self._stage.faults)
+        if isinstance(event.body, StepBegun):
+            self._stage.is_restart_step = event.body.step.startswith(StepKind.RESTART)
         self._listener.on_event(event, self)
 
     def on_time(self, seconds: float, running: Running) -> None:

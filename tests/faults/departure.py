@@ -47,7 +47,8 @@ class Departure(Scene):
         assert len(self.set_aside()) == 3, self.set_aside()
         entry = self.ledger(f"retired/{self.new.id}")
         assert entry["fate"] == "set aside" and Path(entry["where"]).is_dir()
-        assert self.ledger(f"members/{self.new.id}") is None
+        # a server that was killed during a reconfig has two configurations; then its entry as a member says which it had
+        assert (self.ledger(f"members/{self.new.id}") is None) == (entry.get("last_list") is not None)
         assert (Path(f"{self.new.config_dir}.zkprov") / "disabled").exists()
         assert not self._fence()
         self.healthy()

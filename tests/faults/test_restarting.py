@@ -162,7 +162,7 @@ def test_the_stopped_server_is_started_even_if_the_journal_cannot_be_written(sce
     _wait_for_act(scene, running, f"zk{first}: stop")
     with contextlib.closing(sqlite3.connect(scene.zkprov.journal, isolation_level=None)) as somebody:
         somebody.execute("BEGIN IMMEDIATE")
-        running.wait(120).expect(7, "another zkprov is writing", f"{first} serves")
+        running.wait(120).expect(7, "another zkprov is writing", f"zk{first} was restarted")
     assert scene.servers(first), "the one that was stopped runs again"
     wait_for(lambda: scene.zkprov("resume").code == 0, 60, "a run that can be taken up")
     scene.everybody_votes()

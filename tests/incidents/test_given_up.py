@@ -59,7 +59,7 @@ def test_the_next_heal_names_what_the_one_before_had_fenced(broken: Broken, tmp_
     stop_writers(lab.folder)
     every = set_aside(lab)
     assert sorted(every) == ["zk4", "zk5", "zk6", "zk7"] and named_in(healed) == set(every.values())
-    assert len(re.findall("zkprov salvage", healed.out)) == 1, (
+    assert len(re.findall("zkprov salvage from", healed.out)) == 1, (
         "they are of one side, and a letter is on so many of its disks"
     )
     salvaged_and_whole(lab, zkprov, healed, tmp_path)

@@ -82,8 +82,8 @@ def test_the_advice_for_a_full_disk_repairs_the_ensemble(broken: Broken, tmp_pat
     zkprov = Zkprov(lab, tmp_path / "runs")
     told = Told(zkprov, "full-disk")
     began = time.monotonic()
-    place = told.step("disk space on ")
-    host = next(h for h in lab.founders if f"on {h.name} (df -h " in place)
+    place = told.step("(df -h ")
+    host = next(h for h in lab.founders if f" {h.name} " in place)
     assert f"(df -h {host.data_log_dir})" in place or f"(df -h {host.data_dir})" in place
     if LocalHost(host).service.is_active():
         make_room(host)

@@ -110,7 +110,8 @@ def seen_by_name(zkprov: Zkprov, shape: str) -> None:
     """By one command; of data that differ once both have noted a digest at one zxid: each that 128 divides (`DataTree.logZxidDigest`)."""
 
     def seen() -> list[str]:
-        document = zkprov("status", "--output", "json").json
+        # the members in an epoch loop keep all cores busy
+        document = zkprov("status", "--timeout", "20", "--output", "json").json
         return [found["shape"] for found in document["incidents"]]
 
     if shape == "merged":

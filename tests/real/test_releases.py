@@ -41,7 +41,9 @@ def test_the_plan_notes_that_a_release_has_no_digests_and_no_autocreate(make_lab
     with client(*lab.founders) as session:
         session.create("/app", b"")
     plan = zkprov("plan", "add", "zk4", "--output", "json").expect(0).json["plan"]
-    assert [n[:2] for n in plan["notes"]] == ["R5", "R8"], "the missing protections are named"
+    assert [note[:2] for note in plan["notes"][:2]] == ["R5", "R8"], "the missing protections are named"
+    (vulnerable,) = plan["notes"][2:]
+    assert vulnerable.startswith("warning: 3.5.10 has the")
     zkprov.add("zk4").expect(0, "has the members {1,2,3,4}", "no db.autocreate", "no digests")
     assert "db.autocreate" not in (Path(lab.host(4).config_dir) / "zoo.cfg").read_text()
     zkprov("status").expect(0, "SAFE", "3.5.10")

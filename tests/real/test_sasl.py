@@ -117,7 +117,7 @@ def test_a_joiner_whose_password_cannot_be_compared_and_is_wrong_is_undone(
     try:
         monkeypatch.setenv("ZKPROV_QUORUM_SASL_PASSWORD", "c4nary-of-another")
         quick = [*QUICK[:-1], "3"]
-        told = calm("add-node", "zk4", *quick).expect(4, "not currently serving requests", "with SASL", "undone")
+        told = calm("add-node", "zk4", *quick).expect(4, "Authentication failed", "with SASL", "undone")
     finally:
         for path in hidden:
             path.with_suffix(".elsewhere").rename(path)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import random
 import time
 from collections.abc import Callable, Iterator
@@ -140,6 +139,7 @@ def test_a_second_leader_is_detected_reported_and_counted(watched: tuple[Zkprov,
     """A host of the inventory leads an ensemble of its own."""
     zkprov, watch = watched
     up_again(zkprov.lab.founders)
+    wait_for(lambda: all(x["verdict"] == "safe" for x in watch.notifications()[-1:]), 60, "the end of earlier alarms")
     host = zkprov.lab.host(5)
     local = LocalHost(host)
     local.fence.take(FenceHolder("other"))
@@ -155,8 +155,7 @@ def test_a_second_leader_is_detected_reported_and_counted(watched: tuple[Zkprov,
         assert [i["shape"] for i in look["incidents"]] == ["lonely"]
         (incident,) = look["incidents"]
         assert [s["ids"] for s in incident["sides"]] == [[1, 2, 3], [5]]
-        wait_for(lambda: watch.told.exists() and watch.told.read_text().count('"unsafe"') > 0, 10, "a notification")
-        (told,) = [x for line in watch.told.read_text().splitlines() if (x := json.loads(line))["verdict"] == "unsafe"]
+        (told,) = wait_for(lambda: [x for x in watch.notifications() if x["verdict"] == "unsafe"], 10, "a notification")
         assert told["was"] == "safe" and told["incidents"] == ["lonely"] and told["ensemble"] == zkprov.lab.name
         wait_for(
             lambda: f'zkprov_incident{{ensemble="{zkprov.lab.name}",shape="lonely"}} 1.0' in watch.metrics.read_text(),

@@ -40,10 +40,11 @@ class Watch:
 
     def now(self) -> tuple[int, int]:
         """How many looks there were, and how often somebody was told."""
-        return len(self.looks()), len(self._told())
+        return len(self.looks()), len(self.notifications())
 
-    def _told(self) -> list[str]:
-        return self.told.read_text().splitlines() if self.told.exists() else []
+    def notifications(self) -> list[dict[str, Any]]:
+        whole_lines = self.told.read_text().split("\n")[:-1] if self.told.exists() else []
+        return [json.loads(line) for line in whole_lines]
 
     def called_nothing(self, since: tuple[int, int]) -> list[tuple[float, float]]:
         """(for how long, the limit) of each look in which a deposed leader was waited for, since then.
@@ -61,7 +62,7 @@ class Watch:
                 said = WAITED.search(head["headline"])
                 assert said and head["verdict"] == "unknown", look
                 waited.append((float(said[1]), float(said[2])))
-        assert all(json.loads(line)["verdict"] != "unsafe" for line in self._told()[told:])
+        assert all(notification["verdict"] != "unsafe" for notification in self.notifications()[told:])
         return waited
 
     def end(self) -> None:

@@ -46,7 +46,8 @@ def test_a_manually_installed_static_ensemble_is_adopted(
     }
     zkprov = she.inventory(zkprov_foreign_config_manager="stopped")
     with Load(she.hosts[:3], per_s=50) as load, Sampler(_Of(she)) as sampler, Arguments(PASSWORD) as seen:
-        zkprov("adopt", "--no-backup", *KEEP, *QUICK, timeout_s=200).expect(0, "zkprov can change the members")
+        adopted = zkprov("adopt", "--no-backup", *KEEP, *QUICK, timeout_s=200)
+        adopted.expect(0, "zkprov can change the members")
         wait_for(lambda: all(map(mode, she.hosts[:3])))
     assert load.acknowledged and not any(load.missing(h) for h in she.hosts[:3])
     assert all(len(names) <= 1 for names in sampler.leaders)
@@ -57,7 +58,7 @@ def test_a_manually_installed_static_ensemble_is_adopted(
     for machine in members:
         now = files_of(machine, "/srv", "/data", "/etc")
         differ = {p for p in {*before[machine.name], *now} if before[machine.name].get(p) != now.get(p)}
-        assert not {p for p in differ if not CONFIG.fullmatch(p) and not MARKS.fullmatch(p)}
+        assert not {p for p in differ if not CONFIG.fullmatch(p) and not MARKS.fullmatch(p)}, adopted
         # her own lines say what they said, whoever wrote the file last; it is her user's as it was
         own = {re.sub(r"\s*[=:]\s*", "=", line, count=1) for line in had[machine.name]}
         kept = {line for line in own if line.partition("=")[0] not in WRITTEN}

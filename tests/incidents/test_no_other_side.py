@@ -16,6 +16,7 @@ import pytest
 from tests.incidents import outcomes
 from tests.incidents.conftest import Broken
 from tests.incidents.ways_out import nothing_is_lost, one_ensemble
+from tests.pace import patient
 from tests.real.driver import QUICK, Zkprov, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
@@ -61,7 +62,9 @@ class Told:
 
 def well_again(lab: Lab, zkprov: Zkprov) -> tuple[float, dict[str, int]]:
     """One leader, writes served by all, `check` 0, and nothing lost: when `check` said so, and what became of acknowledged writes."""
-    wait_for(lambda: zkprov("check").code == 0, 60, "check says that all is well")
+    deadline = time.monotonic() + patient(60)
+    while (checked := zkprov("check")).code:
+        assert time.monotonic() < deadline, checked
     well = time.monotonic()
     stop_writers(lab.folder)
     one_ensemble(lab, zkprov, list(lab.founders))

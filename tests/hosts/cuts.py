@@ -196,7 +196,12 @@ class Scene:
 
     def orphans(self) -> list[int]:
         """What a command that was killed has left at work; but not a connection that is kept for the next play."""
-        return [pid for pid in self.processes() if not Path(f"/proc/{pid}/cmdline").read_bytes().startswith(b"ssh: ")]
+        orphans = []
+        for pid in self.processes():
+            with contextlib.suppress(OSError):  # it has ended meanwhile
+                if not Path(f"/proc/{pid}/cmdline").read_bytes().startswith(b"ssh: "):
+                    orphans.append(pid)
+        return orphans
 
     def await_end(self, pids: list[int]) -> None:
         wait_for(lambda: not set(pids) & set(self.processes()), 60, "the end of what was left")

@@ -58,6 +58,8 @@ def unplanned_changes(before: HostState, after: HostState, plan: str, host: Mach
         patterns += OF_NEW_USER
     # `systemctl enable` makes a link with the name of the unit
     patterns += [f"/etc/systemd/system/*.wants/{unit}" for unit in places if unit.endswith(".service")]
+    new_parents = {str(parent) for pattern in patterns for parent in PurePosixPath(pattern).parents} - set(before.files)
+    files = [path for path in files if path not in new_parents]
     return sorted([*(u for u in units if u not in places), *(p for p in files if not _is_named(p, patterns))])
 
 

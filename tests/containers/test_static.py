@@ -26,7 +26,9 @@ def write_members(site: Site, names: Sequence[str]) -> None:
 
 
 def counts_of_voters(site: Site, names: Sequence[str]) -> set[int]:
-    return {live_config(host).count(":participant") for host in site.hosts(names)}
+    """Of the followers. A server that leads right after its start shows the configuration of its snapshot."""
+    followers = [host for host in site.hosts(names) if mode(host) != "leader"]
+    return {live_config(host).count(":participant") for host in followers}
 
 
 @pytest.mark.parametrize("static", [StaticOfficial, StaticConfluent], ids=["official", "confluent"])

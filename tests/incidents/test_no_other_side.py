@@ -64,7 +64,7 @@ def well_again(lab: Lab, zkprov: Zkprov) -> tuple[float, dict[str, int]]:
     """One leader, writes served by all, `check` 0, and nothing lost: when `check` said so, and what became of acknowledged writes."""
     deadline = time.monotonic() + patient(60)
     while (checked := zkprov("check")).code:
-        assert time.monotonic() < deadline, checked
+        assert time.monotonic() < deadline, repr(checked)
     well = time.monotonic()
     stop_writers(lab.folder)
     one_ensemble(lab, zkprov, list(lab.founders))

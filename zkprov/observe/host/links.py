@@ -16,6 +16,7 @@ from zkprov.model.errors import ZkprovError
 from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerReport, ListenerState
 from zkprov.remote.links.connect import try_links
 from zkprov.remote.links.listen import listen
+from zkprov.remote.links.names import HOSTS_FILE_FLAG
 from zkprov.resources import program
 
 if TYPE_CHECKING:
@@ -31,6 +32,10 @@ MARGIN_S = 8.0
 def run_link_tests(tests: Sequence[LinkTest], connections: Callable[[], Connections]) -> dict[str, LinkReport]:
     """Host → what it found. Never raises for what a host does."""
     return _LinkRun(tests, connections).reports()
+
+
+def _flags_for_names(test: LinkTest) -> list[str]:
+    return [flag for flag in test.host.jvm_flags if flag.startswith(HOSTS_FILE_FLAG)]
 
 
 class _LinkRun:
@@ -80,6 +85,7 @@ class _LinkRun:
             "expected": sum(attempt.target == name and self._is_for_listener(attempt) for attempt in attempts),
             "seconds": LISTEN_S,
             "pid": test.pid,
+            "planned_flags": _flags_for_names(test),
         }
         try:
             if test.host.is_local:
@@ -106,6 +112,7 @@ class _LinkRun:
             "test": self._id,
             "timeout_s": CONNECT_S,
             "pid": test.pid,
+            "planned_flags": _flags_for_names(test),
             "key_store": test.key_store,
             "trust_store": test.trust_store,
         }

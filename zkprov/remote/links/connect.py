@@ -1,7 +1,7 @@
 """Connects from a server's host to the ports of other servers, and prints the outcome of each attempt.
 
 Arguments: `attempts` (each with `host`, `port`, and the `reply` of zkprov's listener there or a `protocol` to try), `test`,
-`timeout_s`, `pid`, `key_store`, `trust_store`.
+`timeout_s`, `pid`, `planned_flags`, `key_store`, `trust_store`.
 """
 
 import json
@@ -9,7 +9,8 @@ import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
 
-from .greeting import address_of, become_user_of, error_text, greeting, has_own_network, read_greeting
+from .greeting import become_user_of, error_text, greeting, has_own_network, read_greeting
+from .names import address_of, hosts_file_of
 from .quorum_tls import try_plain_text, try_tls
 
 TYPE_CHECKING = False
@@ -17,10 +18,12 @@ if TYPE_CHECKING:
     from typing import Any, Callable
 
 
-def connect(host: str, port: int, timeout_s: float, talk: "Callable[[socket.socket], str] | None" = None) -> str:
+def connect(
+    host: str, port: int, timeout_s: float, talk: "Callable[[socket.socket], str] | None" = None, hosts_file: str = ""
+) -> str:
     """A value of `zkprov.model.host.links.Outcome`, or the text of an error. `talk`: gives that of an open connection."""
     try:
-        family, address = address_of(host, port)
+        family, address = address_of(host, port, hosts_file)
     except (OSError, UnicodeError):
         return "the name does not resolve"
     try:
@@ -60,10 +63,11 @@ def try_links(request: "dict[str, Any]") -> "dict[str, Any]":
     """`outcomes`: in the order of the attempts, which are made at the same time. Or `problem`: why none was made."""
     if has_own_network(request["pid"]):
         return {"problem": "its server has a network of its own"}
+    hosts_file = hosts_file_of(request["pid"], request["planned_flags"])
 
     def attempt(wanted: "dict[str, Any]") -> str:
         def connect_and(talk: "Callable[[socket.socket], str] | None") -> str:
-            return connect(wanted["host"], wanted["port"], request["timeout_s"], talk)
+            return connect(wanted["host"], wanted["port"], request["timeout_s"], talk, hosts_file)
 
         if wanted["reply"]:
             return connect_and(lambda connection: greet(connection, request["test"], wanted["reply"]))

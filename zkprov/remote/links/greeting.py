@@ -26,13 +26,6 @@ def read_greeting(connection: socket.socket) -> bytes:
     return received
 
 
-def address_of(host: str, port: int) -> "tuple[int, tuple[str, int]]":
-    """The family and the address that Java takes for a name: IPv4 if it has one. Raises OSError and UnicodeError."""
-    candidates = socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM)
-    family, _, _, _, address = min(candidates, key=lambda candidate: candidate[0] != socket.AF_INET)
-    return family, address  # type: ignore[return-value]
-
-
 def has_own_network(pid: int) -> bool:
     """Whether the process is known to be in another network namespace than this program."""
     try:

@@ -3,7 +3,8 @@
 It ends when all `expected` greetings have come, or after `seconds`, also if zkprov has died. It gives the ports up at once if
 anything else arrives, which may be a follower of the server that has just been elected. It sends nothing to such a caller.
 
-Arguments: `places` ([host, port] pairs), `test` (what this test's greetings say), `reply`, `expected`, `seconds`, `pid`.
+Arguments: `places` ([host, port] pairs), `test` (what this test's greetings say), `reply`, `expected`, `seconds`, `pid`,
+`planned_flags`.
 """
 
 import contextlib
@@ -18,13 +19,13 @@ from .greeting import (
     GREETING_BYTES,
     MAGIC,
     MARK,
-    address_of,
     become_user_of,
     error_text,
     greeting,
     has_own_network,
     read_greeting,
 )
+from .names import address_of, hosts_file_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -65,14 +66,14 @@ class Listener:
                     self.greeted.append(None)
 
 
-def open_port(host: str, port: int, opened: contextlib.ExitStack) -> socket.socket:
+def open_port(host: str, port: int, hosts_file: str, opened: contextlib.ExitStack) -> socket.socket:
     """Raises OSError and UnicodeError."""
     with contextlib.suppress(OSError):
         opened.enter_context(socket.socket(socket.AF_UNIX)).bind("\0" + MARK % port)
     if host == EVERYWHERE:
         with contextlib.suppress(OSError), socket.socket(socket.AF_INET6):
             host = "::"
-    family, address = address_of(host or "0.0.0.0", port)  # noqa: S104 - as the server does
+    family, address = address_of(host or "0.0.0.0", port, hosts_file)  # noqa: S104 - as the server does
     listening = opened.enter_context(socket.socket(family))
     listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     if family == socket.AF_INET6:
@@ -87,12 +88,13 @@ def listen(request: "dict[str, Any]", say_ready: "Callable[[], None]") -> "dict[
     """`state`: a value of `zkprov.model.host.links.ListenerState`. `detail`: the address, or the error."""
     if has_own_network(request["pid"]):
         return {"state": "failed", "detail": "its server has a network of its own"}
+    hosts_file = hosts_file_of(request["pid"], request["planned_flags"])
     with contextlib.ExitStack() as opened:
         sockets = []
         missing = ""
         for host, port in request["places"]:
             try:
-                sockets.append(open_port(host, port, opened))
+                sockets.append(open_port(host, port, hosts_file, opened))
             except (OSError, UnicodeError) as error:
                 why = "{}:{}: {}".format(host or "*", port, error_text(error))
                 code = getattr(error, "errno", 0)

@@ -22,12 +22,13 @@ HERE = "127.0.0.1"
 
 def request(port, **more):
     usual = {"places": [[HERE, port]], "test": "ours", "reply": "zk2", "expected": 1, "seconds": 120, "pid": 0}
-    return usual | more
+    return usual | {"planned_flags": []} | more
 
 
-def attempt(port, test="ours", reply="zk2"):
-    wanted = {"host": HERE, "port": port, "reply": reply, "protocol": ""}
-    return try_links({"attempts": [wanted], "test": test, "timeout_s": 60, "pid": 0})["outcomes"][0]
+def attempt(port, test="ours", reply="zk2", host=HERE, flags=()):
+    wanted = {"host": host, "port": port, "reply": reply, "protocol": ""}
+    asked = {"attempts": [wanted], "test": test, "timeout_s": 60, "pid": 0, "planned_flags": flags}
+    return try_links(asked)["outcomes"][0]
 
 
 @pytest.fixture
@@ -67,6 +68,24 @@ def test_the_listener_gives_way_to_a_follower_and_tells_it_nothing(port):
 def test_the_listener_ends_by_itself(port):
     assert listen(request(port, seconds=0.01), lambda: None)["state"] == "listened"
     assert connect(HERE, port, 60) == "refused"
+
+
+@pytest.mark.parametrize(
+    ("host", "outcome"),
+    [
+        ("ZK2.example.invalid", "refused"),
+        (HERE, "refused"),
+        ("zk3.example.invalid", "the name does not resolve"),
+        ("localhost", "the name does not resolve"),
+    ],
+)
+def test_a_jvm_with_its_own_hosts_file_resolves_only_through_it(port, tmp_path, host, outcome):
+    names = tmp_path / "names"
+    names.write_text(f"::1 zk2.example.invalid\n{HERE}\tzk2 zk2.example.invalid # zk3.example.invalid\n\n")
+    flags = [f"-Djdk.net.hosts.file={names}"]
+    assert attempt(port, host=host, flags=flags) == outcome
+    state = listen(request(port, places=[[host, port]], expected=0, planned_flags=flags), lambda: None)["state"]
+    assert state == ("listened" if outcome == "refused" else "no such address")
 
 
 def test_one_of_several_addresses_is_enough(port):

@@ -3,8 +3,9 @@
 The same znodes are read on all servers, a batch at a time, and forgotten if they are equal. So the
 memory does not grow with the tree, and a comparison that ends early has seen the same part of each.
 
-Children are listed on one server. That is enough: if another server has other children, it lacks
-one of these, or the parent has another number of children there. Only then is its list read too.
+Children are listed on one server. That is enough to find a difference: if another server has other
+children, it lacks one of these, or the parent has another number of children there. Its list is read
+too if the parent's stat differs. Otherwise, which needs an equal `pzxid`, its own children are not named.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from tests.support.surveys import healthy
@@ -31,9 +31,13 @@ def _no_pauses() -> Iterator[None]:
 
 
 class Servers:
-    """Servers with these trees. `before_reading` is called with the number of each batch of stats."""
+    """Servers with these trees. `before_reading` is called with the number of each batch of stats.
 
-    def __init__(self, *trees: Versions) -> None:
+    `same_pzxid`: whether other children were made by transactions with the same zxid, as can happen in a split
+    """
+
+    def __init__(self, *trees: Versions, same_pzxid: bool = True) -> None:
+        self.same_pzxid = same_pzxid
         self.trees = {f"zk{number}": {"/": 0, **tree} for number, tree in enumerate(trees, 1)}
         self.failed: dict[str, str] = {}
         self.denied: set[str] = set()
@@ -54,7 +58,11 @@ class Servers:
         if path in self.denied:
             return Unread.DENIED
         version = self.trees[server].get(path)
-        return None if version is None else Znode(1, 1 + version, version, 0, len(self._names(server, path)))
+        if version is None:
+            return None
+        names = self._names(server, path)
+        pzxid = 0 if self.same_pzxid else hash(frozenset(names))
+        return Znode(1, 1 + version, version, 0, len(names), pzxid)
 
     def _names(self, server: str, path: str) -> list[str]:
         parts = (below.rpartition("/") for below in self.trees[server] if below != "/")
@@ -77,9 +85,14 @@ trees = st.dictionaries(st.sampled_from(["/a", "/a/x", "/a/y", "/b", "/c"]), st.
 
 @given(trees, trees, trees)
 def test_equal_trees_never_differ_and_others_always_do(one: Versions, two: Versions, three: Versions) -> None:
-    servers = Servers(one, two, three)
+    assert (not Servers(one, two, three).compare().differences) == (one == two == three)
+
+
+@given(trees, trees, trees)
+@example({"/b": 0}, {"/a": 0}, {"/a": 0, "/a/x": 0})
+def test_servers_are_grouped_by_equal_trees(one: Versions, two: Versions, three: Versions) -> None:
+    servers = Servers(one, two, three, same_pzxid=False)
     compared = servers.compare()
-    assert (not compared.differences) == (one == two == three)
     assert sorted(name for group in compared.alike for name in group) == ["zk1", "zk2", "zk3"]
     assert all(servers.trees[name] == servers.trees[group[0]] for group in compared.alike for name in group)
     assert len(compared.alike) == len({frozenset(tree.items()) for tree in (one, two, three)})

@@ -155,7 +155,7 @@ def test_all_errors_are_reported_at_once() -> None:
     assert [line.split(" ")[2:4] for line in said.splitlines()[1:]] == [
         ["i.ini:", "zk1:"], ["i.ini:", "zk1:"], ["i.ini:", "zk1:"], ["i.ini:", "zk2:"], ["i.ini:", "zk4:"],
     ]  # fmt: skip
-    for word in ("zkprov_client_port", "zkprov_heap", "did you mean zkprov_unit?", "300", "zk3 has", "5 errors"):
+    for word in ("zkprov_client_port", "zkprov_heap", "did you mean zkprov_unit?", "-3", "zk3 has", "5 errors"):
         assert word in said
 
 

@@ -58,7 +58,8 @@ def test_a_manually_installed_static_ensemble_is_adopted(
     for machine in members:
         now = files_of(machine, "/srv", "/data", "/etc")
         differ = {p for p in {*before[machine.name], *now} if before[machine.name].get(p) != now.get(p)}
-        assert not {p for p in differ if not CONFIG.fullmatch(p) and not MARKS.fullmatch(p)}, adopted
+        others = {p for p in differ if not CONFIG.fullmatch(p) and not MARKS.fullmatch(p)}
+        assert not {p: (before[machine.name].get(p), now.get(p)) for p in others}, repr(adopted)
         # her own lines say what they said, whoever wrote the file last; it is her user's as it was
         own = {re.sub(r"\s*[=:]\s*", "=", line, count=1) for line in had[machine.name]}
         kept = {line for line in own if line.partition("=")[0] not in WRITTEN}

@@ -137,7 +137,7 @@ def test_3_4_gets_another_release_first(make_machines: MakeMachines, tmp_path: P
     """It has no snapshot yet, and ignores the settings. So the members restart twice, by one plan."""
     old = Years(make_machines, tmp_path, OLDEST, known=("3.5.10",))
     with Load(old.hosts, per_s=50) as load, Sampler(SimpleNamespace(hosts=old.hosts)) as sampler:
-        done = old.zkprov(*ADOPT, timeout_s=600).expect(0, "zkprov can change the members", "no snapshot yet on zk1")
+        done = old.zkprov(*ADOPT, timeout_s=600).expect(0, "zkprov can change the members", "no snapshot yet on zk")
         assert done.said.count("restart zk1 with") == 2
     sampler.one_leader()
     assert load.acknowledged and not any(load.missing(h) for h in old.hosts)

@@ -250,6 +250,12 @@ def test_sessions_of_16_hours_that_cannot_be_seen_take_only_the_limit():
     assert any("maxSessionTimeout" in line for line in stop.watch.unchecked)
 
 
+def test_servers_that_did_not_list_their_sessions_are_named_in_one_line():
+    stop = Stop(look({}, unlisted={"zk1": "no cons"}), lambda _: look({}, unlisted={"zk2": "no cons"}))
+    stop.waited_s()
+    assert stop.watch.unchecked == ("whether the clients on zk1, zk2 reconnect: no cons",)
+
+
 def test_another_client_is_awaited_until_its_session_has_expired():
     stop = Stop(look({1: "zk3"}), lambda time_s: look({}, expired=int(time_s > 18)))
     assert stop.waited_s() == pytest.approx(22, abs=1)

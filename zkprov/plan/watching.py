@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 
 import msgspec
 
@@ -39,7 +39,12 @@ def with_watching(plan: Plan, clients: ClientSurvey, unchecked: Iterable[str]) -
         plan,
         watched=tuple(_watched(clients)),
         waits=tuple(_waits(plan, clients)),
-        unchecked=(*plan.unchecked, *unchecked, *unchecked_clients(plan, clients)),
+        unchecked=(
+            *plan.unchecked,
+            *unchecked,
+            *unlisted_clients(plan, clients.unlisted),
+            *unchecked_clients(plan, clients),
+        ),
     )
 
 
@@ -81,8 +86,17 @@ def _hidden_systems(clients: ClientSurvey) -> str:
     return listed(str(dependent) for dependent, state in clients.systems if state.holders.keys() - visible)
 
 
+def unlisted_clients(plan: Plan, unlisted: Mapping[str, str]) -> Iterator[str]:
+    """What a run of `plan` cannot find out about the servers in `unlisted` (name → why its sessions are unknown)."""
+    if not stops_servers(plan):
+        return
+    for why in dict.fromkeys(unlisted.values()):
+        servers = listed(name for name, other in unlisted.items() if other == why)
+        yield f"whether the clients on {servers} reconnect: {why}"
+
+
 def unchecked_clients(plan: Plan, clients: ClientSurvey) -> Iterator[str]:
-    """What a run of `plan` cannot find out about clients."""
+    """What else a run of `plan` cannot find out about clients."""
     yield from _unchecked_systems(clients)
     if stops_servers(plan):
         yield from _unchecked_sessions(plan, clients)
@@ -103,9 +117,6 @@ def _unchecked_systems(clients: ClientSurvey) -> Iterator[str]:
 
 def _unchecked_sessions(plan: Plan, clients: ClientSurvey) -> Iterator[str]:
     """What a run cannot find out about the clients of a server that it stops."""
-    for why in dict.fromkeys(clients.unlisted.values()):
-        servers = listed(name for name, other in clients.unlisted.items() if other == why)
-        yield f"whether the clients on {servers} reconnect: {why}"
     if clients.one_port:
         yield f"clients on a second port of {listed(sorted(clients.one_port))}: only the AdminServer lists both ports"
 

@@ -19,7 +19,7 @@ from zkprov.model.inventory.dependents import VARIABLE, Dependent, Watch
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.text.durations import short_duration
-from zkprov.plan.watching import unchecked_clients
+from zkprov.plan.watching import unchecked_clients, unlisted_clients
 
 if TYPE_CHECKING:
     from zkprov.engine.run.active_run import ActiveRun
@@ -49,8 +49,9 @@ class ClientWatch:
         self.systems: tuple[Dependent, ...] = ()
         self.accepted = ClientSurvey()
         self.warnings: list[str] = []
-        self.unchecked: list[str] = []
         self.evidence: list[str] = []
+        self._unchecked: list[str] = []
+        self._unlisted: dict[str, str] = {}
         self._accepted_at = float("-inf")
         self._stopped_at = 0.0
         self._interval = Interval(self.accepted, self.accepted)
@@ -61,7 +62,7 @@ class ClientWatch:
         Raises `InterruptedRun` if nothing can be read of a system whose loss must stop the run.
         """
         self.systems = tuple(systems)
-        self.unchecked = list(gaps)
+        self._unchecked = list(gaps)
         if not systems:
             return
         self._accept(self._read_again().now)
@@ -78,6 +79,10 @@ class ClientWatch:
         stopped = {*self._interval.stopped, server}
         self._interval = msgspec.structs.replace(self._interval, stopped=stopped)
         self._stopped_at = self._run.clock.monotonic()
+
+    @property
+    def unchecked(self) -> tuple[str, ...]:
+        return (*unlisted_clients(self._run.whole_plan, self._unlisted), *self._unchecked)
 
     @property
     def not_confirmed(self) -> tuple[str, ...]:
@@ -158,7 +163,8 @@ class ClientWatch:
         self.accepted = reading
         self._accepted_at = self._run.clock.monotonic()
         self._interval = Interval(reading, reading)
-        self.unchecked += unchecked_clients(self._run.whole_plan, reading)
+        self._unchecked += unchecked_clients(self._run.whole_plan, reading)
+        self._unlisted |= reading.unlisted
 
     def _stop_for(self, losses: Sequence[Loss]) -> InterruptedRun:
         """The error for the first loss. The others are added to `evidence`."""

@@ -78,16 +78,14 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     assert [n for n in there if there[n]] == [first.name]
     old.on_each(f"rm -rf {NINE}")
 
-    # without a server in it: the first goes back, and nobody else is touched
+    # without a server in it: the check before the first stop finds that
     empty = tarball(tmp_path / "apache-zookeeper-3.9.7-bin.tar.gz")
     broken = old.with_another(
         first.name, {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}
     )
     done = broken(*UPGRADE, "--step-timeout", "30", timeout_s=200)
-    done.expect(4, "the server exited after its start", f"{first.name[2:]} is back on 3.8.6 and serves again")
-    done.expect(4, f"{first.name}: its log says: ", "QuorumPeerMain")
-    after = old.pids()
-    assert {n for n in before if after[n] != before[n]} == {first.name}
+    done.expect(4, f"{first.name} would not start again", "zookeeper.jar is damaged")
+    assert old.pids() == before
     all_run(old, "3.8.6")
     old.made.machines[first.name].shell(f"rm -rf {NINE}")
 

@@ -54,7 +54,8 @@ def test_a_manually_installed_static_ensemble_is_adopted(
     assert seen.looks and not {where for where in seen.seen if " cmdline:" in where}
     assert int(version_of(live_config(*she.hosts[:3])), 16) > 0
     zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
-    zkprov("adopt", *KEEP, *QUICK).expect(0, "nothing to do")
+    again = zkprov("adopt", *KEEP, *QUICK).expect(0, "nothing to do")
+    assert "repair" not in again.said
     for machine in members:
         now = files_of(machine, "/srv", "/data", "/etc")
         differ = {p for p in {*before[machine.name], *now} if before[machine.name].get(p) != now.get(p)}

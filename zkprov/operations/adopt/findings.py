@@ -222,9 +222,6 @@ def _overridden_flags(members: Sequence[MemberGaps], disks: Mapping[str, Disk]) 
         flags = {member.host: disks[member.host].flags for member in members if key in member.settings}
         if hosts := ", ".join(name for name, seen in flags.items() if seen is not None and key in seen.settings):
             yield f"{hosts}: the flag -Dzookeeper.{key} no longer counts, because zoo.cfg overrides it"
-        elif flags and key == SUPER_DIGEST:
-            # a flag with a secret never leaves its host
-            yield "only if you have set a superDigest as a JVM flag: the new one in zoo.cfg replaces it"
         elif any(seen is None or seen.unseen for seen in flags.values()):
             yield f"only if you have set {key} as a JVM flag: the new one in zoo.cfg replaces it"
 

@@ -6,7 +6,7 @@ Any user can start a process with the command line of a server. `server_owner.be
 import os
 
 from ..files.start_paths import start_folder
-from ..secrets.disclosure import names_password, public_flag
+from ..secrets.disclosure import public_flag
 from .server_owner import belongs_to
 
 TYPE_CHECKING = False
@@ -161,10 +161,8 @@ def unit_of(pid: int) -> str:
 def flags(words: "list[bytes]") -> "list[str]":
     """The JVM flags for ZooKeeper, and the names of files (`@…`) that have more flags.
 
-    Flags with a password are left out, and only harmless values leave the host.
+    Only harmless values leave the host. A flag with a password leaves it with its name alone.
     """
-    relevant = [
-        word for word in words if word.startswith((b"-Dzookeeper.", b"-Djava.security.auth.login.config=", b"@"))
-    ]
-    texts = [word.decode("utf-8", "replace") for word in relevant]
-    return [public_flag(text) for text in texts if text.startswith("@") or not names_password(text.partition("=")[0])]
+    properties = (b"-Dzookeeper.", b"-Djava.security.auth.login.config=")
+    relevant = [word for word in words if word.startswith(b"@") or (word.startswith(properties) and b"=" in word)]
+    return [public_flag(word.decode("utf-8", "replace")) for word in relevant]

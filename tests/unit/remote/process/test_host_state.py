@@ -144,7 +144,7 @@ def test_the_flags_and_key_stores_of_a_running_server_are_read(tmp_path: Path) -
         finally:
             process.kill()
     assert disk is not None and disk.flags is not None and disk.stores.client_keys is not None
-    assert disk.flags.settings == {"ssl.keyStore.location": f"{tmp_path}/keys.pem"}
+    assert disk.flags.settings == {"ssl.keyStore.location": f"{tmp_path}/keys.pem", "ssl.keyStore.password": "(hidden)"}
     assert disk.flags.unseen == "more are in @more" and "c4nary" not in json.dumps(here.answer)
     assert (disk.stores.client_keys.missing, here.rounds) == (True, 2)
     stopped = read_remote_host(Here(), host(tmp_path)).disk.value
@@ -195,6 +195,6 @@ def test_a_file_of_flags_counts_if_the_server_has_read_it(tmp_path: Path, writte
             found = read_remote_host(here, host(tmp_path)).disk.value.flags
         finally:
             process.kill()
-    assert found.settings == ({"digest.enabled": "false"} if seen else {})
+    assert found.settings == ({"digest.enabled": "false", "ssl.keyStore.password": "(hidden)"} if seen else {})
     assert bool(found.unseen) != seen
     assert "c4nary" not in json.dumps(here.answer)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 import signal
 import time
 from pathlib import Path
@@ -138,7 +139,7 @@ def test_3_4_gets_another_release_first(make_machines: MakeMachines, tmp_path: P
     old = Years(make_machines, tmp_path, OLDEST, known=("3.5.10",))
     with Load(old.hosts, per_s=50) as load, Sampler(SimpleNamespace(hosts=old.hosts)) as sampler:
         done = old.zkprov(*ADOPT, timeout_s=600).expect(0, "zkprov can change the members", "no snapshot yet on zk")
-        assert done.said.count("restart zk1 with") == 2
+        assert len(re.findall(r"\d restart zk1 with", done.said)) == 2
     sampler.one_leader()
     assert load.acknowledged and not any(load.missing(h) for h in old.hosts)
     assert old.running() == ["3.5.10"] * 3

@@ -48,10 +48,11 @@ def uses_in(path: Path) -> Iterator[Use | str]:
     tree = ast.parse(path.read_text())
     names = _Names(re=re)
     relative = path.resolve().relative_to(ROOT)
-    if relative.parts[0] == "zkprov" and "remote" not in relative.parts and "action_plugins" not in relative.parts:
+    is_program = not {"remote", "render_values"}.isdisjoint(relative.parts)
+    if relative.parts[0] == "zkprov" and not is_program:
         names.update(vars(importlib.import_module(".".join(relative.with_suffix("").parts))))
     else:
-        _add_constants(tree, names)
+        _add_constants(path, names)
     calls = [n for n in ast.walk(tree) if isinstance(n, ast.Call) and isinstance(n.func, ast.Attribute)]
     for call in calls:
         assert isinstance(call.func, ast.Attribute)
@@ -73,11 +74,15 @@ def uses_in(path: Path) -> Iterator[Use | str]:
             yield Use(place, pattern, method)
 
 
-def _add_constants(tree: ast.Module, names: _Names, depth: int = 1) -> None:
+def _add_constants(path: Path, names: _Names, depth: int = 1) -> None:
     """The own and the imported constants of a program for hosts, which would run if it were imported."""
+    tree = ast.parse(path.read_text())
     for node in ast.walk(tree):
-        if isinstance(node, ast.ImportFrom) and node.level == 1 and depth:
-            _add_constants(ast.parse((ROOT / f"zkprov/remote/{node.module}.py").read_text()), names, depth - 1)
+        if isinstance(node, ast.ImportFrom) and node.level and node.module and depth:
+            package = path.resolve().parents[node.level - 1]
+            imported = package.joinpath(*node.module.split(".")).with_suffix(".py")
+            if imported.is_file():
+                _add_constants(imported, names, depth - 1)
     for node in tree.body:
         if isinstance(node, ast.Assign) and (name := ast.unparse(node.targets[0])).isupper():
             with contextlib.suppress(TypeError, AttributeError, NameError):

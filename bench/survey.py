@@ -35,7 +35,9 @@ async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, sess
             writer.write(ANSWERS[head])
         elif sessions:
             await reader.readexactly(struct.unpack("!i", head)[0])
-            reply(writer, struct.pack("!iiqi16sb", 0, 10_000, 7, 16, bytes(16), 0))
+            # close session ids would show one server under many names
+            session = writer.get_extra_info("sockname")[1] << 24
+            reply(writer, struct.pack("!iiqi16sb", 0, 10_000, session, 16, bytes(16), 0))
             while True:
                 request = await reader.readexactly(struct.unpack("!i", await reader.readexactly(4))[0])
                 xid, operation = struct.unpack_from("!ii", request)

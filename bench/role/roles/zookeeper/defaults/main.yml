@@ -1,7 +1,5 @@
-zookeeper_release: 3.9.5
-# A path on the machine that runs Ansible.
-zookeeper_archive: "apache-zookeeper-{{ zookeeper_release }}-bin.tar.gz"
-zookeeper_home: "/opt/apache-zookeeper-{{ zookeeper_release }}-bin"
+# zookeeper_archive is required: the path of apache-zookeeper-…-bin.tar.gz on the machine that runs Ansible.
+zookeeper_home: "/opt/{{ zookeeper_archive | basename | replace('.tar.gz', '') }}"
 zookeeper_config_dir: /etc/zookeeper
 zookeeper_data_dir: /var/lib/zookeeper
 zookeeper_client_port: 2181

@@ -15,7 +15,7 @@ from zkprov.model.text.saved_text import is_utf16
 
 _LABEL = re.compile(r"^\[?(?:ERROR|WARNING)\]?[:!]?\s*", re.MULTILINE)
 _ERROR_WORD = re.compile(r"(?i)\b(error|failed|unable|invalid|expected|could not)\b")
-_UNPARSED = re.compile(r"Unabletoparse(.{1,4096}?)asaninventory")
+_UNPARSED = re.compile(r"Unabletoparse((?:(?!Unabletoparse).){1,4096}?)asaninventory")
 _NOTHING_PARSED = "Noinventorywasparsed"
 # Ansible's INI parser ends its messages with the word or the line that it does not understand.
 _QUOTED_LINE = re.compile(r"(, got|(?<=host definition)|(?<=Invalid host pattern)):? .*")

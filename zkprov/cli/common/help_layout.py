@@ -19,7 +19,7 @@ INDENT = "  "
 TEXT_COLUMN = 30
 """The help of options begins at most this far to the right. A longer option gets a line of its own."""
 
-PHRASE = re.compile(r"`[^`]+`\S*|\[[^\]]+\]\S*")
+PHRASE = re.compile(r"`[^`]+`\S*|\[[^\]]{1,200}\]\S*")
 """What stays on one line if it fits: a command in backticks, or a note such as [default: 30s]."""
 NO_BREAK = "\N{NO-BREAK SPACE}"
 

@@ -18,7 +18,7 @@ _OUTPUT = 1
 _ERRORS = 2
 _STATUS = 3
 # Runtimes report a missing program only in words: those of runc, and those of crun.
-_NO_PROGRAM = re.compile(r"executable file .*not found|exec: .*no such file or directory", re.IGNORECASE)
+_NO_PROGRAM = re.compile(r"executable file .{0,300}not found|exec: .{0,300}no such file or directory", re.IGNORECASE)
 
 
 class Message(NamedTuple):

@@ -11,7 +11,7 @@ import msgspec
 from zkprov.model.config.line_diff import line_diff
 from zkprov.model.disclosure import public_text
 
-_PROJECT = re.compile(r".*/\.play-[^/]+/project/")
+_PROJECT = re.compile(r"\A.*/\.play-[^/]+/project/")
 """The temporary folder with the copies of all playbooks."""
 _VAGUE_MESSAGES = ("non-zero return code", "MODULE FAILURE", "Module result deserialization failed")
 """Messages of Ansible that do not say why a task has failed."""

@@ -7,9 +7,9 @@ import re
 from zkprov.model.kubernetes.objects import Objects, use_by_variable, use_by_variables, values_of
 from zkprov.model.kubernetes.pod import Container, Pod, Variable, VariablesSource
 
-_REFERENCE = re.compile(r"\$\$|\$\(([^)]*)\)")
+_REFERENCE = re.compile(r"\$\$|\$\(([^)]{0,256})\)")
 _NAME = re.compile(r"[-._a-zA-Z][-._a-zA-Z0-9]*")
-_SERVICE_VARIABLE = re.compile(r"[A-Z0-9_]+_(SERVICE_HOST|PORT(_[A-Z0-9_]+)?)")
+_SERVICE_VARIABLE = re.compile(r"(?=[A-Z0-9_]+\Z).+_(SERVICE_HOST|PORT(_.+)?)")
 """The kubelet sets such variables for each Service of the namespace."""
 _MAP_FIELD = re.compile(r"metadata\.(labels|annotations)\['(.*)'\]")
 

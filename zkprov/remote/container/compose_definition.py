@@ -27,7 +27,7 @@ OWN_FILES = "/var/lib/zkprov/"
 """A rollback adds a Compose file of zkprov from there."""
 DEFAULT_NAME = re.compile(r"((?:docker-)?compose)\.ya?ml")
 PATH_WORD = re.compile(r"[\w./@+~-]+")
-COMPUTED_PATH = re.compile(r"(?m)^[ \t-]*(?:env_file|file|path|include):(?:.*|\s*(?:-.*\s*)*?-.*)\$")
+COMPUTED_PATH = re.compile(r"(?m)^[ \t-]*(?:env_file|file|path|include):(?:.*|[ \t\r]*(?:\n\s*-.*){1,200}?)\$")
 """A variable in the name of a file that Compose reads."""
 DEFINITION_ENDINGS = (".yml", ".yaml", ".env")
 MOST_FILES = 200

@@ -30,7 +30,7 @@ PAUSE_S = 0.2
 MOST_READINGS = 3
 CHUNK_BYTES = 1024 * 1024
 SEAL_BYTES = 8 + len(SNAPSHOT_END)
-OPEN_LOG = re.compile(r"(.*/log\.([0-9a-f]{9,16}))( \(deleted\))?")
+OPEN_LOG = re.compile(r"\A(.*/log\.([0-9a-f]{9,16}))( \(deleted\))?")
 UNFINISHED_EPOCH = ("currentEpoch.tmp", "updatingEpoch")
 """With one of these files, a start corrects currentEpoch."""
 

@@ -51,7 +51,7 @@ RUNNING_SYSTEMD = "/run/systemd/system"
 NEEDED_LIBRARIES = ("zookeeper-jute", "slf4j-api", "metrics-core", "snappy-java", "commons-io")
 """A release that has loaded one of these does not start without it."""
 MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
-UNKNOWN_OPTION = re.compile(r"(?:-|-D|-X(?!log)[^=]*|@.*|-Djute\.maxbuffer=.*)?" + UNKNOWN)
+UNKNOWN_OPTION = re.compile(r"\A(?:-|-D|-X(?!log)[^=]*|@.*|-Djute\.maxbuffer=.*)?" + UNKNOWN)
 CLASS_SETTINGS = {
     "metricsProvider.className": "org.apache.zookeeper.metrics.MetricsProvider",
     "serverCnxnFactory": "org.apache.zookeeper.server.ServerCnxnFactory",

@@ -54,7 +54,7 @@ def calculate(shell: Shell, expanded: str) -> str:
 
 def _value_of(shell: Shell, text: str) -> str:
     # Any other assignment in the text changes its variable in a way that is not followed.
-    for match in re.finditer(rf"({_NAME})\s*(?:\+\+|--|[-+*/%]?=(?!=))|(?:\+\+|--)\s*({_NAME})", text):
+    for match in re.finditer(rf"\b({_NAME})\s*(?:\+\+|--|[-+*/%]?=(?!=))|(?:\+\+|--)\s*({_NAME})", text):
         shell.assign(match[1] or match[2], unknown("a calculation"))
     if is_unknown(text):
         return first_unknown(text)

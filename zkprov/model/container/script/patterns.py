@@ -48,7 +48,7 @@ def of_regex(pattern: str, *, is_extended: bool) -> re.Pattern[str]:
     if re.search(r"\)[*+{]|[(*+?}]\?|[*+?}]\+", operators) or re.search(r"\\[1-9]", translated):
         raise _unknown_pattern()
     # Of several alternatives, POSIX takes the longest and Python the first.
-    if "|" in operators and not re.fullmatch(r"\^[^|]*\([^()]*\)[^|]*\$", operators):
+    if "|" in operators and not re.fullmatch(r"\^[^|]*\([^()|]*\|[^()]*\)[^|]*\$", operators):
         raise _unknown_pattern()
     return _compiled(translated, re.NOFLAG)
 

@@ -58,7 +58,7 @@ def _cut(shell: Shell, arguments: list[str]) -> str | None:
 
 def _awk(shell: Shell, arguments: list[str]) -> str | None:
     """Only `awk -F- '{print $NF}'`, also with the number of a field and with a number added."""
-    use = re.fullmatch(r"-F([-.:,_])\{\s*print\s+\$(NF|[1-9])\s*(?:\+\s*(\d{1,9}))?\s*\}", "".join(arguments))
+    use = re.fullmatch(r"-F([-.:,_])\{\s*print\s+\$(NF|[1-9])\s*(?:\+\s*(\d{1,9})\s*)?\}", "".join(arguments))
     if not use:
         return None
     separator, which, added = use.groups()

@@ -38,7 +38,7 @@ MARK = "ZKPROV_TEST_RUN"
 
 
 class Suite(NamedTuple):
-    """`minutes`: how long it takes on two idle cores. A longer run is reported, and never stopped for it.
+    """`minutes`: how long it takes on two cores. A longer run is reported, and never stopped for it.
 
     `folders`: below `tests/`; by default the one of its name
     """
@@ -62,17 +62,18 @@ SAMPLE = (
     # together, so that no worker idles beside the one long test on hosts
     Suite("servers", 6, _WORKERS, _BY_FILE, folders=("hosts", "real")),
 )
+# Most of these times were measured while another suite ran.
 WHOLE = (
-    Suite("unit", 20, _WORKERS),
+    Suite("unit", 18, _WORKERS),
     Suite("cases", 1, _WORKERS),
-    Suite("simulation", 8, _WORKERS),
+    Suite("simulation", 4, _WORKERS),
     Suite("real", 85, _WORKERS, _BY_FILE),
     Suite("faults", 17, _WORKERS),
-    Suite("hosts", 85, _WORKERS),
+    Suite("hosts", 135, _WORKERS),
     Suite("incidents", 15, _WORKERS),
-    Suite("dependents", 15, 1),
-    Suite("containers", 45, 1),
-    Suite("kubernetes", 20, 1),
+    Suite("dependents", 20, 1),
+    Suite("containers", 80, 1),
+    Suite("kubernetes", 50, 1),
     Suite("soak", 12, 1),
 )
 

@@ -195,6 +195,26 @@ def test_a_step_that_cannot_be_undone_leaves_the_run_unfinished(scene: Scene) ->
     assert steps_in_records(scene) == (3, 3)
 
 
+def test_a_signal_during_a_restart_says_what_became_of_the_server(scene: Scene) -> None:
+    scene.play("restart", "at after restart zk1: interrupt")
+    assert result_of(scene, State.STOPPED, 7).stands == "zk1 was stopped"
+
+
+def test_an_abort_that_fails_says_how_to_go_on(scene: Scene) -> None:
+    scene.play(ADD, "before step 3: interrupt")
+    scene.play("abort", at={"before set-aside zk4": raises(NotHealthyError("read-only", remedy="mount it again"))})
+    result = result_of(scene, State.STOPPED, 7)
+    assert [line.split("  ")[0] for line in result.next] == ["mount it again", "zkprov abort", "zkprov resume"]
+    assert events(scene, "run.aborting")[0]["head"] == 3
+
+
+def test_the_dependents_are_told_of_each_step(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+    told = []
+    monkeypatch.setattr(DependentChecks, "after", lambda _checks, step: told.append(step.number))
+    scene.play(ADD)
+    assert told == [1, 2, 3, 4]
+
+
 def test_a_danger_keeps_its_exit_code_although_the_run_can_be_resumed(scene: Scene) -> None:
     scene.play(ADD, "before step 4: diverge zk1; wait 5s")
     result_of(scene, State.STOPPED, 3)

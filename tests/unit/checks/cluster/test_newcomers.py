@@ -25,9 +25,11 @@ from zkprov.checks.cluster.newcomers import (
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.host.disk_facts import History
-from zkprov.model.survey.facts import FactOutcome
+from zkprov.model.host.disk_facts import History, Recreation
+from zkprov.model.survey.facts import FactOutcome, Identity
 from zkprov.model.survey.ledger_entries import Absent, LedgerEntries, LedgerMember, Retired
+
+DAY_S = 86_400
 
 
 def ids(made: FakeSurvey, season_s: float | None = None) -> list[int]:
@@ -216,3 +218,34 @@ def test_a_joiner_awaits_the_newcomers_whose_time_ends_first(voters: int, awaite
 
 def test_a_joiner_that_is_a_quorum_by_itself_awaits_all_and_no_more() -> None:
     assert newcomers_to_await(members((1,)), [Newcomer(2, 0.0, 5.0)], joiner=1) == (Newcomer(2, 0.0, 5.0),)
+
+
+class TestAddedWithoutZkprov:
+    """Containers with a static configuration. Only the age of its oldest file tells when a voter was added."""
+
+    def containers(self, *ages_s: float, version: int = 0, first_snapshot: bool = False) -> FakeSurvey:
+        """One voter for each age. A client made the first znode an hour ago."""
+        live = members(range(1, len(ages_s) + 1), version=version)
+        made = ensemble(live, leader=1, identity=Identity("/app", 2, NOW_MS - 3_600_000))
+        for number, age_s in enumerate(ages_s, 1):
+            history = History(oldest_s=made.began - age_s, snapshots=(0,) if first_snapshot else ())
+            disk = disk_of(number, live, history=history, recreation=Recreation("compose.yml"))
+            made = made.having(number, disk=disk)
+        return made
+
+    def test_a_voter_with_young_files_is_a_newcomer(self) -> None:
+        made = self.containers(DAY_S, DAY_S, SEASON_S, 60)
+        assert newcomers_in(made.topology) == (Newcomer(4, age_s=60, left_s=SEASON_S - 60),)
+
+    def test_the_first_servers_have_files_from_before_the_first_znode(self) -> None:
+        assert ids(self.containers(3700, 3700, 3500), season_s=DAY_S) == [3]
+
+    def test_a_ledger_knows_better(self) -> None:
+        assert ids(self.containers(DAY_S, 60, 60).ledger(seasoned=(1, 2))) == [3]
+
+    def test_the_files_do_not_count_with_a_dynamic_configuration(self) -> None:
+        assert ids(self.containers(DAY_S, DAY_S, 60, version=0x100000000)) == []
+
+    def test_a_purge_does_not_make_all_voters_newcomers(self) -> None:
+        assert ids(self.containers(60, 60, 60)) == []
+        assert ids(self.containers(60, 60, 60, first_snapshot=True)) == [1, 2, 3]

@@ -87,7 +87,12 @@ def test_only_harmless_parts_of_flags_are_shown(flag: str, public: str) -> None:
 
 def test_only_harmless_flags_leave_a_host() -> None:
     words = [b"-Dzookeeper.pin=x", b"-Dzookeeper.digest.enabled=false", b"-Dzookeeper.a.password=x", b"-Dpin=x"]
-    assert flags(words) == [f"-Dzookeeper.pin={HIDDEN}", "-Dzookeeper.digest.enabled=false"]
+    assert flags(words) == [
+        f"-Dzookeeper.pin={HIDDEN}",
+        "-Dzookeeper.digest.enabled=false",
+        f"-Dzookeeper.a.password={HIDDEN}",
+    ]
+    assert flags([b"-Dzookeeper.a.password:x"]) == []
     assert is_public_variable("JVMFLAGS", "-Xmx1g -XX:+UseG1GC -Djute.maxbuffer=9 -Dvendor.on=true")
     assert not is_public_variable("JVMFLAGS", "-Xmx1g -Dpin=x")
 

@@ -31,7 +31,9 @@ HOST = "zk1"
 @pytest.fixture
 def inventory(tmp_path: Path) -> Path:
     path = tmp_path / "inventory.ini"
-    path.write_text(f"[zk]\n{HOST} ansible_connection=local ansible_python_interpreter={sys.executable}\nzk2\n")
+    # Ansible's default for temporary files is in the user's home folder, which a service account may lack
+    local = f"ansible_connection=local ansible_python_interpreter={sys.executable} ansible_remote_tmp={tmp_path}/tmp"
+    path.write_text(f"[zk]\n{HOST} {local}\nzk2\n")
     return path
 
 

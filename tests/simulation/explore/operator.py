@@ -47,6 +47,7 @@ def follow_all(stage: CheckedStage, last: CommandOutcome, run: Callable[[Words],
     is_repaired = False
     while len(done) < MOST_COMMANDS:
         is_fresh_cut = _has_fresh_cut(stage)
+        was_well = _is_all_well(stage)
         stage.wait(READING_S)
         if _is_all_well(stage) and (done or not advice):
             return _story(done, "healthy")
@@ -75,10 +76,9 @@ def follow_all(stage: CheckedStage, last: CommandOutcome, run: Callable[[Words],
             is_repaired = True
             continue
 
-        # the servers notice a partition only after syncLimit, so the last command could not know of a fresh one
-        is_first = (
-            not is_fresh_cut and bool(advice) and words == advice[0] and words in map(_pasted, last.suggestions[:1])
-        )
+        # the last command could not know of a fresh partition, nor that the ensemble would recover by itself
+        is_outdated = is_fresh_cut or (not was_well and _is_all_well(stage))
+        is_first = not is_outdated and advice[:1] == [words] and words in map(_pasted, last.suggestions[:1])
         tried.add((words, state))
         stage.wait(_suggested_wait_s(last, words))
         last = run(words)

@@ -32,8 +32,8 @@ def means_itself(server: Server, members: Members) -> bool:
 
 
 def starts_with_real_address(disk: Disk | None) -> bool:
-    """Whether the files name the server by an address that others can use. False if they were not read."""
-    if disk is None or disk.acting is None:
+    """Whether the files name the server by an address that others can use. False if that is unknown."""
+    if disk is None or disk.acting is None or disk.my_id is None:
         return False
     return not _is_local_line(disk.my_id, disk.acting.as_written)
 
@@ -161,7 +161,9 @@ def _has_local_line(facts: ServerFacts) -> bool:
 
 
 def _is_local_line(server_id: int | None, members: Members) -> bool:
-    return any(server.id == server_id and means_itself(server, members) for server in members.servers)
+    """If the id is unknown, any line may be the server's own."""
+    own_lines = (server for server in members.servers if server_id in (None, server.id))
+    return any(means_itself(server, members) for server in own_lines)
 
 
 def _hosts(asked: ServerFacts) -> list[str]:

@@ -10,7 +10,7 @@ from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.members import Members
 from zkprov.model.survey.facts import Conf, ServerFacts, Survey
-from zkprov.model.survey.own_line import with_own_addresses
+from zkprov.model.survey.own_line import starts_with_real_address, with_own_addresses
 
 STATIC = members((1, 2, 3), version=0, client=False)
 
@@ -78,3 +78,18 @@ def test_an_own_line_has_the_ports_that_its_container_publishes() -> None:
     disk = msgspec.structs.replace(first.disk.value, published={2888: 12888, 3888: 13888})
     first = msgspec.structs.replace(first, disk=msgspec.structs.replace(first.disk, value=disk))
     assert with_own_addresses([first, *others])[0].disk.value.acting.members.same_list(live)
+
+
+def test_a_local_line_of_the_leader_is_not_that_of_its_followers() -> None:
+    first, second, _ = each_with("10.0.0.{}")
+    of_leader = msgspec.structs.replace(first.config, value=says(STATIC, 3, "0.0.0.0"))
+    synced = msgspec.structs.replace(first, config=of_leader)
+    leader = each_with("0.0.0.0")[2]
+    assert [facts.has_local_line for facts in with_own_addresses([synced, second, leader])] == [False, False, True]
+
+
+def test_a_disk_without_myid_is_not_known_to_start_with_a_real_address() -> None:
+    disk = disk_of(1, STATIC)
+    assert starts_with_real_address(disk)
+    assert not starts_with_real_address(msgspec.structs.replace(disk, my_id=None))
+    assert not starts_with_real_address(disk_of(1, says(STATIC, 1, "0.0.0.0")))

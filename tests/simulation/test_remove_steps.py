@@ -260,12 +260,29 @@ class TestAbort:
         assert voters_in_ledger(scene) == [1, 2, 3, 4]
 
 
-def test_a_disk_that_was_late_once_is_read_again(monkeypatch) -> None:
-    late: set[str] = set()
+@pytest.fixture
+def late(monkeypatch) -> set[str]:
+    """The hosts whose disks are not read in time."""
+    names: set[str] = set()
     too_slow = Fact("disk", FactOutcome.TIMEOUT)
     monkeypatch.setattr(
-        machines, "read_disk", lambda world, host: too_slow if host.name in late else read_disk(world, host)
+        machines, "read_disk", lambda world, host: too_slow if host.name in names else read_disk(world, host)
     )
+    return names
+
+
+def test_a_disk_that_stays_late_stops_the_removal_until_it_is_read(late) -> None:
+    scene = Scene("healthy 4")
+    stopped = scene.play("remove zk2 --step-timeout 20s", at={"after journal advance #5": lambda: late.add("zk2")})
+    assert stopped.exit_code == 7
+    assert list(stopped.commands) == ["resume"]
+    assert "set-aside zk2" not in scene.acts
+    late.clear()
+    assert scene.play("resume").exit_code == 0
+    assert "set-aside zk2" in scene.acts
+
+
+def test_a_disk_that_was_late_once_is_read_again(late) -> None:
     slow_survey = {"after journal advance #5": lambda: late.add("zk2"), "after write /zkprov/retired/2 #2": late.clear}
     scene = Scene("healthy 4")
     assert scene.play("remove zk2", at=slow_survey).exit_code == 0

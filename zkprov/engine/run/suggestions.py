@@ -49,5 +49,9 @@ def mentions(suggestions: Iterable[Suggestion], command: str) -> bool:
 
 
 def each_once(*suggestions: Suggestion) -> Suggestions:
-    """The suggestions without repetitions, in their order."""
-    return tuple(dict.fromkeys(suggestions))
+    """The suggestions without repetitions, in their order. A command is not repeated without its purpose either."""
+    kept: list[Suggestion] = []
+    for suggestion in dict.fromkeys(suggestions):
+        if suggestion.purpose or all(suggestion.command != earlier.command for earlier in kept):
+            kept.append(suggestion)
+    return tuple(kept)

@@ -214,7 +214,7 @@ def retire(run: ActiveRun, step: Step) -> str:
         disk = facts.disk.value
     was_checked = was_checked_before(topology, earlier_entry, host.host)
     if not was_checked and (why := why_not_its_disk(disk, leaver.server, left=True)):
-        return _leave_foreign_disk(leaver, why, is_running=facts is not None and facts.up)
+        return _leave_foreign_disk(leaver, why, facts)
 
     take_fence(run, host, step)
     clients_left = _drain(run, leaver) if facts is not None and facts.serving else ""
@@ -248,12 +248,15 @@ def _leave_unreachable(leaver: Leaver) -> str:
     return f"recorded; {_how_to_confirm(leaver)}"
 
 
-def _leave_foreign_disk(leaver: Leaver, why: str, *, is_running: bool) -> str:
+def _leave_foreign_disk(leaver: Leaver, why: str, facts: ServerFacts | None) -> str:
     """The step's result for a host whose files may be another server's. Raises `GateFailed` if a server runs there."""
-    if is_running:
-        compare = Suggestion(f"zkprov render {leaver.host} --diff")
-        raise GateFailed(failed_gate(Gate.OWN_DISK, f"{leaver.host}: {why}", remedy=compare))
-    return f"recorded ({why}); {_how_to_confirm(leaver)}"
+    if facts is None or not facts.up:
+        return f"recorded ({why}); {_how_to_confirm(leaver)}"
+    if facts.disk.value is None:
+        resume = NarrowSuggestion("zkprov resume", f"when the disk of {leaver.host} can be read again")
+        raise GateFailed(unknown_gate(Gate.OWN_DISK, f"{leaver.host}: {why} ({facts.disk.outcome})", remedy=resume))
+    compare = Suggestion(f"zkprov render {leaver.host} --diff")
+    raise GateFailed(failed_gate(Gate.OWN_DISK, f"{leaver.host}: {why}", remedy=compare))
 
 
 def _how_to_confirm(leaver: Leaver) -> str:

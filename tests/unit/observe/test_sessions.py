@@ -60,15 +60,15 @@ def test_each_odd_reply_of_a_session_has_its_outcome(stubs: Stubs, reply: str) -
     assert server.ledger.outcome is expected, server.ledger
 
 
-def test_a_demand_for_a_login_is_seen_although_a_reset_has_lost_it_once(stubs: Stubs) -> None:
-    sessions = []
+def test_a_demand_for_a_login_is_seen_although_a_reset_has_lost_it(stubs: Stubs) -> None:
+    """The stub resets each session in which a second request arrives before the first is answered."""
 
     async def handler(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         if not await opened(reader, writer):
             return
         xid, _, _ = await request(reader)
-        sessions.append(writer)
-        if len(sessions) == 1:
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(reader.read(1), 0.2)
             writer.transport.abort()
             return
         writer.write(frame(struct.pack("!iqi", xid, 1, AUTHENTICATION_REQUIRED)))

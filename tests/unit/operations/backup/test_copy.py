@@ -36,6 +36,7 @@ class Hosts(dict[str, Any]):
     def __init__(self, count: int, *, meet: int = 1, failing: tuple[str, ...] = (), connection: str = "ssh") -> None:
         self.log: list[tuple[str, str]] = []
         self.failing = failing
+        self.slow: tuple[str, ...] = ()
         self.lock = threading.Lock()
         self.under_way = self.most = 0
         self.while_copying: Callable[[], object] = partial(threading.Barrier(meet).wait, patient(20))
@@ -51,6 +52,8 @@ class Hosts(dict[str, Any]):
             self.most = max(self.most, self.under_way)
         try:
             self.while_copying()
+            if host in self.slow:
+                time.sleep(0.3)
             if host in self.failing:
                 raise NotHealthyError("no room", place=host)
         finally:
@@ -86,6 +89,7 @@ def test_a_failed_copy_ends_the_backup_and_is_named() -> None:
 
 def test_a_failure_is_reported_after_the_running_copies_have_ended() -> None:
     hosts = Hosts(2, meet=2, failing=("zk1",))
+    hosts.slow = ("zk2",)
     with pytest.raises(NotHealthyError, match="zk1: no room"):
         copy(hosts, 2)
     assert sorted(hosts.of("ended")) == ["zk1", "zk2"]

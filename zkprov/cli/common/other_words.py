@@ -37,7 +37,7 @@ _IN_PLACE_OF_OPTION = {
     "--namespace -n": ("--statefulset", "Name the namespace in --statefulset NAMESPACE/NAME."),
 }
 """Options that do not exist → the option that a command must have for the hint, and the hint."""
-_ENDPOINTS = re.compile(r"([\w.-]+|\[[\w:.%]+\]):[0-9]{1,5}(,[^\s/]+)*(/\S*)?")
+_ENDPOINTS = re.compile(r"([\w.-]+|\[[\w:.%]+\]):[0-9]{1,5}(,[^\s/]+)?(/\S*)?")
 _INVENTORY = re.compile(r".*\.(ya?ml|ini|toml|json)|(.*/)?(hosts|inventory)/?")
 _STATEFULSET = re.compile(r"[a-z0-9-]+/[a-z0-9-]+")
 

@@ -32,7 +32,7 @@ KINIT_S = 5
 KINIT_FOLDERS = "/usr/bin:/bin:/usr/local/bin:/usr/kerberos/bin:/usr/lib/mit/bin"
 ANY_USER = (65534, [65534])
 """Stands for a user that does not exist yet. Such a user can read only what every user may read."""
-PLACEHOLDER = re.compile(r"\$\{([^}]*)\}")
+PLACEHOLDER = re.compile(r"\$\{([^}]{0,256})\}")
 
 
 class LoginTrial:

@@ -11,8 +11,8 @@ from .memory_file import memory_file
 from .pem import read_pem
 
 OPENSSL_S = 5.0
-BAG = re.compile(r"(?ms)(.*?)(^-----BEGIN .*?^-----END [^\n]*)")
-"""What openssl prints for a key or a certificate: its attributes, and its PEM block."""
+BLOCK = re.compile(r"(?m)(^-----BEGIN [^\n]*\n[^-]*^-----END [^\n]*)")
+"""What openssl prints for a key or a certificate, after its attributes."""
 TRUSTED = re.compile(r"(?m)^ +(2\.16\.840\.1\.113894\.746875\.1\.1|Trusted key usage)")
 """The attribute without which Java trusts no certificate. OpenSSL has a name for it from 3.2 on."""
 KEY_ID = re.compile(r"(?m)^ +localKeyID:(.*)")
@@ -47,7 +47,8 @@ def open_pkcs12(data: bytes, password: str, has_keys: bool) -> Content:
         # openssl has one exit code for all failures
         check_password(data, password)
         raise
-    bags = [Bag(before, block) for before, block in BAG.findall(text)]
+    parts = BLOCK.split(text)
+    bags = [Bag(before, block) for before, block in zip(parts[::2], parts[1::2])]
     return key_entry(bags) if has_keys else trusted_entries(bags)
 
 

@@ -47,7 +47,6 @@ def follow_all(stage: CheckedStage, last: CommandOutcome, run: Callable[[Words],
     is_repaired = False
     while len(done) < MOST_COMMANDS:
         is_fresh_cut = _has_fresh_cut(stage)
-        was_well = _is_all_well(stage)
         stage.wait(READING_S)
         if _is_all_well(stage) and (done or not advice):
             return _story(done, "healthy")
@@ -77,7 +76,7 @@ def follow_all(stage: CheckedStage, last: CommandOutcome, run: Callable[[Words],
             continue
 
         # the last command could not know of a fresh partition, nor that the ensemble would recover by itself
-        is_outdated = is_fresh_cut or (not was_well and _is_all_well(stage))
+        is_outdated = is_fresh_cut or (not stage.was_left_healthy and _is_all_well(stage))
         is_first = not is_outdated and advice[:1] == [words] and words in map(_pasted, last.suggestions[:1])
         tried.add((words, state))
         stage.wait(_suggested_wait_s(last, words))

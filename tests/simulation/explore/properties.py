@@ -110,6 +110,8 @@ class CheckedStage(SimulatedStage):
         """`World.surveys` when a fault last took a working server away."""
         self._surveys_at_foreign_change = -1
         self.faults_seen = 0
+        self.was_left_healthy = True
+        """Whether the ensemble was healthy when the last command ended."""
         self.is_restart_step = False
         self._before = self._now()
         self._violation: Violation | None = None
@@ -203,6 +205,7 @@ class CheckedStage(SimulatedStage):
                 self._kept_writes.forget(wiped)
                 self._kept_writes.give_up_destroyed(world)
         self.outcomes.append(outcome)
+        self.was_left_healthy = is_healthy(world)
         # a run that succeeds has last judged the ensemble at its last gates, and Ctrl-C ends one without a judgement
         if (outcome.exit_code or not outcome.events) and not watcher.was_interrupted:
             self.faults_seen = len(self.faults)

@@ -80,7 +80,7 @@ def test_votes_change_one_at_a_time_under_load(make_lab: Any, tmp_path: Path) ->
         everywhere(hosts, **listed(of))
         assert len(sampler.epochs) <= 2, "handed over, and no election besides"
         # of two groups both would be needed; a majority of four would do without it
-        zkprov("remove-node", alone.name, *QUICK).expect(3, "Refused (R4)", "tolerated failures: 1 now, 0 after that")
+        zkprov("remove-node", alone.name, *QUICK).expect(3, "Refused (R4)", "tolerated failures: 1 before, 0 after")
         # it leads: handed over by two lists, stopped, and a voter of its group again
         another = leader_of(hosts)
         zkprov("restart", "--only", another.name, *ADD).expect(

@@ -88,7 +88,7 @@ def test_the_answer_is_given_as_text_and_as_json(five: Zkprov) -> None:
     five("ok-to-remove", "zk5").expect(0, "OK to remove zk5", "its disk can vote until")
     five("ok-to-remove", "zk5", "zk1", "zk2").expect(3, "without", "the ensemble would tolerate no failure (R4)")
     five("ok-to-remove", "zk1").expect(
-        3, "without zk1, the ensemble would tolerate no failure (R4)", "tolerated failures: 1 now, 0 after that"
+        3, "without zk1, the ensemble would tolerate no failure (R4)", "tolerated failures: 1 before, 0 after"
     )
     told = five("ok-to-remove", "zk1", "zk5", "--output", "json").expect(0).json
     assert told["act"] == "remove" and told["list_after"] == "{2,3,4}" and told["spare_after"] == 1

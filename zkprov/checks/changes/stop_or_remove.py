@@ -393,7 +393,7 @@ def removal_margin(  # noqa: PLR0913 - the terms of the rule; planners and runs 
     name = name or f"server {server_id}"
     evidence = [
         f"members after that: {after}; {after.quorums.describe()}; in sync: {format_ids(staying)}",
-        f"tolerated failures: {max(tolerated_before, 0)} now, {max(tolerated_after, 0)} after that",
+        f"tolerated failures: {max(tolerated_before, 0)} before, {max(tolerated_after, 0)} after",
     ]
     seat = before.seat(server_id)
     groups_after = {other.group for other in map(after.seat, after.voters) if other}

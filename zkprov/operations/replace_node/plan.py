@@ -74,6 +74,17 @@ def plan_replace(health: Health, inventory: Inventory, request: ReplaceRequest) 
     `health` must be checked for a change, by a survey that includes the new host, with `old` excused
     if it is down.
     """
+    planned = _plan_both_changes(health, inventory, request)
+    if isinstance(planned, Refusal) and planned.rule is Rule.NEWCOMERS:
+        # the operator must not wait for newcomers if another refusal would follow
+        waiting = msgspec.structs.replace(request, options=msgspec.structs.replace(request.options, wait=True))
+        after_wait = _plan_both_changes(health, inventory, waiting)
+        if isinstance(after_wait, Refusal):
+            return after_wait
+    return planned
+
+
+def _plan_both_changes(health: Health, inventory: Inventory, request: ReplaceRequest) -> Plan | Refusal:
     draft = Draft(health, inventory, request)
     old = member_named(health.topology, request.old)
     seat = draft.live.seat(old.id) if old.id is not None else None

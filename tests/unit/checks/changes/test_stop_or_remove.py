@@ -117,7 +117,7 @@ class TestRemove:
     def test_as_many_may_fail_as_before_or_one(self) -> None:
         assert remove(healthy(5), 1).ok and remove(healthy(5), 1, 2).ok
         found = remove(healthy(3), 3)
-        assert found.reasons[0].rule == "R4" and "tolerated failures: 1 now, 0 after that" in why(found)
+        assert found.reasons[0].rule == "R4" and "tolerated failures: 1 before, 0 after" in why(found)
         assert "without zk3, the ensemble would tolerate no failure (R4)" in why(remove(healthy(5), 1, 2, 3))
         assert remove(ensemble(members((1, 2)), 2), 1).ok, "of two none may fail either"
 

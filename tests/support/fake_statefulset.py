@@ -103,8 +103,12 @@ class Container:
         """Gives it a process. By default, that starts after all files that a test writes."""
         self.write("proc/7/comm", "java\n")
         self.write("proc/7/cmdline", "\0".join(("java", *flags, MAIN, *arguments, "")))
-        self.write("proc/7/stat", "7 (java) S" + " 0" * 18 + " 100 0 0\n")
+        self.start_thread(7, after_s=0)
         self.write("proc/stat", f"cpu 1\nbtime {int(time.time()) - ago_s}\n")
+
+    def start_thread(self, number: int, *, after_s: int) -> None:
+        """`after_s`: since the start of the process."""
+        self.write(f"proc/7/task/{number}/stat", f"{number} (java) S" + " 0" * 18 + f" {100 + 100 * after_s} 0 0\n")
 
     def run(self, command: list[str]) -> subprocess.CompletedProcess[bytes]:
         """Runs zkprov's script, which sees this folder's processes in place of this machine's."""

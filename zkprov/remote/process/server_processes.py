@@ -113,6 +113,20 @@ def started_at(ticks: int) -> float:
     return time.time() - age_s
 
 
+def java_started_at(pid: int, ticks: int) -> float:
+    """The start of Java in a process that began at `ticks`, in seconds since 1970.
+
+    A script may write zoo.cfg, and then become Java by `exec`. Java starts a second thread before it reads any file.
+    """
+    try:
+        # the kernel lists the threads in the order of their creation
+        threads = os.listdir("/proc/%d/task" % pid)
+        _, ticks = process_state(int(threads[1]))
+    except (OSError, IndexError):
+        pass
+    return started_at(ticks)
+
+
 def bytes_read(pid: int) -> "int | None":
     """How much a process has read from files and connections; None if this user may not see that."""
     try:

@@ -23,7 +23,7 @@ from ..files.zoo_cfg import properties
 from ..problem import Problem
 from ..process.java import memory_kb
 from ..process.programs import answer_of
-from ..process.server_processes import ServerCommand, bytes_read, flags, list_server_commands, started_at
+from ..process.server_processes import ServerCommand, bytes_read, flags, java_started_at, list_server_commands
 from ..process.tcp_peers import connected, established, sockets_of
 from ..start.ports import listeners_beside, open_by
 from .answer_budget import AnswerBudget
@@ -299,7 +299,7 @@ def describe(command: ServerCommand, here: bool) -> "Dict[str, Any]":
     return {
         "pid": command.pid,
         "started": command.started,
-        "since": started_at(command.started),
+        "since": java_started_at(command.pid, command.started),
         "zoo_cfg": zoo_cfg_of(command),
         "path": zoo_cfg_of(command),
         "here": here,

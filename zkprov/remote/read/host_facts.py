@@ -24,9 +24,9 @@ from ..process.server_processes import (
     flags,
     full_path,
     is_contained,
+    java_started_at,
     list_server_commands,
     runs_on_moved_file,
-    started_at,
     unit_of,
 )
 from ..process.tcp_peers import connected, established, sockets_of
@@ -268,7 +268,7 @@ def running_servers(zoo_cfg: str, others: "list[str]", users: "set[int] | None")
                 continue
         except OSError:
             continue
-        since = started_at(command.started)
+        since = java_started_at(command.pid, command.started)
         server = {
             "pid": command.pid,
             "started": command.started,

@@ -89,6 +89,18 @@ def test_notices_a_mounted_file_that_has_changed(pod: Pod) -> None:
     assert pod.disk().written_since
 
 
+def test_the_server_has_read_a_zoo_cfg_that_a_slow_entry_point_wrote(pod: Pod) -> None:
+    pod.start(str(pod.zoo_cfg), ago_s=3600)
+    pod.start_thread(100, after_s=9000)
+    pod.start_thread(99, after_s=1800)
+    assert pod.disk().written_since
+
+    pod.start_thread(99, after_s=7200)
+    assert pod.disk().written_since is False
+    # the entry point may have read a mounted file before the kubelet replaced it
+    assert pod.read(Expected(files={str(pod.zoo_cfg): pod.zoo_cfg.read_text()})).has_old_objects
+
+
 def test_a_client_is_no_server(pod: Pod) -> None:
     pod.write("proc/7/cmdline", "java\0org.apache.zookeeper.ZooKeeperMain\0-server\0")
     assert pod.read().disk is None

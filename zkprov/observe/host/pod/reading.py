@@ -96,10 +96,10 @@ def interpret_answer(pod: str, sections: Sequence[Section], expected: Expected) 
 
     host = _host_with_folders(pod, server.name, files)
     disk = read_host(host, files, flags_of(server.text.split("\0")))
-    started_s = _latest_start_s(by_part[Part.STARTED].text)
+    started_s, java_started_s = _latest_starts_s(by_part[Part.STARTED].text)
     if disk.value is not None:
         value = msgspec.structs.replace(
-            with_write_times(disk.value, server.name, files.written_s, started_s),
+            with_write_times(disk.value, server.name, files.written_s, java_started_s),
             active=True,
             config_writable=Part.WRITABLE in by_part,
             rooms=tuple(filter(None, map(_disk_space, sections))),
@@ -154,16 +154,20 @@ def _host_with_folders(pod: str, zoo_cfg: str, files: PodFiles) -> InventoryHost
     return InventoryHost(pod, pod, config_file=zoo_cfg, data_dir=data, data_log_dir=logs)
 
 
-def _latest_start_s(text: str) -> float | None:
-    """The latest time at which the server may have been started, in seconds since 1970.
+def _latest_starts_s(text: str) -> tuple[float | None, float | None]:
+    """The latest times at which the server's process, and Java in it, may have been started, in seconds since 1970.
 
-    `text`: the fields of its process, then the time of the boot
+    An entry point writes zoo.cfg, and then becomes Java by `exec`. Java starts a second thread before it reads any file.
+
+    `text`: the fields of each thread, then the time of the boot
     """
     try:
-        process, boot = text.splitlines()
-        return int(boot) + int(process.split()[_START_FIELD]) / _TICKS_PER_S + _ROUNDING_S
+        *threads, boot = text.splitlines()
+        ticks = sorted(int(thread.split()[_START_FIELD]) for thread in threads)
+        first_two = [int(boot) + tick / _TICKS_PER_S + _ROUNDING_S for tick in ticks[:2]]
+        return first_two[0], first_two[-1]
     except (ValueError, IndexError):
-        return None
+        return None, None
 
 
 def _disk_space(section: Section) -> DiskSpace | None:

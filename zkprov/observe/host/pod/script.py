@@ -68,7 +68,7 @@ cd -P "$process/cwd" 2>/dev/null
 case $cfg in /*) ;; *) cfg=$PWD/$cfg;; esac
 conf=$(cd "${cfg%/*}/" && pwd) && cfg=${conf%/}/${cfg##*/}
 say server "$cfg"; head -c @MOST@ "$process/cmdline"
-say started; sed 's/.*) //' "$process/stat"; sed -n 's/^btime //p' /proc/stat
+say started; sed 's/.*) //' "$process"/task/*/stat 2>/dev/null; sed -n 's/^btime //p' /proc/stat
 say environment; head -c @MOST@ /proc/$$/environ
 [ -w "$conf" ] && say writable
 

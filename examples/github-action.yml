@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@6445befa87bb36640b3d4ebcc965e73599ac3a64'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@7a3c4d5910d22da85b26bbc04fa6bfab256174d1'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

@@ -14,14 +14,13 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.inventory.hosts import InventoryHost
 
 # Stands for `java`: takes a server's arguments, and runs until it is told to end.
-FAKE_JAVA = """#!/bin/sh
-exec {python} -c '
+# It is no shell script, because a process shows no command line during an `exec`.
+FAKE_JAVA = f"""#!{Path(sys.executable).resolve()}
 import signal, sys
 stubborn = "-Dstubborn" in sys.argv
 signal.signal(signal.SIGTERM, signal.SIG_IGN if stubborn else lambda *_: sys.exit(0))
 open(sys.argv[-1] + ".ready", "w").close()
 while True: signal.pause()
-' "$@"
 """
 FILES = {"zoo.cfg": "tickTime=2000\n", "zoo.cfg.dynamic.0": "server.1=x\n", "myid": "1\n", "initialize": b""}
 
@@ -29,7 +28,7 @@ FILES = {"zoo.cfg": "tickTime=2000\n", "zoo.cfg.dynamic.0": "server.1=x\n", "myi
 @pytest.fixture
 def host(tmp_path: Path) -> InventoryHost:
     java = tmp_path / "java"
-    java.write_text(FAKE_JAVA.format(python=sys.executable))
+    java.write_text(FAKE_JAVA)
     java.chmod(0o755)
     jar = tmp_path / "zookeeper.jar"
     jar.touch()
@@ -59,6 +58,5 @@ def started(local: LocalHost) -> ServerProcess:
     ready = Path(f"{local.host.config_dir}/zoo.cfg.ready")
     (process,) = local.processes()
     while not ready.exists():
-        # while the shell becomes the "server", the process shows no command line
         assert Path(f"/proc/{process.pid}").exists(), Path(f"{local.host.log_dir}/out.log").read_text()
     return process

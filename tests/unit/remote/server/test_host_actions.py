@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import os
 import subprocess
-import sys
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -149,7 +148,7 @@ def test_a_mark_belongs_to_the_owner_of_its_folder(remote: AnsibleHost, host: In
 @pytest.fixture
 def server(host: InventoryHost, tmp_path: Path) -> Iterator[Callable[[], None]]:
     java = tmp_path / "java"
-    java.write_text(FAKE_JAVA.format(python=sys.executable))
+    java.write_text(FAKE_JAVA)
     java.chmod(0o755)
     put(host.config_dir, {"zoo.cfg": "x"})
     zoo_cfg = f"{host.config_dir}/zoo.cfg"

@@ -88,6 +88,12 @@ def test_a_local_line_of_the_leader_is_not_that_of_its_followers() -> None:
     assert [facts.has_local_line for facts in with_own_addresses([synced, second, leader])] == [False, False, True]
 
 
+def test_any_local_line_may_be_that_of_a_server_with_an_unknown_id() -> None:
+    unknown = ServerFacts("zk3", None, config=each_with("0.0.0.0")[2].config)
+    assert unknown.id is None
+    assert with_own_addresses([unknown])[0].has_local_line
+
+
 def test_a_disk_without_myid_is_not_known_to_start_with_a_real_address() -> None:
     disk = disk_of(1, STATIC)
     assert starts_with_real_address(disk)

@@ -39,7 +39,7 @@ from zkprov.observe.host.programs import Call, LocalRunner
 from zkprov.observe.host.reader import HostReader
 from zkprov.remote.files.disk_space import disk_space_at, last_failed_write
 from zkprov.remote.process import tcp_peers
-from zkprov.remote.process.server_processes import bytes_read, started_at
+from zkprov.remote.process.server_processes import bytes_read, java_started_at
 
 if TYPE_CHECKING:
     from zkprov.hosts.host import Host
@@ -110,7 +110,8 @@ class LocalReader(HostReader):
         return replace(fact, value=disk)
 
     def _with_process(self, disk: Disk, process: ServerProcess) -> Disk:
-        disk = with_write_times(disk, self.host.zoo_cfg, LocalFiles().written_s, started_at(process.started))
+        since = java_started_at(process.pid, process.started)
+        disk = with_write_times(disk, self.host.zoo_cfg, LocalFiles().written_s, since)
         return replace(disk, process=self._sockets.process(process))
 
     def _with_server_on_other_file(self, disk: Disk) -> Disk:

@@ -6,16 +6,16 @@ from typing import List, NamedTuple, Optional
 
 from ..files.safe_files import open_file
 from .server_owner import server_users
-from .server_processes import servers_on
+from .server_processes import java_started_at, servers_on
 
 OURS = "Written by zkprov"
 """Marks a unit that zkprov wrote."""
 
 
 class JavaCommand(NamedTuple):
-    """`started`: in clock ticks since the boot. `arguments`: those of Java, before the main class."""
+    """`started`: when Java began, in seconds since 1970. `arguments`: those of Java, before the main class."""
 
-    started: int
+    started: float
     arguments: List[str]
 
 
@@ -25,7 +25,8 @@ def command_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[J
     server = next(servers_on(zoo_cfg, users), None)
     if server is None:
         return None
-    return JavaCommand(server.started, [os.fsdecode(word) for word in server.words[1:]])
+    started = java_started_at(server.pid, server.started)
+    return JavaCommand(started, [os.fsdecode(word) for word in server.words[1:]])
 
 
 def expanded(word: str) -> List[str]:

@@ -10,7 +10,6 @@ from ..files.records import text_in
 from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.java import heap_of, memory_kb
 from ..process.java_command import OURS, command_of_server, expanded
-from ..process.server_processes import started_at
 from ..process.systemd import unit_state
 
 HEAP_FLAG = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=)[\w.]+")
@@ -22,9 +21,8 @@ def heap_flags(words: List[str]) -> List[str]:
     return [flag for word in words for flag in expanded(word) if HEAP_FLAG.fullmatch(flag)]
 
 
-def edited_since(words: List[str], started_ticks: int) -> bool:
-    """Whether a file of flags was written after the start of the process that names it."""
-    started = started_at(started_ticks)
+def edited_since(words: List[str], started: float) -> bool:
+    """Whether a file of flags was written after the start of the Java that names it."""
     files = [word[1:] for word in words if word.startswith("@/") and os.path.isfile(word[1:])]
     return any(os.path.getmtime(path) > started + START_UNCERTAIN_S for path in files)
 

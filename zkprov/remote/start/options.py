@@ -4,7 +4,7 @@ import os
 import re
 
 from ..process.java_command import expanded
-from ..process.server_processes import started_at
+from ..process.server_processes import java_started_at, started_at
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -23,14 +23,17 @@ HAS_EFFECTS = re.compile(
 
 
 def start_time(server: "ServerCommand") -> float:
-    """A file that was changed after this time, in seconds since 1970, is not the one that the server has read."""
+    """A file that was changed after this time, in seconds since 1970, may not be the one that the server has read.
+
+    It is the start of the process, not of Java, because systemd reads the unit before that.
+    """
     return started_at(server.started) + START_UNCERTAIN_S
 
 
 def running_options(server: "ServerCommand") -> "Optional[List[str]]":
-    """None if a file with options is gone, or was written after the server's start."""
+    """None if a file with options is gone, or was written after the start of Java."""
     words = [os.fsdecode(word) for word in server.words[1:]]
-    started = start_time(server)
+    started = java_started_at(server.pid, server.started) + START_UNCERTAIN_S
     files = [word[1:] for word in words if word.startswith("@/")]
     if any(not os.path.isfile(path) or os.path.getmtime(path) > started for path in files):
         return None

@@ -42,7 +42,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> dict[str, Any]:
         return {s for s in here["sockets"] if s[1] in own or s[3] in own}
 
     monkeypatch.setattr(processes, "running_servers", running)
-    monkeypatch.setattr(local_reader, "started_at", lambda _: 0.0)
+    monkeypatch.setattr(local_reader, "java_started_at", lambda _pid, _ticks: 0.0)
     monkeypatch.setattr(tcp_peers, "established", established)
     monkeypatch.setattr(local_reader.time, "monotonic", lambda: here["now"])
     return here

@@ -6,12 +6,12 @@ import json
 import os
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import msgspec
 
 from zkprov.model.host.capacity import HostCapacity
-from zkprov.remote.process.server_processes import process_state
 from zkprov.remote.read.capacity import edited_since, flags_in_unit
 from zkprov.resources import program
 
@@ -42,7 +42,7 @@ def test_flags_of_a_unit_count_only_if_zkprov_wrote_it(tmp_path: Path) -> None:
 
 def test_notices_a_file_of_flags_that_is_newer_than_the_process(tmp_path: Path) -> None:
     file = tmp_path / "jvm_flags"
-    started = process_state(os.getpid())[1]
+    started = time.time()
     file.write_text("-Xmx2g\n")
     os.utime(file, (0, file.stat().st_mtime + 5))
     assert edited_since([f"@{file}"], started)

@@ -70,7 +70,7 @@ def planned(lines: tuple[str, ...]) -> str:
     `units=zk1,zk2` (which do not start `current`), `closed=zk1` (it cannot write its folder), `stuck=zk1` (why its unit stays is known),
     `java=8`, `keep-unit`;
     or `repair` (see `repairs.py`);
-    or `revert` with `moved=zk1,zk2` (which an adoption has changed) and `former=3.8.0`;
+    or `revert` with `moved=zk1,zk2` (which an adoption has changed), `former=3.8.0` and `unread=zk3`;
     or `heal` with `keep=A`, `fenced=zk7`, `reason=…`, `season=2m`, `unknown=7`,
     `known` (an earlier run knew the history of side A), `data` (the sides are told by what they hold).
     """
@@ -316,6 +316,8 @@ def reverted(made: FakeSurvey, words: list[str]) -> Plan | Refusal | None:
     given = dict(w.split("=", 1) for w in words if "=" in w)
     moved = [name for name in given.get("moved", "").split(",") if name]
     layouts = {f"zk{i}": Layout(moved=f"zk{i}" in moved, former=given.get("former", "")) for i in range(1, 10)}
+    for name in filter(None, given.get("unread", "").split(",")):
+        layouts[name] = Layout(is_read=False, switches=False, problem="no answer over SSH")
     releases = {i: frozenset({str(r)}) for i, r in running_releases(made.topology).items()}
     health = check_health(made.survey, Purpose.CHANGE, releases=releases)
     return plan_revert(

@@ -126,6 +126,8 @@ class SwitchRelease(ReleaseAct[None], tag="switch", frozen=True):
 
 class ReadLayout(Act[Layout], tag="look", frozen=True):
     program = "layout"
+    # it starts Java to learn its version, which takes long on a busy host
+    limit_s = 60.0
     holder: FenceHolder = NO_HOLDER
     """The program makes the record of a change, to see whether that is possible."""
 

@@ -8,6 +8,7 @@ import msgspec
 class Layout(msgspec.Struct, frozen=True):
     """How a server is started.
 
+    `is_read`: if not, `problem` says why, and no other field is known
     `switches`: whether its unit starts the release in `current`
     `moved`: whether zkprov has changed anything about its start, such as by a drop-in
     `has_drop_in`: whether the unit has that drop-in
@@ -27,6 +28,7 @@ class Layout(msgspec.Struct, frozen=True):
     `copies_command`: whether the drop-in needs a copy of ExecStart, to name the moved zoo.cfg
     """
 
+    is_read: bool = True
     switches: bool = True
     moved: bool = False
     has_drop_in: bool = False

@@ -23,4 +23,4 @@ def read_layout(ensemble: Ensemble, name: str) -> Layout:
     try:
         return ensemble.host(name).layout.read()
     except ZkprovError as error:
-        return Layout(switches=False, problem=error.problem)
+        return Layout(is_read=False, switches=False, problem=error.problem)

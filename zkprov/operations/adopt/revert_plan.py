@@ -15,6 +15,7 @@ from zkprov.checks.changes.upgrade_path import may_step
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
@@ -46,10 +47,12 @@ class RevertRequest(RestartRequest, frozen=True, kw_only=True):
 def plan_revert(health: Health, inventory: Inventory, request: RevertRequest) -> Plan | Refusal | None:
     """None if all members are started as before. `health` must be checked for a change, with the present releases accepted."""
     moved = {name: layout for name, layout in request.layouts.items() if layout.moved}
+    draft = Draft(health, inventory, request)
+    if unread := _refuse_unread(draft, request.layouts):
+        return draft.refuse_for_state({Gate.DYNAMIC}) or unread
     if not moved:
         return None
 
-    draft = Draft(health, inventory, request)
     asked = in_restart_order([member_named(health.topology, name) for name in moved])
     roll = RollingRestart(draft, asked, request, "the former unit may be unable to write a new configuration")
     if refusal := draft.refuse_for_state({Gate.DYNAMIC}) or _refuse_former_releases(health, moved) or roll.refusal():
@@ -66,6 +69,23 @@ def plan_revert(health: Health, inventory: Inventory, request: RevertRequest) ->
     ]
     plan = draft.as_plan(PlanKind.REVERT)
     return msgspec.structs.replace(plan, releases=releases_to_record(health), format=STARTING_FORMAT)
+
+
+def _refuse_unread(draft: Draft, layouts: Mapping[str, Layout]) -> Refusal | None:
+    """Refuse if a member may be adopted without zkprov seeing it."""
+    members = draft.names.values()
+    evidence = [] if members else ["no server reports the members"]
+    evidence += [f"{name}: not in the inventory" for name in members if draft.inventory.host(name) is None]
+    evidence += [f"{name}: {layout.problem}" for name, layout in layouts.items() if not layout.is_read]
+    if not evidence:
+        return None
+    return Refusal(
+        Rule.NONE,
+        "zkprov cannot see how every member is started.",
+        evidence=tuple(evidence),
+        next=(Suggestion(COMMAND, AGAIN),),
+        exit_code=ExitCode.NOT_HEALTHY,
+    )
 
 
 def _refuse_former_releases(health: Health, moved: Mapping[str, Layout]) -> Refusal | None:

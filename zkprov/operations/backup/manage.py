@@ -81,6 +81,8 @@ def create(
     backup = make_backup(ensemble, health, by=by, now=ensemble.clock.now(), source=source, meters=meters)
     if not backup.backups:
         reasons = [f"{member}: {reason}" for member, reason in backup.missing]
+        if not health.topology.members:
+            reasons.append("no server reports the members")
         why = "; ".join(reasons) or "no member is a host of the inventory"
         raise NotHealthyError(f"nothing was saved: {why}", place=ensemble.inventory.ensemble, remedy=STATUS)
     return backup

@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@bc7e6fe3dc8cb6423f20eb6db66e52f7015e6707'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@27dfcd95401431937ed141467981d890697cb883'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

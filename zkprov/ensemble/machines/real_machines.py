@@ -159,11 +159,20 @@ class RealMachines:
         return SharedSockets(self._inventory.hosts)
 
     def disk_reader(self) -> DiskReader:
+        self._import_for_ssh()
         if self._unread_containers:
             hosts, self._unread_containers = self._unread_containers, []
             _on_all(hosts, lambda host: self._container_reader(host).prepare())
         running = cache(_running_here)
         return lambda host: self.reader(host, running).disk()
+
+    def _import_for_ssh(self) -> None:
+        """Import before a survey begins. On a busy machine, that would use up the time in which the hosts must answer."""
+        if host := next(filter(over_ssh, self._inventory.hosts), None):
+            from zkprov.connect.ssh.connection import import_paramiko
+
+            import_paramiko()
+            self.reader(host)
 
     def next_start(self, host: InventoryHost, playbooks: Path | None, change: StartChange) -> Fact[StartFacts]:
         return self.reader(host).next_start(change, playbooks)

@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+
+import pytest
+
 from tests.support.host_readers import real_machines
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.jvm import Jvm
@@ -24,3 +29,17 @@ def test_a_host_with_another_connection_type_is_not_asked() -> None:
     assert why in reader.stores().quorum_keys.problem
     assert reader.setup(Wanted(frozenset())).problem == why
     assert (reader.jvm(), reader.capacity(), reader.first_failure(60)) == (Jvm(), None, None)
+
+
+@pytest.mark.parametrize(("connection", "is_imported"), [("ssh", True), ("local", False)])
+def test_what_ssh_needs_is_imported_before_a_survey_begins(connection: str, is_imported: bool) -> None:
+    code = f"""
+import sys
+from zkprov.ensemble.machines.real_machines import RealMachines
+from zkprov.model.inventory.hosts import Access, Inventory, InventoryHost
+host = InventoryHost("zk1", "zk1", connection="{connection}", access=Access("zk1"))
+RealMachines(Inventory(ensemble="zk", path="hosts.yml", hosts=(host,), digest="")).disk_reader()
+print("paramiko" in sys.modules, "zkprov.observe.host.programs" in sys.modules)
+"""
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert done.stdout.split() == [str(is_imported)] * 2

@@ -94,10 +94,11 @@ def request_revert(
 ) -> Plan | Refusal | None:
     """Plan to start the adopted members as before their adoption. None if all are. `only`: leave out other hosts."""
     topology = topology_of(ensemble.surveys.take_patiently())
-    layouts = read_layouts(ensemble, member_hosts(topology, ensemble.inventory))
+    health = steady_health(ensemble, releases=accept_running(running_releases(topology)))
+    # of the survey that the plan judges, because the first one may have missed members
+    layouts = read_layouts(ensemble, member_hosts(health.topology, ensemble.inventory))
     if only is not None:
         layouts = {name: layout for name, layout in layouts.items() if name in only}
-    health = steady_health(ensemble, releases=accept_running(running_releases(topology)))
 
     names = tuple(name for name, layout in layouts.items() if layout.moved)
     provenance = new_provenance(ensemble, made_by)

@@ -20,7 +20,7 @@ from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.draft import Draft
 from zkprov.operations.restart.plan import RestartRequest, RollingRestart, in_restart_order
 from zkprov.operations.upgrade.plan import unreadable_features
@@ -83,7 +83,10 @@ def _refuse_unread(draft: Draft, layouts: Mapping[str, Layout]) -> Refusal | Non
         Rule.NONE,
         "zkprov cannot see how every member is started.",
         evidence=tuple(evidence),
-        next=(Suggestion(COMMAND, AGAIN),),
+        next=(
+            manual_step("list each member in the inventory, and make its host reachable"),
+            Suggestion(COMMAND, AGAIN),
+        ),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 

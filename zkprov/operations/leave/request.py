@@ -24,7 +24,10 @@ from zkprov.system.tasks import at_once
 
 def request_leave(ensemble: Ensemble, options: Options, provenance: Provenance) -> Plan | Refusal | None:
     """None if nothing of zkprov is left. Raises `BusyError` if the ledger has an unfinished run."""
-    topology = topology_of(ensemble.surveys.take_patiently())
+    running = running_releases(topology_of(ensemble.surveys.take_patiently()))
+    health = steady_health(ensemble, releases=accept_running(running))
+    # of the survey that the plan judges, because the first one may have missed members
+    topology = health.topology
     ledger = ledger_in(topology)
     if ledger is not None and ledger.open_run is not None:
         raise open_run_error(ledger.open_run)
@@ -43,7 +46,6 @@ def request_leave(ensemble: Ensemble, options: Options, provenance: Provenance) 
         starts=dict(zip(members, starts, strict=True)),
         has_znodes=ledger is not None or _has_znodes(ensemble, topology),
     )
-    health = steady_health(ensemble, releases=accept_running(running_releases(topology)))
     return plan_leave(health, ensemble.inventory, request)
 
 

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from msgspec.structs import replace
 
 from tests.simulation.explore.checked_play import play_checked
-from tests.simulation.parts import Parts
+from tests.simulation.parts import Parts, evidence_of
+from tests.simulation.scene import Scene
 from tests.simulation.world import faults, links
 from zkprov.checks.changes.data_size import DataSize
 from zkprov.checks.changes.missing_leader import Rescue, Stall, change_of_leader_s, choose_rescue
@@ -102,3 +105,20 @@ def test_a_large_ensemble_is_rescued_while_the_run_waits_for_the_ledger(monkeypa
     played = play_checked(("healthy 5", "remove zk5", "at before reconfig: close quorum port zk1, zk4; lose answer"))
     assert played.text == "stopped at step 2: one leader; not undone; members {1,2,3,4} +5o"
     assert played.player.stage.leader()
+
+
+def test_the_time_for_a_change_of_the_leader_is_fixed_before_the_act(monkeypatch):
+    """Afterwards only some servers report how long their snapshots take."""
+    sizes = [DataSize(1_000, written_in_s=10.0)]
+    monkeypatch.setattr(Surveys, "data_size", lambda _: sizes[-1])
+    scene = Scene("healthy 5")
+    outcome = scene.play(
+        "remove zk5",
+        at={
+            "before reconfig": lambda: scene.play("close quorum port zk1, zk4"),
+            "after reconfig": lambda: sizes.append(DataSize(1_000)),
+        },
+    )
+    rescue = evidence_of(outcome.events, "mend")[0]
+    waited_s = int(re.match(r"no leader for (\d+) s", rescue["what"])[1])
+    assert waited_s >= 25

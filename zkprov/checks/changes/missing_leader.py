@@ -182,8 +182,12 @@ def _end_failed_election(
         return None
     if not elected:
         names = voters.topology.names_of(voters.waiting)
-        advice = manual_step(f"let {names} reach each other's election ports; their logs show each election")
-        return Rescue(cause=f"{names} run, but elect no leader", advice=(advice,), start=startable, is_proven=False)
+        # after a sync has exceeded initLimit, the sockets look the same until the followers notice it
+        advice = (
+            manual_step(f"check that {names} reach each other's election ports; their logs show each election"),
+            manual_step("if the logs show a leader that gives up during the sync, raise initLimit, or reduce the load"),
+        )
+        return Rescue(cause=f"{names} run, but elect no leader", advice=advice, start=startable, is_proven=False)
 
     successor = min(elected, key=lambda number: number in deposed)
     rescue = _describe_successor(voters, successor)

@@ -30,6 +30,7 @@ from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 if TYPE_CHECKING:
+    from zkprov.checks.changes.data_size import DataSize
     from zkprov.engine.journal.events import Events
     from zkprov.engine.journal.store import Journal
     from zkprov.ensemble.ensemble import Ensemble
@@ -68,12 +69,14 @@ class _Watched:
     """What the watch knows about one step. Times are by the monotonic clock.
 
     `others`: the hosts that are asked whether they serve
+    `size`: from before the act, because later only some servers may report how long their snapshots take
     `may_start`, `deposed`, `unstartable`: as in `choose_rescue`
     `rescues`: those that were carried out. `notes`: what they did, in words.
     """
 
     step: Step
     others: list[str]
+    size: DataSize | None
     may_start: set[int]
     served_at: float
     next_look_at: float
@@ -102,7 +105,8 @@ class LeaderWatch:
         serving = [facts for facts in others if facts.serving]
         names = [facts.name for facts in serving or others if self._run.ensemble.inventory.host(facts.name)]
         now = self._run.clock.monotonic()
-        self._watched = _Watched(step, names, set(map(topology.member_id, serving)), now, now + PROBE_EVERY_S)
+        size = self._run.ensemble.surveys.data_size() or self._run.whole_plan.data
+        self._watched = _Watched(step, names, size, set(map(topology.member_id, serving)), now, now + PROBE_EVERY_S)
 
     @contextlib.contextmanager
     def suspended(self) -> Iterator[None]:
@@ -206,7 +210,7 @@ class LeaderWatch:
             deposed=watched.deposed,
             unstartable=watched.unstartable,
         )
-        needed_s = change_of_leader_s(topology, run.ensemble.surveys.data_size() or run.whole_plan.data)
+        needed_s = change_of_leader_s(topology, watched.size)
         watched.stall = watched.stall or Stall(watched.served_at)
         if not watched.stall.is_due(rescue, topology, now, needed_s) or rescue is None:
             return

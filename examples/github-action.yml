@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@27dfcd95401431937ed141467981d890697cb883'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@5592db45eceefe28c6b12a66e1514052cb2d96ba'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

@@ -28,6 +28,7 @@ MOST_IN_SUMMARY = 3
 
 REPEAT = Suggestion("zkprov check", "repeat it in a few seconds")
 """What to do if the next survey may decide."""
+WHY_NO_ANSWER = manual_step("find out why that host gives no answer (load, disks, SSH, sudo), then try again")
 COMPARE_SIDES = Suggestion("zkprov heal --plan", "compare the sides; do not restart any server")
 OPEN_SRVR = manual_step("enable the AdminServer, or add srvr to 4lw.commands.whitelist")
 

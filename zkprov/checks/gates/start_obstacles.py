@@ -13,6 +13,7 @@ from zkprov.checks.cluster.server_reports import leads, reported_release
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_data import judge_data
+from zkprov.checks.verdict import WHY_NO_ANSWER
 from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.host.capacity import heap_by, names_largest_heap
 from zkprov.model.host.disk_facts import Disk
@@ -38,6 +39,7 @@ REMEDIES = {
     StartPart.LOGINS: manual_step("correct the keytab or the JAAS file on that host, or its way to the KDC"),
     StartPart.LOGIN_FLAGS: manual_step("add that flag to zkprov_jvm_flags, or its setting to zkprov_settings"),
     StartPart.DATA: manual_step("correct the owner and the mode of these files, or their file system"),
+    StartPart.UNANSWERED: WHY_NO_ANSWER,
 }
 REPAIRED_BY_ADOPT = frozenset({StartPart.JAVA, StartPart.FILES, StartPart.JARS, StartPart.RELEASE})
 ADOPT = NarrowSuggestion("zkprov adopt", "writes its drop-in for the unit again")
@@ -97,6 +99,8 @@ def sentence_of(obstacle: Obstacle) -> str:
             return f"would lose a flag that its logins need: {obstacle.text}"
         case StartPart.HISTORY:
             return f"would not start again with its data: {obstacle.text}"
+        case StartPart.UNANSWERED:
+            return f"might not start again: {obstacle.text}"
         case _:
             return f"would not start again: {obstacle.text}"
 

@@ -29,7 +29,7 @@ from zkprov.model.text.durations import short_duration
 
 NEXT_START = "next-start"
 """The word for `--accept` with which a server is stopped or added although zkprov expects that it would not serve."""
-IN_ELECTIONS = (StartPart.DATA, StartPart.HISTORY, StartPart.PORT)
+IN_ELECTIONS = (StartPart.DATA, StartPart.HISTORY, StartPart.PORT, StartPart.UNANSWERED)
 """These obstacles also strike a running server in an election: it stores the epoch, may load its data again, or listens."""
 NEVER_CHECKED = "never checked: loaded passwords, ExecStartPre, the bandwidth for a sync, and the clients' routes"
 

@@ -33,6 +33,8 @@ class StartPart(StrEnum):
     """The server cannot read or write its files."""
     HISTORY = "history"
     """ZooKeeper would refuse the snapshots, logs or epochs, or load other data than the server has now."""
+    UNANSWERED = "unanswered"
+    """A check of the start was tried, and gave no result. It may have hidden any other obstacle."""
 
 
 class Obstacle(msgspec.Struct, frozen=True):

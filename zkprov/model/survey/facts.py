@@ -94,6 +94,17 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
             raise ValueError(f"fact {self.source}: a value goes with outcome ok, and only with it ({self.outcome})")
 
     @property
+    def is_lost(self) -> bool:
+        """Whether the answer came too late, or its connection ended. Asking again may bring it."""
+        return self.outcome in (FactOutcome.TIMEOUT, FactOutcome.TRUNCATED)
+
+    @property
+    def is_unanswered(self) -> bool:
+        """For a question to a host: whether zkprov has tried it, and got no result."""
+        failures = (FactOutcome.REFUSED, FactOutcome.DENIED, FactOutcome.JUNK, FactOutcome.TOO_LARGE)
+        return self.is_lost or self.outcome in failures
+
+    @property
     def question(self) -> str:
         """What was asked, such as `srvr`. A source has the form `question@place`."""
         return self.source.partition("@")[0]

@@ -44,6 +44,7 @@ READ_FROM_HOST = (
     StartPart.LOGIN_FLAGS,
     StartPart.DATA,
     StartPart.HISTORY,
+    StartPart.UNANSWERED,
 )
 """The obstacles that `--accept next-start` overrides."""
 

@@ -15,6 +15,7 @@ from tests.support.surveys import FakeSurvey, disk_of, healthy, inventory, membe
 from tests.unit.plan.rules.test_already_done import added, adding, known
 from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.engine.admission.staleness import already_applied, check_same_sources, check_unchanged
+from zkprov.ensemble import surveyor
 from zkprov.ensemble.ledger.members import ensure_ledger
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.ensemble.surveys.other_runs import MOST_RETRIES, plan_between_runs, wait_for_others
@@ -39,6 +40,21 @@ def test_a_plan_uses_the_last_survey_only_if_that_is_recent_and_complete():
     assert ensemble.surveys.recent() is taken[2]
     parts.world.advance(QUICK_S + 0.1)
     assert ensemble.surveys.recent() is taken[3]
+
+
+@pytest.mark.parametrize(("late", "taken"), [(0, 1), (1, 2), (20, surveyor.MOST_SURVEYS)])
+def test_a_full_survey_is_repeated_a_few_times_while_answers_are_late(monkeypatch, late, taken):
+    parts = Parts()
+    monkeypatch.setattr(surveyor, "cut_short", lambda _: len(parts.servers.taken) <= late)
+    assert parts.ensemble.survey() is parts.servers.taken[-1]
+    assert len(parts.servers.taken) == taken
+
+
+def test_a_dead_host_causes_no_second_survey():
+    parts = Parts()
+    parts.servers.script = [healthy(3).paused(1).survey]
+    parts.ensemble.survey()
+    assert len(parts.servers.taken) == 1
 
 
 def test_heal_surveys_a_side_again_that_has_just_lost_its_leader():

@@ -16,7 +16,8 @@ from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.questions import WORDS
 from zkprov.system.clock import Clock
 
-MOST_SURVEYS_FOR_PLAN = 4
+MOST_SURVEYS = 3
+"""How often a full survey is taken at most, while answers are late."""
 WORDS_WITHOUT_CLIENTS = ("mntr", "conf")
 
 
@@ -45,7 +46,16 @@ class Surveys:
         self._clock = clock
 
     def take(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Survey:
-        """Survey the hosts in `names`. Without names, take a full survey.
+        """Survey the hosts in `names`, or all. A full survey is repeated while it ends before late answers have come."""
+        taken = 1
+        survey = self.take_once(names, clients=clients)
+        while names is None and should_ask_again(survey, taken):
+            taken += 1
+            survey = self.take_once(clients=clients)
+        return survey
+
+    def take_once(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Survey:
+        """A single survey, for a loop that repeats it anyway.
 
         `clients`: whether to ask for each server's clients, which no gate needs.
         A full survey raises `BadInput` if it finds ClickHouse Keeper, and no ZooKeeper.
@@ -56,7 +66,7 @@ class Surveys:
 
         _refuse_keeper(survey)
         if not self.accept(survey):
-            return self.take(clients=clients)
+            return self.take_once(clients=clients)
         self._last_has_clients = clients
         return survey
 
@@ -73,13 +83,7 @@ class Surveys:
         self._last_ended_at = -math.inf
 
     def take_patiently(self) -> Survey:
-        """A full survey for a plan. It is repeated if it ends before slow servers have answered."""
-        survey = self.take()
-        for _ in range(MOST_SURVEYS_FOR_PLAN - 1):
-            if not cut_short(survey):
-                break
-            survey = self.take()
-        return survey
+        return self.take()
 
     def questions(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Questions:
         """What `take` asks with these arguments."""
@@ -115,6 +119,11 @@ class Surveys:
     def data_size(self) -> DataSize | None:
         """The size of the data in the last full survey in which a server served."""
         return data_size(self._last_with_serving) if self._last_with_serving else None
+
+
+def should_ask_again(survey: Survey, taken: int) -> bool:
+    """Whether another full survey may bring answers that came too late for this one. `taken`: the surveys so far."""
+    return taken < MOST_SURVEYS and cut_short(survey)
 
 
 def _refuse_keeper(survey: Survey) -> None:

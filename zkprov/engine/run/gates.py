@@ -119,7 +119,7 @@ class GateWaiter:
 
     def take_survey(self, names: Sequence[str] | None = None) -> Survey:
         """Takes a survey of these servers, or of all, and does not judge it."""
-        return self._ensemble.survey(names, clients=False)
+        return self._ensemble.surveys.take_once(names, clients=False)
 
     def keep(self, survey: Survey, ended: float | None = None) -> None:
         """Uses this survey for the next gate, if that is asked within `KEPT_SURVEY_MAX_AGE_S`. There must be no act in between.

@@ -187,7 +187,7 @@ class LeaderWatch:
         return any(self._run.ensemble.probes.ask(name).serving for name in watched.others)
 
     def _survey(self) -> Topology:
-        return topology_of(self._run.ensemble.survey(clients=False))
+        return topology_of(self._run.ensemble.surveys.take_once(clients=False))
 
     def _survey_and_rescue(self, watched: _Watched) -> None:
         run = self._run

@@ -13,6 +13,7 @@ from zkprov.checks.gates.leaders import deposed_limit_s
 from zkprov.checks.health import Health
 from zkprov.connect.dial import MAX_SOCKETS, sockets_at_once
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveyor import should_ask_again
 from zkprov.ensemble.surveys.watch import AGAIN_S, Watcher
 from zkprov.inventory.fleet import FleetEnsemble
 from zkprov.model.errors import BadInput, ZkprovError
@@ -41,6 +42,7 @@ class _WatchedEnsemble:
         self.ensemble = ensemble
         self.watcher = Watcher(ensemble, clients=False)
         self.health: Health | None = None
+        self.surveys_taken = 0
         self._deadline: Deadline | None = None
         """Until then, a second leader may not have noticed yet that it was deposed."""
 
@@ -134,7 +136,8 @@ def _survey_once(
     now: list[_WatchedEnsemble] = []
     later: list[_WatchedEnsemble] = []
     for watched, survey in zip(pending, surveys, strict=True):
-        if not watched.ensemble.surveys.accept(survey):
+        watched.surveys_taken += 1
+        if not watched.ensemble.surveys.accept(survey) or should_ask_again(survey, watched.surveys_taken):
             now.append(watched)
             continue
         try:

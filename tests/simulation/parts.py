@@ -124,7 +124,7 @@ class Parts:
         """A run that is in the journal, but not in the ledger."""
         self.runner.begin(plan, 1, attempt)
         handler = HANDLERS[plan.kind]
-        access = WriteAccess(self.client, self.ledger, endpoints=())
+        access = WriteAccess(self.client, self.ledger, self.ensemble.survey())
         return Executor(plan, self.runner, handler, access, attempt)
 
     def take_over(self) -> Executor:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Mapping
+from functools import partial
 from typing import NamedTuple, Protocol
 
 from zkprov.checks.cluster.topology import ServerStanding, topology_of
@@ -20,6 +21,7 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import STATUS, Suggestion
+from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.bounds import MOST_ATTEMPTS
 from zkprov.plan.plan import Plan
@@ -48,11 +50,11 @@ def clean_up(runner: _Runner, only: str) -> Result | None:
 
     Raises `BusyError` if the ensemble is paused, or if a run is unfinished.
     """
-    fences = _left_fences(runner, only)
+    survey = runner.ensemble.survey(clients=False)
+    fences = _left_fences(runner, survey, only)
     if not fences:
         return None
-    survey = runner.ensemble.surveys.recent(clients=False)
-    with open_write_access(runner, survey) as access, locked(runner, access.ledger, fences[0].run):
+    with open_write_access(runner, survey) as access, locked(runner, access, fences[0].run):
         check_not_paused(access.ledger)
         last_plan = _trusted_last_plan(runner, access.ledger)
         done = []
@@ -78,7 +80,7 @@ def _trusted_last_plan(runner: _Runner, ledger: Ledger) -> Plan | None:
     return last_run.plan if is_protected else None
 
 
-def _left_fences(runner: _Runner, only: str) -> list[LeftFence]:
+def _left_fences(runner: _Runner, survey: Survey, only: str) -> list[LeftFence]:
     """The fences of ended runs, on the hosts that answer."""
     ensemble = runner.ensemble
 
@@ -91,14 +93,12 @@ def _left_fences(runner: _Runner, only: str) -> list[LeftFence]:
     names = [host.name for host in ensemble.inventory.hosts]
     holders = at_once(ensemble.tasks, holder_of, names)
 
+    attempt_of_ended = partial(last_attempt_of_ended, survey=survey, journal=runner.journal, handlers=runner.handlers)
     fences = []
     for name, run in zip(names, holders, strict=True):
         if run is None or only not in ("", run):
             continue
-        if only:
-            attempt = _last_attempt_of_named(runner, run)
-        else:
-            attempt = last_attempt_of_ended(run, ensemble.surveys.last, runner.journal, runner.handlers)
+        attempt = _last_attempt_of_named(runner, run) if only else attempt_of_ended(run)
         if attempt is not None:
             fences.append(LeftFence(name, run, attempt))
     return fences

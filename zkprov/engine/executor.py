@@ -128,7 +128,7 @@ class Executor(ActiveRun):
         """Checks between the steps that what depends on the ensemble, such as its clients, is still there."""
         self.complete: Callable[[Result], Result] | None = None
         """Set if the attempt has begun without a quorum: adds to the result what only that part of it knows."""
-        self._endpoints = access.endpoints
+        self._endpoints = endpoints_of(access.survey)
         self.ensemble.on_play = self._on_play_event
 
     @property
@@ -207,12 +207,10 @@ class Executor(ActiveRun):
 
     def _move_sessions(self, step: Step) -> None:
         """Connects zkprov's sessions to members that stay during this step."""
-        stops_members = bool(self.plan.leavers or self.plan.restarted)
-        survey = self.ensemble.surveys.last
-        if not stops_members or survey is None:
+        if not self.plan.leavers and not self.plan.restarted:
             return
         avoided = _avoided_servers(self.plan, step)
-        endpoints = endpoints_of(survey, avoided)
+        endpoints = endpoints_of(self.judged_survey, avoided)
         if not endpoints:
             return
         self.ensemble.clients.use_endpoints(endpoints)

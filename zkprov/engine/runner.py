@@ -110,6 +110,7 @@ class Runner:
         self.acceptance = Acceptance(ensemble, journal, handlers)
         """Checks a run from the ledger before it is trusted, and may ask the operator: another client may have written it."""
         self._current_run_id: str | None = None
+        self._executor: Executor | None = None
         self._process_lock = journal.process_lock()
         self._inherited_attempt: _Attempt | None = None
         """The attempt of a killed process, whose process lock this runner has taken over."""
@@ -121,6 +122,10 @@ class Runner:
 
     def traits_of(self, plan: Plan) -> Traits:
         return traits_in(self.handlers, plan)
+
+    def survey_after_run(self) -> Survey:
+        """The survey that has ended the last run of this runner; a new one if that run had no gates."""
+        return self._executor.judged_survey if self._executor else self.ensemble.survey(clients=False)
 
     def close(self) -> None:
         """Lets other processes continue the runs of this one."""
@@ -144,13 +149,16 @@ class Runner:
 
     # Apply
 
-    def apply(self, plan: Plan) -> Result:
-        """Runs a plan, or reports that it has already been applied. Raises `ZkprovError` only if nothing was changed."""
+    def apply(self, plan: Plan, survey: Survey | None = None) -> Result:
+        """Runs a plan, or reports that it has already been applied. Raises `ZkprovError` only if nothing was changed.
+
+        `survey`: the one from which the plan was just made. It saves a survey; the steps rely only on later ones.
+        """
         handler = handler_of(plan, self.handlers)
         if handler.create_quorumless_run is not None:
             return handler.create_quorumless_run(plan, self).apply()
 
-        survey = self._survey_for(plan)
+        survey = self._survey_for(plan, survey or self.ensemble.survey())
         check_same_sources(self.ensemble, plan)
         # the options were checked when the plan was made, but its file may have been edited
         check_options(plan.options, self.ensemble.inventory)
@@ -163,12 +171,11 @@ class Runner:
             self._check_may_reconfigure(plan, access)
             if self.stop.is_set():
                 raise early_signal_error()
-            with locked(self, access.ledger, plan.id, begins=True):
+            with locked(self, access, plan.id, begins=True):
                 return self._apply_with_lock(plan, access)
 
-    def _survey_for(self, plan: Plan) -> Survey:
-        """A recent survey. A member that the plan moves is asked where it is now, whatever the inventory says."""
-        survey = self.ensemble.surveys.last or self.ensemble.survey()
+    def _survey_for(self, plan: Plan, survey: Survey) -> Survey:
+        """`survey`; or a new one if the plan moves a member, which is asked where it is now, whatever the inventory says."""
         if not plan.moved:
             return survey
         survey = survey_at_present_ports(self.ensemble, survey)
@@ -272,7 +279,7 @@ class Runner:
                 return None
             # this may ask the operator; no other run must wait for the lock meanwhile
             self.acceptance.accept(ledger_run, access.ledger, run_id)
-            with locked(self, access.ledger, ledger_run.run):
+            with locked(self, access, ledger_run.run):
                 return self._resume_with_lock(access, run_id)
 
     def _resume_with_lock(self, access: WriteAccess, run_id: str) -> Result | None:
@@ -285,7 +292,7 @@ class Runner:
         accepted = self.acceptance.accept(ledger_run, access.ledger, run_id)
         check_same_sources(self.ensemble, accepted.plan, "or end the run: zkprov abort")
         check_options(accepted.plan.options, self.ensemble.inventory)
-        trusted = self.acceptance.without_forgeries(accepted)
+        trusted = self.acceptance.without_forgeries(accepted, access.survey)
 
         head = trusted.head
         was_begun = self.journal.was_begun(trusted.run, head)
@@ -344,7 +351,7 @@ class Runner:
             if may_touch_hosts:
                 # this may ask the operator; no other run must wait for the lock meanwhile
                 self.acceptance.accept(ledger_run, access.ledger, run_id)
-            with locked(self, access.ledger, ledger_run.run, ignore_pause=True):
+            with locked(self, access, ledger_run.run, ignore_pause=True):
                 return self._abort_with_lock(access, run_id, ledger_only=ledger_only)
 
     def _why_hosts_must_stay_untouched(self, ledger_run: RunDocument, *, ledger_only: bool) -> str | None:
@@ -395,7 +402,7 @@ class Runner:
 
         Raises `BusyError` if the ensemble is paused, or if another run is unfinished.
         """
-        with open_write_access(self, self.ensemble.survey()) as access, locked(self, access.ledger, plan.id):
+        with open_write_access(self, self.ensemble.survey()) as access, locked(self, access, plan.id):
             ledger = access.ledger
             check_not_paused(ledger)
             last_run = ledger.read_run()
@@ -418,7 +425,7 @@ class Runner:
         """Records in the ledger that a run is aborted, if the ledger has it as unfinished."""
         with (
             open_write_access(self, self.ensemble.survey()) as access,
-            locked(self, access.ledger, plan.id, ignore_pause=True),
+            locked(self, access, plan.id, ignore_pause=True),
         ):
             last_run = access.ledger.read_run()
             if last_run is not None and last_run.run == plan.id and last_run.state in OPEN_STATES:
@@ -429,6 +436,7 @@ class Runner:
     def begin(self, plan: Plan, head: int, attempt: int) -> None:
         """Records an attempt in the journal, before anything is done. Raises `BusyError` like `take_process_lock`."""
         self.take_process_lock(plan.id, attempt)
+        self._executor = None
         self.journal.begin(plan, self.ensemble.inventory.path, self.who, self.clock.now(), head=head, attempt=attempt)
 
     def take_process_lock(self, run_id: str, attempt: int) -> None:
@@ -458,6 +466,7 @@ class Runner:
         access.ledger.claim(self._document(plan, State.RUNNING, head, attempt))
         executor = Executor(plan, self, handler_of(plan, self.handlers), access, attempt)
         executor.finish_by = self.finish_by
+        self._executor = executor
         return executor
 
     def _document(self, plan: Plan, state: State, head: int, attempt: int) -> RunDocument:

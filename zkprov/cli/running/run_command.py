@@ -49,7 +49,7 @@ def run_with_journal(
         result = work(runner)
         if result is None:
             return None
-        result = _with_effect_on_clients(result, ensemble, journal)
+        result = _with_effect_on_clients(result, runner)
 
     if (ci_recorder := current_ci_recorder()) is not None:
         ci_recorder.ended(result)
@@ -133,22 +133,22 @@ def _write_event(stream: BinaryIO, event: Event) -> None:
     stream.flush()
 
 
-def _with_effect_on_clients(result: Result, ensemble: Ensemble, journal: Journal) -> Result:
+def _with_effect_on_clients(result: Result, runner: Runner) -> Result:
     """The result, with what the change means for clients. Only a run that is done gets that."""
     import msgspec
 
     from zkprov.operations.connect_string.after_change import clients_after
     from zkprov.plan.run_state import State
 
-    if result.clients or result.state is not State.DONE or ensemble.stop.is_set():
+    if result.clients or result.state is not State.DONE or runner.stop.is_set():
         return result
     try:
-        run = journal.get_run(result.run)
+        run = runner.journal.get_run(result.run)
     except ZkprovError:
         return result
     if run is None:
         return result
-    return msgspec.structs.replace(result, clients=clients_after(ensemble, run.plan))
+    return msgspec.structs.replace(result, clients=clients_after(runner.ensemble, run.plan, runner.survey_after_run))
 
 
 def _print_result(result: Result, plan: Plan | None, options: RunOptions) -> None:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Mapping
-from functools import partial
+from collections.abc import Callable, Mapping
+from functools import cache, partial
 from typing import Protocol
 
 from zkprov.checks.cluster.newcomers import ledger_of
@@ -31,29 +31,31 @@ class _Runner(RunContext, Protocol):
 
 def check_no_other_fence(runner: _Runner, plan: Plan) -> None:
     """Raises `BusyError` if another run has a host of the plan. The fence of a run that has ended is removed."""
+    survey = cache(partial(runner.ensemble.survey, clients=False))
     holders = at_once(runner.ensemble.tasks, partial(_read_fence_holder, runner, plan), plan.hosts)
     for name, holder in zip(plan.hosts, holders, strict=True):
-        if holder is not None and holder != plan.id:
-            raise _fenced_host_error(runner, name, holder)
+        if holder is None:
+            continue
+        remaining = holder_after_release(runner.ensemble.host(name), survey, runner.journal, runner.handlers)
+        if remaining is not None and remaining != plan.id:
+            raise _fenced_host_error(runner, survey(), name, remaining)
 
 
 def _read_fence_holder(runner: _Runner, plan: Plan, name: str) -> str | None:
     """The id of the run that has the fence of this host; None if there is none."""
-    ensemble = runner.ensemble
     try:
-        return holder_after_release(ensemble.host(name), ensemble.surveys.last, runner.journal, runner.handlers)
+        return runner.ensemble.host(name).fence.held_by()
     except ZkprovError:
         if plan.may_be_silent(name):
             return None
         raise
 
 
-def _fenced_host_error(runner: _Runner, name: str, holder: str) -> BusyError:
+def _fenced_host_error(runner: _Runner, survey: Survey, name: str, holder: str) -> BusyError:
     """The error for a host that has the fence of run `holder`."""
     if continuation := continuation_without_plan(holder, runner.handlers):
         return BusyError(f"run {holder} is unfinished", place=name, remedy=continuation)
 
-    survey = runner.ensemble.survey()  # the run may have begun after the last survey
     open_run = find_open_run(survey, runner.journal, runner.ensemble.inventory.ensemble, runner.handlers)
     if open_run is None and ledger_of(survey) is not None:
         problem = f"run {holder} blocks this host, but the ensemble has no unfinished run"
@@ -113,7 +115,7 @@ def last_attempt_of_ended(
 
 
 def holder_after_release(
-    host: Host, survey: Survey | None, journal: Journal, handlers: Mapping[str, Handler]
+    host: Host, take_survey: Callable[[], Survey], journal: Journal, handlers: Mapping[str, Handler]
 ) -> str | None:
     """Removes the fence of a run that has ended. Returns the run that has the host then.
 
@@ -122,7 +124,7 @@ def holder_after_release(
     holder = host.fence.held_by()
     if not holder:
         return holder
-    attempt = last_attempt_of_ended(holder, survey, journal, handlers)
+    attempt = last_attempt_of_ended(holder, take_survey(), journal, handlers)
     if attempt is None:
         return holder
     with contextlib.suppress(BusyError):

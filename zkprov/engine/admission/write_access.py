@@ -17,9 +17,7 @@ from zkprov.ensemble import lock
 from zkprov.ensemble.ledger.requests import PATIENCE_S
 from zkprov.ensemble.ledger.store import LOCK, Ledger
 from zkprov.ensemble.servers.protocol import SESSION_S
-from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.write_session import acting_session
-from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import BusyError
 from zkprov.model.suggestion import NarrowSuggestion
 from zkprov.model.survey.facts import Survey
@@ -47,8 +45,8 @@ class WriteAccess(NamedTuple):
 
     client: KazooClient
     ledger: Ledger
-    endpoints: tuple[HostPort, ...]
-    """Where the members serve clients."""
+    survey: Survey
+    """The survey by which the session has found the members."""
 
 
 @contextlib.contextmanager
@@ -59,12 +57,12 @@ def open_write_access(context: RunContext, survey: Survey) -> Iterator[WriteAcce
         ledger = Ledger.of(context.ensemble, client, context.stop, static_config)
         # after a change of leader, no write succeeds until a quorum has the data
         with ledger.patient_for(PATIENCE_S + time_for_data_s(context.ensemble.surveys.data_size())):
-            yield WriteAccess(client, ledger, endpoints_of(survey))
+            yield WriteAccess(client, ledger, survey)
 
 
 @contextlib.contextmanager
 def locked(
-    runner: _Locking, ledger: Ledger, run: str, *, begins: bool = False, ignore_pause: bool = False
+    runner: _Locking, access: WriteAccess, run: str, *, begins: bool = False, ignore_pause: bool = False
 ) -> Iterator[None]:
     """Takes the lock. If another run has it, this waits until a dead run would have lost it, or for `--lock-timeout`.
 
@@ -74,7 +72,8 @@ def locked(
     """
     # the journal gets no event, because nothing has begun
     events = Events(run, runner.clock.now, runner.display_readers)
-    killed_run_s = _killed_runs_lock_s(runner.ensemble.surveys.last)
+    ledger = access.ledger
+    killed_run_s = _killed_runs_lock_s(access.survey)
     limit_s = max(killed_run_s, runner.lock_timeout_s)
     if begins and runner.lock_timeout_s:
         limit_s = runner.lock_timeout_s
@@ -94,7 +93,6 @@ def locked(
             events.emit(Fixing(what=_corrected_acls_text(corrected)))
         yield
     finally:
-        runner.ensemble.surveys.forget_recent()
         ledger.unlock()
 
 
@@ -107,11 +105,10 @@ def _corrected_acls_text(znodes: Sequence[str]) -> str:
     )
 
 
-def _killed_runs_lock_s(survey: Survey | None) -> float:
+def _killed_runs_lock_s(survey: Survey) -> float:
     """How long the lock of a killed run may last. Servers prolong its session to their `minSessionTimeout`."""
-    session_s = shortest_session_s(survey) if survey is not None else 0.0
     # a session expires up to one tick late, and a tick is usually half of that timeout
-    return min(max(WAIT_S, 2 * session_s), LONGEST_WAIT_S)
+    return min(max(WAIT_S, 2 * shortest_session_s(survey)), LONGEST_WAIT_S)
 
 
 def check_not_paused(ledger: Ledger) -> None:

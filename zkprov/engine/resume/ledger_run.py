@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from zkprov.engine.handler import Handler
     from zkprov.engine.journal.store import Journal, Run
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.survey.facts import Survey
 
 
 def unfinished_run_error(run: RunDocument) -> BusyError:
@@ -115,13 +116,12 @@ class Acceptance:
             abort = NarrowSuggestion("zkprov abort", "ends it without touching a host")
             raise BadInput(f"zkprov did not write this run: {flaw}", place=RUN, remedy=abort)
 
-    def without_forgeries(self, document: RunDocument) -> RunDocument:
+    def without_forgeries(self, document: RunDocument, survey: Survey) -> RunDocument:
         """The run without those texts from the ledger that would be written to files on hosts.
 
         Raises `BadInput` if the run does not fit the inventory or the members.
         """
         plan = document.plan
-        survey = self._ensemble.surveys.last or self._ensemble.survey()
         flaw = misplaced_server(plan, topology_of(survey), self._ensemble.inventory)
         try:
             plan = handler_of(plan, self._handlers).without_forgeries(plan, survey, self._ensemble.inventory)

@@ -114,6 +114,11 @@ class BaseRun:
         """Reports long phases. The journal has no record of a run without a plan."""
         return Meters.outside_run(*self._context.display_readers, clock=self.clock)
 
+    @property
+    def judged_survey(self) -> Survey | None:
+        """The survey that the gates have judged last; None if the run has no gates."""
+        return None
+
     def raise_if_interrupted(self) -> None:
         """Raises `InterruptedRun` after a signal."""
         self._raise_after_signal()
@@ -339,6 +344,10 @@ class ActiveRun(PlanRun):
         if self.plan.first_number != former.first_number:
             self.gates.releases = None
             self.gates.check_survey = None
+
+    @property
+    def judged_survey(self) -> Survey:
+        return self.gates.judged_survey
 
     @property
     def reconfigurer(self) -> Reconfigurer:

@@ -110,7 +110,7 @@ class GateWaiter:
         self._survey_before_last: Survey | None = None
         """The survey that `_last_survey` was compared with."""
         self._survey_began_at = 0.0
-        """When `_last_survey` began, or the confirming survey after it."""
+        """When `_last_survey` began, or the confirming survey after it. A wait for slow hosts before its last round does not count."""
         self._two_leaders_since: float | None = None
         self._passed_summaries: dict[str, str] = {}
         """Gate → its last summary, for each gate that has ever passed in this run."""
@@ -133,6 +133,13 @@ class GateWaiter:
         """Like `keep`, for the survey that was judged last."""
         if self._last_survey is not None:
             self.keep(self._last_survey, ended=self._survey_began_at + self._last_survey.took)
+
+    @property
+    def judged_survey(self) -> Survey:
+        """The last survey of all servers that was judged; before the first gate, the one that was kept, or else a new one."""
+        if self._last_survey is not None:
+            return self._last_survey
+        return self._kept.survey if self._kept is not None else self.take_survey()
 
     def survey_and_judge(self, excused: Set[int] = frozenset()) -> Health:
         """Takes a survey, or the one that was kept, and judges it for a change. Members in `excused` need not answer.
@@ -162,12 +169,11 @@ class GateWaiter:
 
     def _next_survey(self) -> tuple[Survey, float]:
         """The kept survey if it is recent, otherwise a new one; and when it began."""
-        now = self._clock.monotonic()
         kept = self._kept
         self._kept = None
-        if kept is not None and now - kept.ended_at <= KEPT_SURVEY_MAX_AGE_S:
-            return kept.survey, kept.ended_at - kept.survey.took
-        return self.take_survey(), now
+        if kept is None or self._clock.monotonic() - kept.ended_at > KEPT_SURVEY_MAX_AGE_S:
+            kept = _KeptSurvey(self.take_survey(), self._clock.monotonic())
+        return kept.survey, kept.ended_at - kept.survey.took
 
     def _note_leaders(self, health: Health) -> None:
         our_leaders = [leader for leader in health.leaders if not leader.stranger]
@@ -190,8 +196,8 @@ class GateWaiter:
         """
         last = self._last_survey
         names = None if last is None else [facts.name for facts in last.servers if facts.up]
-        self._survey_began_at = self._clock.monotonic()
         survey = self.take_survey(names)
+        self._survey_began_at = self._clock.monotonic() - survey.took
         self.max_age_of_second_survey_s = allowed_age_s(survey)
         return check_health(
             survey,

@@ -33,25 +33,28 @@ def next_question_at(clock: Clock, asked_at: float, shortest_s: float) -> float:
 
 
 class StartMeter:
-    """For one start of the server on host `name`. Without `events`, it only renews the limit."""
+    """For one start of the server on host `name`. Without `events`, it only renews the limit.
+
+    `survey`: one from before the start, if the server gets its data from a leader
+    """
 
     def __init__(
-        self, ensemble: Ensemble, name: str, clock: Clock, limit: TimeLimit, events: Events | None = None
+        self, ensemble: Ensemble, name: str, limit: TimeLimit, events: Events | None, survey: Survey | None
     ) -> None:
+        clock = ensemble.clock
         self._ensemble = ensemble
         self._name = name
         self._clock = clock
         self._limit = limit
         size = ensemble.surveys.data_size()
-        survey = ensemble.surveys.last
         ports = quorum_ports(topology_of(survey)) if survey else frozenset()
         self._progress = StartProgress(size.snapshot_bytes if size else None, ports)
         self._meter = ProgressMeter(events, clock, name, limit.seconds) if events else None
         self._backlog = BacklogMeter(events, clock, limit) if events else None
         self._next_read = clock.monotonic() + FIRST_READ_S
 
-    def see(self, facts: ServerFacts) -> None:
-        """Takes the server's answer to a probe."""
+    def see(self, facts: ServerFacts, survey: Survey | None = None) -> None:
+        """Takes the server's answer to a probe, and the survey that was taken because it serves."""
         progress = self._progress
         has_new_phase = progress.see_port(facts.srvr.outcome)
         process = None if facts.serving else self._read_process()
@@ -61,8 +64,7 @@ class StartMeter:
 
         if self._meter is None or self._backlog is None:
             return
-        survey = self._ensemble.surveys.last
-        if facts.serving and survey is not None and self._backlog.see(survey):
+        if survey is not None and self._backlog.see(survey):
             return  # the backlog was reported instead
 
         self._meter.limit_s = self._limit.seconds

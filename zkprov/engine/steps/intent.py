@@ -47,7 +47,7 @@ def record_intent_and_confirm_survey(run: ActiveRun, step: Step, deadline: float
         return True
 
     age = _tenths(run.gates.age_s)
-    problem = _why_not_confirmed(run, health, recorded_at)
+    problem = _why_not_confirmed(run, step, health, recorded_at)
     if not problem:
         return True
 
@@ -59,7 +59,7 @@ def record_intent_and_confirm_survey(run: ActiveRun, step: Step, deadline: float
     return False
 
 
-def _why_not_confirmed(run: ActiveRun, earlier: Health, recorded_at: float) -> str:
+def _why_not_confirmed(run: ActiveRun, step: Step, earlier: Health, recorded_at: float) -> str:
     """Takes another survey. Returns why it does not confirm the `earlier` one; empty if it does."""
     health = run.gates.take_confirming_survey()
     decidable = [gate for gate in health.gates if not _is_undecided_quorum_gate(gate)]
@@ -68,10 +68,12 @@ def _why_not_confirmed(run: ActiveRun, earlier: Health, recorded_at: float) -> s
     if change := what_changed(earlier, health):
         return change
 
-    # another zkprov can take the run over after the writes, so they must not be old either
-    age_s = max(run.gates.age_s, run.clock.monotonic() - recorded_at)
-    if age_s > run.gates.max_age_of_second_survey_s:
-        return f"another survey took {_tenths(age_s)}; the limit is {_tenths(run.gates.max_age_of_second_survey_s)}"
+    limit_s = run.gates.max_age_of_second_survey_s
+    if run.clock.monotonic() - recorded_at > limit_s:
+        # while the survey waited for a slow host, another zkprov may have taken the run over
+        run.confirm_ownership(step)
+    if run.gates.age_s > limit_s:
+        return f"another survey took {_tenths(run.gates.age_s)}; the limit is {_tenths(limit_s)}"
     return ""
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
@@ -21,7 +21,7 @@ from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.suggestion import Suggestions, manual_step
-from zkprov.model.survey.facts import FactOutcome, ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.text.shell import shell_command
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
@@ -46,6 +46,13 @@ LOG_TIME_TOLERANCE_S = 1.0
 
 _GATE_OF_STEP = {StepKind.RESTART: Gate.RESTART, StepKind.RETURN: Gate.RETURN, StepKind.MOVE: Gate.MOVE}
 """The gate that fails if the server of such a step does not serve."""
+
+
+class _Judged(NamedTuple):
+    """A gate for a server that serves, and the survey if the gate has needed one."""
+
+    result: GateResult
+    survey: Survey | None = None
 
 
 def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float:
@@ -77,52 +84,53 @@ def await_serving(
     """
     gate = _GATE_OF_STEP[step.kind]
 
-    def pass_at_once() -> GateResult:
+    def pass_at_once() -> _Judged:
         """Nothing more is required of a server that serves."""
-        return GateResult(gate, Verdict.PASS, f"{step.host} serves")
+        return _Judged(GateResult(gate, Verdict.PASS, f"{step.host} serves"))
 
     watch = _StartWatchWithQuorum(run, host, gate, since)
-    return _await_gate(run, step.host, watch, pass_at_once, cannot_join).verdict is Verdict.PASS
+    return _await_gate(run, step.host, watch, pass_at_once, cannot_join).result.verdict is Verdict.PASS
 
 
-def await_follower(run: ActiveRun, host: Host, step: Step, since: float | None = None) -> str:
-    """Like `await_serving`, but waits until the joiner follows the leader. Returns the gate's summary."""
+def await_follower(run: ActiveRun, host: Host, step: Step, since: float | None = None) -> tuple[str, Survey]:
+    """Like `await_serving`, but waits until the joiner follows the leader. Returns the gate's summary, and its survey."""
 
-    def follows() -> GateResult:
+    def follows() -> _Judged:
         survey = run.gates.take_survey()
         result = joiner_follows(topology_of(survey), step.host, step.server)
         if result.verdict is Verdict.PASS:
             run.gates.keep(survey)
-        return result
+        return _Judged(result, survey)
 
     watch = _StartWatchWithQuorum(run, host, Gate.JOINER, since)
-    return _await_gate(run, step.host, watch, follows).summary
+    result, survey = _await_gate(run, step.host, watch, follows)
+    return result.summary, survey or run.judged_survey
 
 
 def _await_gate(
     run: ActiveRun,
     name: str,
     watch: StartWatch,
-    ask_gate: Callable[[], GateResult],
+    ask_gate: Callable[[], _Judged],
     cannot_join: Callable[[], bool] | None = None,
-) -> GateResult:
+) -> _Judged:
     """Waits until the server `name` serves and the gate passes. The gate is asked only while the server serves."""
     is_admin_server_awake = False
     while True:
         facts = run.ensemble.probes.ask(name)
-        result = None
+        result = survey = None
         if facts.serving:
-            result = ask_gate()
+            result, survey = ask_gate()
             if result.verdict is Verdict.PASS:
-                return result
+                return _Judged(result, survey)
         elif facts.srvr.outcome is FactOutcome.NOT_SERVING and not is_admin_server_awake:
             # the first answer of an AdminServer is slow, so get that over with while the server syncs
             run.ensemble.probes.wake_admin_server(name)
             is_admin_server_awake = True
         elif facts.srvr.outcome is FactOutcome.NOT_SERVING and cannot_join is not None and cannot_join():
-            return failed_gate(watch.own_gate, f"{name} cannot join the leader")
+            return _Judged(failed_gate(watch.own_gate, f"{name} cannot join the leader"))
 
-        watch.check(facts, result)
+        watch.check(facts, result, survey)
         shortest_s = CLOSED_PORT_INTERVAL_S if facts.srvr.outcome is FactOutcome.REFUSED else PROBE_INTERVAL_S
         run.pause(watch.limit.pause_s(shortest_s))
 
@@ -131,7 +139,7 @@ def serves_in_time(run: ActiveRun, host: Host, name: str) -> bool:
     """Waits until a server that runs serves. Returns False if it exits, or when the time limit is over."""
     limit = time_limit(run)
     process = ProcessWatch(host, run.clock)
-    meter = StartMeter(run.ensemble, name, run.clock, limit, run.events)
+    meter = StartMeter(run.ensemble, name, limit, run.events, run.judged_survey)
     while True:
         facts = run.ensemble.probes.ask(name)
         if facts.serving:
@@ -161,17 +169,18 @@ class StartWatch:
         self._since = since
         self._retry_commands = then
         self._process = ProcessWatch(host, run.clock)
-        self._meter = StartMeter(run.ensemble, host.name, run.clock, limit, run.meters.events)
+        self._meter = StartMeter(run.ensemble, host.name, limit, run.meters.events, run.judged_survey)
         self._began = run.clock.monotonic()
         self._next_read = self._began + LOG_READ_INTERVAL_S
 
-    def check(self, facts: ServerFacts, failing_result: GateResult | None = None) -> None:
+    def check(self, facts: ServerFacts, failing_result: GateResult | None = None, survey: Survey | None = None) -> None:
         """Raises `GateFailed` if the server has exited, cannot succeed, or has run out of time.
 
         `facts`: its answer to a probe
-        `failing_result`: the result of a gate that it fails although it serves
+        `failing_result`: the result of a gate that it fails although it serves; `survey`: what that gate has judged
         """
-        self._meter.see(facts)
+        probed_at = self._run.clock.monotonic()
+        self._meter.see(facts, survey)
         if self._process.has_ended():
             summary = f"{self._name}: the server exited after its start"
             raise GateFailed(self._failed_gate(summary, self._read_cause(), failing_result))
@@ -179,7 +188,9 @@ class StartWatch:
         hopeless = None if facts.serving else self._read_hopeless_failure()
         if hopeless is not None:
             raise GateFailed(self._failed_gate(f"{self._name} runs, but cannot serve", hopeless, failing_result))
-        if self.limit.is_over:
+        if (
+            probed_at > self.limit.deadline
+        ):  # not the present time: it may have begun to serve while a slow host was asked
             raise self._timeout_error(facts, failing_result)
 
     def _timeout_error(self, facts: ServerFacts, failing_result: GateResult | None) -> GateFailed:

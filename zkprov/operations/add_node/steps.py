@@ -103,9 +103,8 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     install(run, host, step, files)
     # from here on, the host's fence stops this attempt if another has taken the run over
     started_at = start_server(run, step, lambda: host.new_server.configure_and_start(dict(files), run.holder))
-    follows = await_follower(run, host, step, started_at)
-    topology = topology_of(run.ensemble.surveys.last or run.gates.take_survey())
-    logins = check_served_logins(run.ensemble, topology, step.host)
+    follows, survey = await_follower(run, host, step, started_at)
+    logins = check_served_logins(run.ensemble, topology_of(survey), step.host)
     _pass_gates(run, [logins])
     if logins.verdict is Verdict.UNKNOWN:
         run.gates.unchecked[logins.gate] = f"{logins.gate}: {logins.summary}"

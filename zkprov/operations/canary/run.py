@@ -73,7 +73,6 @@ def watch_writes(
                     next_survey = Deadline(SURVEY_S)
 
         last = state()
-        ensemble.surveys.forget_recent()  # another program may just have removed a member
         verified = canary.finish(max(PATIENCE_S, 4 * timeout_s))
         return last._replace(account=verified or last.account)
     except KeyboardInterrupt:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
@@ -10,7 +12,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.servers.protocol import Questions
 from zkprov.model.errors import ZkprovError
 from zkprov.model.survey.clients import Clients, ServerSessions, is_uneven
-from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.model.survey.server_settings import leads_without_clients
 from zkprov.observe.target import Target
 from zkprov.operations.connect_string.plan import choose_servers, client_addresses_differ, why_no_string
@@ -22,8 +24,8 @@ ALL_PART = 2 / 3
 """The parts of `--timeout` for the members' lists of sessions, and for everything. Over slow links, a survey extends its own limit."""
 
 
-def clients_after(ensemble: Ensemble, plan: Plan) -> Clients:
-    """The clients after the run of `plan`, whose last survey is `ensemble.surveys.last`. Call it when its sessions are closed."""
+def clients_after(ensemble: Ensemble, plan: Plan, last_survey: Callable[[], Survey]) -> Clients:
+    """The clients after the run of `plan`. Call it when its sessions are closed."""
     changed = client_addresses_differ(plan.base, plan.final)
     limit_s = ensemble.timeout_s * ALL_PART
     clients = Clients(members_changed=changed, why=f"no answer within {limit_s:.2g} s (--timeout)")
@@ -32,7 +34,7 @@ def clients_after(ensemble: Ensemble, plan: Plan) -> Clients:
         """Update `clients` after each step, because the caller may stop waiting at any time."""
         nonlocal clients
         try:
-            health = check_health(ensemble.surveys.last or ensemble.survey(clients=False))
+            health = check_health(last_survey())
             clients = _with_connect_string(clients, ensemble, health, plan)
             servers = _count_sessions(ensemble, health.topology)
             why = "" if clients.connect_string else clients.why

@@ -125,7 +125,7 @@ class HealRun(HealSteps):
         return End(State.ABORTED, lambda _: outcome)
 
     def _check_not_paused(self) -> None:
-        survey = self.ensemble.surveys.last or self.ensemble.survey(clients=False)
+        survey = self.ensemble.survey(clients=False)
         kept = {server.name for server in self.split.kept.servers}
         for facts in survey.servers:
             ledger = facts.ledger.value

@@ -68,7 +68,6 @@ class LeaveRun(QuorumlessRun):
     def check_may_begin(self) -> Result | None:
         """Takes the lock, unless there is nothing to do. Raises `StaleError` unless the same plan would be made now."""
         plan = self.plan
-        self.ensemble.surveys.forget_recent()
         if self.runner.lock_timeout_s:
             wait_for_others(self.ensemble, self.runner.lock_timeout_s, lambda _: None)
         fresh = request_leave(self.ensemble, plan.options, Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov))
@@ -98,7 +97,8 @@ class LeaveRun(QuorumlessRun):
         """Raises `BusyError` if changes are paused, or if another run is unfinished."""
         access = self._session.enter_context(open_write_access(self.runner, self.ensemble.survey()))
         self._ledger = access.ledger
-        self._session.enter_context(locked(self.runner, self._ledger, self.plan.id, begins=True))
+        self._gates.keep(access.survey)
+        self._session.enter_context(locked(self.runner, access, self.plan.id, begins=True))
         check_not_paused(self._ledger)
         last_run = self._ledger.read_run()
         if last_run is not None and last_run.state in OPEN_STATES:
@@ -128,8 +128,7 @@ class LeaveRun(QuorumlessRun):
         """Raises `InterruptedRun` while changes are paused."""
         if (reason := self._ledger.paused()) is not None:
             raise InterruptedRun(paused_text(reason), remedy=Suggestion("zkprov unpause"))
-        last_survey = self.ensemble.surveys.last or self.ensemble.survey()
-        self._gates.releases = accept_running(running_releases(topology_of(last_survey)))
+        self._gates.releases = accept_running(running_releases(topology_of(self._gates.judged_survey)))
         return self._gates.wait_until_passed(expect=self.plan.base).topology
 
     def _detach(self, step: Step, topology: Topology) -> str:

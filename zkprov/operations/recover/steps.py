@@ -369,7 +369,8 @@ def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
 def _with_later_voters(runner: Runner, plan: Plan, result: Result, later: Sequence[str]) -> Result:
     """The result of the last addition, with the command that adds the voters that had to wait."""
     # a connect string would lack the voters that are still to come; their `add-node` prints it
-    clients = msgspec.structs.replace(clients_after(runner.ensemble, plan), members_changed=False, connect_string=None)
+    clients = clients_after(runner.ensemble, plan, runner.survey_after_run)
+    clients = msgspec.structs.replace(clients, members_changed=False, connect_string=None)
     unread = unread_hosts(runner.ensemble.survey(clients=False), later)
     add = NarrowSuggestion(f"zkprov add-node {' '.join(later)} --wait", "waits for the newcomer period (R2)")
     lines = suggestion_lines((*suggest_reaching(unread), add))

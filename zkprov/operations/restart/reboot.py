@@ -72,7 +72,7 @@ def check_not_this_machine(ensemble: Ensemble, boots: Boots, names: Sequence[str
 
 def check_ready_to_reboot(run: ActiveRun, step: Step) -> Boot:
     """The host's boot. Raises `GateFailed` if the host must not reboot now, `BadInput` if zkprov runs on it."""
-    topology = topology_of(run.ensemble.surveys.last or run.ensemble.survey())
+    topology = topology_of(run.judged_survey)
     names = dict.fromkeys((*hosts_of(run.ensemble, topology), step.host))
     boots = read_boots(run.ensemble, tuple(names))
     check_not_this_machine(run.ensemble, boots, [step.host])

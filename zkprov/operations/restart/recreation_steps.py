@@ -127,9 +127,9 @@ def check_release(run: ActiveRun, step: Step, health: Health) -> None:
     raise GateFailed(failed_gate(Gate.RELEASE, summary))
 
 
-def with_rollback(error: GateFailed, step: Step, before: Survey | None) -> GateFailed:
+def with_rollback(error: GateFailed, step: Step, before: Survey) -> GateFailed:
     """The failure of a new container, with what it was made from, and how to go back. `before`: any recent survey."""
-    disk = before.disk(step.host) if before else None
+    disk = before.disk(step.host)
     if disk is None or disk.recreation is None or error.gate.unsafe:
         return error
     recreation = disk.recreation

@@ -56,7 +56,6 @@ class StartRun(QuorumlessRun):
         plan = self.plan
         if all(facts.serving for facts in self.ensemble.probes.ask_all(plan.hosts)):
             return nothing_to_do(plan.id, f"{', '.join(plan.hosts)} already started")
-        self.ensemble.surveys.forget_recent()
         provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
         fresh = request_start(self.ensemble, plan.hosts, plan.options, provenance)
         if not isinstance(fresh, Plan) or fresh.base != plan.base or fresh.restarted != plan.restarted:
@@ -102,7 +101,7 @@ class StartRun(QuorumlessRun):
         that run's name, so that it still has the host when it is resumed.
         """
         host = self.ensemble.host(name)
-        holder = holder_after_release(host, self.ensemble.surveys.last, self.journal, self.runner.handlers)
+        holder = holder_after_release(host, self.ensemble.survey, self.journal, self.runner.handlers)
         if idle := idle_run_on(self.journal, holder, name, self.runner.handlers):
             host.fence.take(FenceHolder(idle.id, idle.attempt))
         else:

@@ -147,7 +147,7 @@ class _Restart:
         except GateFailed as error:
             if not step.definition:
                 raise
-            raise recreation_steps.with_rollback(error, step, run.ensemble.surveys.last) from None
+            raise recreation_steps.with_rollback(error, step, run.judged_survey) from None
         return _result_text(run, step, health, downtime, handed_over=outage.handed_over)
 
     def _continue_after_reboot(self) -> _Outage:
@@ -551,15 +551,14 @@ class RestartHandler(RollingHandler):
         return super().prepare(run, step)
 
     def summary(self, run: ActiveRun) -> Summary:
-        survey = run.ensemble.surveys.last
-        if run.plan.other_members is None or survey is None:
+        if run.plan.other_members is None:
             return Summary()
+        health = check_health(run.judged_survey)
         is_statefulset = statefulset_of(run.ensemble.inventory.path) is not None
-        return Summary(next=tuple(after_finished_change(run.plan, check_health(survey), is_statefulset=is_statefulset)))
+        return Summary(next=tuple(after_finished_change(run.plan, health, is_statefulset=is_statefulset)))
 
     def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
-        survey = run.ensemble.surveys.last
-        members = topology_of(survey).members if survey else ()
+        members = topology_of(run.judged_survey).members
         down = {facts.name for facts in members if not facts.serving}
         # a change of members cannot leave out a server
         if not down - {step.host} or run.plan.other_members is not None:

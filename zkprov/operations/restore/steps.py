@@ -100,7 +100,7 @@ class RestoreRun(RecoverRun):
 
     def _current_health(self) -> Health:
         """A fresh survey. Ends the restore and raises StaleError if the ensemble is no longer the one in the plan."""
-        survey = self.ensemble.surveys.take_patiently()
+        survey = self.ensemble.survey()
         health = health_without_unrelated(self.recovery, survey)
         fences = read_fences(self.ensemble, self.recovery, survey)
         if why := why_outdated(self.begun, health, fences):
@@ -154,7 +154,7 @@ class RestoreRun(RecoverRun):
         survey = health.topology.survey
         with (
             open_write_access(self.runner, survey) as access,
-            locked(self.runner, access.ledger, self.begun.id, begins=True),
+            locked(self.runner, access, self.begun.id, begins=True),
         ):
             check_not_paused(access.ledger)
             run = access.ledger.read_run()

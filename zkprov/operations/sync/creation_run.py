@@ -13,6 +13,7 @@ from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.ending import End, Stop, aborted, report_failure
 from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
+from zkprov.model.cluster.members import Members
 from zkprov.model.errors import NotHealthyError, StaleError
 from zkprov.model.suggestion import ABORT, RESUME, Suggestion, Suggestions
 from zkprov.operations.bootstrap.first_server import refusal_text
@@ -38,8 +39,8 @@ class CreationRun(QuorumlessRun):
         plan = self.whole_plan
         self.check_no_signal()
         bootstrap = request_bootstrap(self.ensemble)
-        live = topology_of(self.ensemble.surveys.recent()).live
-        if bootstrap is None and live is not None and live.same_list(plan.final):
+        live = self._live() if bootstrap is None else None
+        if live is not None and live.same_list(plan.final):
             return nothing_to_do(plan.id, f"plan {plan.id} has already been applied", stands=f"members {live}")
         self._checked(bootstrap)
         return None
@@ -52,12 +53,16 @@ class CreationRun(QuorumlessRun):
         place = f"plan {self.plan.id}"
         if isinstance(bootstrap, Refusal):
             raise NotHealthyError(refusal_text(bootstrap), place=place, remedy=Suggestion(COMMAND, "says what to do"))
-        live = topology_of(self.ensemble.surveys.recent()).live
-        has_more_members = live is not None and len(live.servers) > 1
-        if bootstrap is None or (bootstrap.stage is Stage.FOUNDED and has_more_members):
+        if bootstrap is not None and bootstrap.stage is not Stage.FOUNDED:
+            return bootstrap
+        live = self._live()
+        if bootstrap is None or (live is not None and len(live.servers) > 1):
             problem = f"the members are {live}, but the plan was made for empty hosts"
             raise StaleError(problem, place=place, remedy=PLAN_AGAIN)
         return bootstrap
+
+    def _live(self) -> Members | None:
+        return topology_of(self.ensemble.survey(clients=False)).live
 
     def act(self, step: Step) -> StepReport:
         planned = request_bootstrap(self.ensemble)
@@ -74,7 +79,7 @@ class CreationRun(QuorumlessRun):
 
         An earlier attempt releases its fences before the ledger has the run, so the server may lack the fence that marks it.
         """
-        health = check_health(self.ensemble.surveys.recent())
+        health = check_health(self.ensemble.survey(clients=False))
         planned = plan_bootstrap(health, self.ensemble.inventory, holder=f"{FENCE}{host}")
         return planned if isinstance(planned, BootstrapPlan) and planned.stage is Stage.LAID else None
 

@@ -115,7 +115,7 @@ def _start_options(run: ActiveRun, releases: Iterable[Release]) -> str:
 
     It refuses a release that no running member has, such as that of the first member that was upgraded.
     """
-    reported = running_releases(topology_of(run.ensemble.surveys.recent(clients=False))).values()
+    reported = running_releases(topology_of(run.gates.take_survey())).values()
     return "" if set(releases) <= set(reported) else f"--accept {OTHER_RELEASE}"
 
 

@@ -170,13 +170,12 @@ def test_an_adoption_writes_no_text_of_the_ledger(runner: Runner) -> None:
     survey = healthy(3).having(1, disk=disk).survey
     written = {"reconfigEnabled": "true", WHITELIST: ", ".join(("ruok", *OPENED)), SUPER_DIGEST: HIDDEN}
     assert known_settings(evil, hosts, survey, HERE) == {1: written}
-    runner.ensemble.surveys.last = survey
     run = found(msgspec.structs.replace(roll(), kind=PlanKind.ADOPT, lacks=evil))
-    assert runner.acceptance.without_forgeries(run).plan.lacks == {1: written}
+    assert runner.acceptance.without_forgeries(run, survey).plan.lacks == {1: written}
     for wrong in ({1: {"snapCount": "1"}}, {9: {"reconfigEnabled": "true"}}):
         with pytest.raises(BadInput, match="does not fit"):
             runner.acceptance.without_forgeries(
-                found(msgspec.structs.replace(roll(), kind=PlanKind.ADOPT, lacks=wrong))
+                found(msgspec.structs.replace(roll(), kind=PlanKind.ADOPT, lacks=wrong)), survey
             )
 
 

@@ -70,8 +70,7 @@ def after(take_survey: Callable[[], Any], limit_s: float = patient(30)) -> list[
     servers = ScriptedServers(take_survey)
     timeout_s = limit_s / after_change.ALL_PART
     ensemble = Ensemble(inventory_of(), timeout_s=timeout_s, servers=servers, machines=FakeMachines())
-    ensemble.surveys.last = SURVEY
-    return [text for _, text in client_lines(after_change.clients_after(ensemble, plan()))]
+    return [text for _, text in client_lines(after_change.clients_after(ensemble, plan(), lambda: SURVEY))]
 
 
 def test_counts_sessions_and_says_which_are_unknown() -> None:

@@ -91,12 +91,9 @@ class ConversionRun(ConversionSteps):
 
     def take_all_steps(self, first: int) -> Ending | Result:
         last = self.plan.last_number
-        try:
-            # if the server has failed since its restart, that step is repeated
-            start_at = first if self._is_member() else min(first, self.restart.number)
-            self.take_steps(start_at, last - 1)
-        finally:
-            self.ensemble.surveys.forget_recent()
+        # if the server has failed since its restart, that step is repeated
+        start_at = first if self._is_member() else min(first, self.restart.number)
+        self.take_steps(start_at, last - 1)
         try:
             self.current_step = self.plan.step_numbered(last)
             self.record_head(last)

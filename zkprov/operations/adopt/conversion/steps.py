@@ -75,7 +75,7 @@ class ConversionSteps(QuorumlessRun):
         """Raises `StaleError` unless the same conversion would be planned now."""
         plan = self.plan
         provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
-        survey = self.ensemble.surveys.take_patiently()
+        survey = self.ensemble.survey()
         fresh = request_conversion(self.ensemble, survey, provenance, plan.options, keep_unit=not self.restart.layout)
         planned = msgspec.structs.replace(plan, zoo_cfgs=renewed(plan.zoo_cfgs, survey, plan.base))
         if fresh is None:
@@ -147,7 +147,7 @@ class ConversionSteps(QuorumlessRun):
     def _check_next_start(self, step: Step) -> None:
         """Raises `GateFailed` if the server would not start again, such as without its Java."""
         start = start_of_step(self.plan, step)
-        topology = topology_of(self.ensemble.surveys.recent())
+        topology = topology_of(self.ensemble.survey(clients=False))
         check_start(self, topology, start, self.ensemble.hosts.read_next_start(self.name, start.change))
 
     def _restart_as_member(self, step: Step) -> float:

@@ -42,7 +42,7 @@ class RepairRun(RepairSteps):
         plan = self.plan
         self.runner.check_hosts_unfenced(plan)
 
-        survey = self.ensemble.surveys.take_patiently()
+        survey = self.ensemble.survey()
         if (ledger := ledger_of(survey)) is not None and ledger.paused:
             raise paused_error(ledger.paused)
         provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
@@ -113,10 +113,7 @@ class RepairRun(RepairSteps):
 
     def take_all_steps(self, first: int) -> End:
         plan = self.plan
-        try:
-            self.take_steps(first, plan.last_number)
-        finally:
-            self.ensemble.surveys.forget_recent()
+        self.take_steps(first, plan.last_number)
         outcome = Outcome(ExitCode.DONE, f"Done: {plan.ensemble} has the members {plan.base}; zoo.cfg is repaired.")
         return End(State.DONE, lambda _: outcome, instead=self.after_error)
 

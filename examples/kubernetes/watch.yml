@@ -41,7 +41,7 @@ spec:
           ports:
             - {name: http, containerPort: 9141}
           # No probe depends on the verdict, because the watch is needed most while the ensemble is broken.
-          # /metrics answers once the first survey has ended.
+          # /metrics answers once the first survey has ended, and fails while the watch hangs.
           startupProbe:
             httpGet: {path: /metrics, port: http}
             timeoutSeconds: 5

@@ -150,7 +150,13 @@ class _Handler(BaseHTTPRequestHandler):
                 return
 
     def do_GET(self) -> None:
-        self._send(self.server.response_to(self.path, self.headers.get("Host", "")))
+        try:
+            response = self.server.response_to(self.path, self.headers.get("Host", ""))
+        except Exception:
+            self.server.handle_error(self.request, self.client_address)
+            self.send_error(HTTPStatus.INTERNAL_SERVER_ERROR)
+        else:
+            self._send(response)
 
     do_HEAD = do_GET
 

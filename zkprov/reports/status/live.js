@@ -12,7 +12,7 @@ function update(shown, fresh) {
 async function refresh() {
   try {
     const answer = await fetch(location.href, { signal: AbortSignal.timeout(PATIENCE_MS) });
-    if (!answer.ok) throw new Error(answer.statusText);
+    // A stale page comes with 503. Any answer that is not the page makes `update` throw.
     const page = new DOMParser().parseFromString(await answer.text(), "text/html");
     update(document.querySelector("main"), page.querySelector("main[data-watch]"));
     document.title = page.title;

@@ -65,7 +65,7 @@ class _Ensemble(NamedTuple):
     run: _Run | None
 
 
-def live_page(update: WatchUpdate | None, selected: str, age_s: float, stale_after_s: float) -> str:
+def live_page(update: WatchUpdate | None, selected: str, age_s: float, *, is_stale: bool) -> str:
     """The whole document. `update`: None before the first one. `selected`: the ensemble of a fleet to show in full.
 
     `age_s`: the time since the update, or since the start of the watch.
@@ -83,8 +83,7 @@ def live_page(update: WatchUpdate | None, selected: str, age_s: float, stale_aft
         options=ensemble_options(inventory, selected) if fleet and shown else "",
         time=min((one.status.time for one in surveyed), default=""),
         age_s=age_s,
-        # a large fleet is surveyed in several waves
-        is_stale=age_s > stale_after_s + (fleet.took_s if fleet else 0),
+        is_stale=is_stale,
         script=_script(),
         suggestion=parse_suggestion,
         first_and_last=first_and_last,

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
+from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.health import Health
+from zkprov.checks.overall import Condition, Severity
 from zkprov.reports.status.document import StatusDocument
-from zkprov.reports.status.fleet import FleetDocument
+from zkprov.reports.status.fleet import FleetDocument, fleet_document, seen_row
 
 
 class Surveyed(NamedTuple):
@@ -46,3 +50,23 @@ class WatchUpdate(NamedTuple):
             shapes = [incident.shape for incident in status.incidents]
             essence.append((head.name, head.overall, head.leaders, head.voters, head.observers, head.answered, shapes))
         return essence
+
+    def as_stale(self) -> WatchUpdate:
+        """This update as it is served when no later one has followed in time."""
+        ensembles = [Surveyed(health, _stale_status(status)) for health, status in self.ensembles]
+        fleet = self.document
+        if not isinstance(fleet, FleetDocument):
+            return self._replace(document=_stale_status(fleet), ensembles=ensembles)
+        stale_rows = {status.ensemble.name: seen_row(status, strict=False) for _, status in ensembles}
+        rows = [stale_rows.get(row.ensemble, row) for row in fleet.ensembles]
+        document = fleet_document(fleet.inventory, rows, fleet.left_out, fleet.took_s)
+        return self._replace(document=document, ensembles=ensembles)
+
+
+def _stale_status(status: StatusDocument) -> StatusDocument:
+    """The verdict becomes unknown. A critical one remains, because no survey has seen its end."""
+    head = status.ensemble
+    head = replace(head, headline=f"stale data; the last verdict was {head.verdict}: {head.headline}")
+    if head.severity is not Severity.CRITICAL:
+        head = replace(head, verdict=Condition.UNKNOWN, quorum=QuorumState.UNKNOWN, severity=Severity.UNKNOWN)
+    return replace(status, ensemble=head)

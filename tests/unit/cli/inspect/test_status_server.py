@@ -128,6 +128,53 @@ def test_an_ensemble_that_cannot_be_surveyed_has_the_verdict_unknown(site: Statu
     assert 'zkprov_quorum{ensemble="gamma"} NaN' in lines
 
 
+def test_fresh_data_says_so(site: StatusSite, port: int) -> None:
+    site.publish(update_of(healthy(3)))
+    assert {ask(port, path).status for path in ("/", "/metrics", "/status.json")} == {200}
+    assert json.loads(ask(port, "/status.json").text)["stale"] is False
+
+
+def stale_answer(update: WatchUpdate, path: str) -> str:
+    site = StatusSite(stale_after_s=-1)
+    site.publish(update)
+    response = site.respond(path)
+    assert response.status == 503
+    return response.body.decode()
+
+
+def test_stale_data_is_never_served_as_safe() -> None:
+    update = update_of(healthy(3))
+    served = json.loads(stale_answer(update, "/status.json"))
+    head = served["ensemble"]
+    assert served["stale"] is True and served["age_s"] >= 0
+    assert served.keys() >= set(update.document.__struct_fields__)
+    assert head["verdict"] == head["quorum"] == head["severity"] == "unknown"
+    assert head["headline"].startswith("stale data; the last verdict was safe")
+    assert 'verdict="safe"} 0.0' in stale_answer(update, "/metrics")
+    assert "<title>STALE: " in stale_answer(update, "/")
+
+
+def test_stale_fleet_keeps_only_its_critical_verdicts() -> None:
+    served = json.loads(stale_answer(fleet_update(), "/status.json"))
+    assert served["stale"] is True
+    assert [(row["verdict"], row["exit_code"]) for row in served["ensembles"]] == [("unknown", 4), ("unsafe", 3)]
+
+
+def test_stale_fleet_of_safe_ensembles_has_no_exit_code_0() -> None:
+    one = surveyed(healthy(3))
+    update = WatchUpdate(fleet_document("hosts.yml", [seen_row(one.status, strict=False)], [], 0.1), [one])
+    assert json.loads(stale_answer(update, "/status.json"))["exit_code"] == 4
+
+
+def test_error_of_a_handler_is_answered_and_reported_once() -> None:
+    errors: list[str] = []
+    address = HostPort("127.0.0.1", free_port())
+    with WebServer(address, lambda path: {}[path], errors.append).in_background():
+        answers = [ask(address.port, "/bug") for _ in range(2)]
+    assert [(answer.status, answer.text) for answer in answers] == [(500, "Internal Server Error\n")] * 2
+    assert errors == ["KeyError: '/bug'"]
+
+
 def test_only_get_and_head_are_allowed(site: StatusSite, port: int) -> None:
     site.publish(update_of(healthy(3)))
     head = ask(port, "/status.json", "HEAD")

@@ -22,7 +22,7 @@ MARKUP = "<img src=x onerror=alert(1)>"
 
 
 def body(update: WatchUpdate | None, selected: str = "", age_s: float = 0) -> str:
-    return live_page(update, selected, age_s, stale_after_s=15).partition("<body>")[2].partition("</main>")[0]
+    return live_page(update, selected, age_s, is_stale=age_s > 15).partition("<body>")[2].partition("</main>")[0]
 
 
 def pictured(page: str) -> list[list[str]]:

@@ -20,9 +20,9 @@ from tests.support.surveys import healthy
 from zkprov.checks.health import Health
 from zkprov.cli import zkprov
 from zkprov.cli.inspect import status
+from zkprov.reports.status.changes import SHAKY_S, Changes
 from zkprov.reports.status.document import status_document
 from zkprov.reports.status.fleet import seen_row
-from zkprov.reports.status.monitoring import SHAKY_S, Changes
 
 CASES = {f"{file.name}:{case.line}": case.command for file in FILES for case in read(file.read_text()) if case.command}
 

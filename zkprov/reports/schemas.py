@@ -28,9 +28,9 @@ from zkprov.reports.plan.configure import DriftDocument
 from zkprov.reports.proof import ProofDocument
 from zkprov.reports.run.document import RunReport
 from zkprov.reports.salvage import DifferencesDocument, SalvageDocument
+from zkprov.reports.status.changes import Notification
 from zkprov.reports.status.document import StatusDocument
 from zkprov.reports.status.fleet import FleetDocument
-from zkprov.reports.status.monitoring import Notification
 
 DOCUMENTS: dict[str, type[Any]] = {
     "status": StatusDocument,

@@ -45,8 +45,8 @@ if TYPE_CHECKING:
     PrintFrame = Callable[[Console], None]
     NextUpdate = Callable[[], tuple[WatchUpdate, PrintFrame]]
 
-SLOW_SURVEY_S = 10.0
-"""What a survey over slow links may take beyond `--timeout`."""
+SLOW_UPDATE_S = 180.0
+"""What an update may take beyond `--timeout`: two surveys that wait for a slow host, and a measurement of latent faults."""
 MOST_FOR_NAGIOS = 50_000
 """Znodes to compare by default for a monitoring system, which ends a plugin that takes minutes."""
 
@@ -125,7 +125,7 @@ def _publishing(args: StatusArguments) -> Iterator[Callable[[WatchUpdate], None]
     from zkprov.cli.inspect.status_server import StatusSite, serving
     from zkprov.model.cluster.server import HostPort
 
-    site = StatusSite(stale_after_s=args.interval + args.target.timeout_s + SLOW_SURVEY_S)
+    site = StatusSite(stale_after_s=args.interval + args.target.timeout_s + SLOW_UPDATE_S)
     with serving(site, HostPort(*args.listen)):
         yield site.publish
 
@@ -165,9 +165,11 @@ def _watching_one(args: StatusArguments) -> Iterator[NextUpdate]:
     from zkprov.reports.status.watch_update import Surveyed, WatchUpdate
 
     def next_update() -> tuple[WatchUpdate, PrintFrame]:
+        began_s = watcher.clock.monotonic()
         health = watcher.once()
         document = _document(health)
         monitoring.publish(health, document)
+        monitoring.notify_of_change(document, began_s)
         shown = _with_typed_target(document)
         return WatchUpdate(document, [Surveyed(health, shown)]), lambda out: show_status(shown, out=out)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Callable, Iterator
 from functools import wraps
 from pathlib import Path
@@ -92,7 +91,7 @@ class Outlets:
     """The metrics file and the notifications of one command. If one fails, a warning is printed, and the command continues."""
 
     def __init__(self, metrics_file: Path | None, send: Callable[[Message], None] | None) -> None:
-        from zkprov.reports.status.monitoring import Changes
+        from zkprov.reports.status.changes import Changes
 
         self._metrics_file = metrics_file
         self._send = send
@@ -102,8 +101,6 @@ class Outlets:
     def publish(self, health: Health, document: StatusDocument) -> None:
         if self._metrics_file is not None:
             self._write_metrics(self._metrics_file, health, document)
-        if self._send is not None:
-            self._notify_of_change(self._send, document)
 
     def _write_metrics(self, file: Path, health: Health, document: StatusDocument) -> None:
         """Warns of an error once, and not at each update of a watch."""
@@ -117,13 +114,16 @@ class Outlets:
                 warn(f"cannot write {file}: {error.strerror}")
             self._last_write_error = str(error)
 
-    def _notify_of_change(self, send: Callable[[Message], None], document: StatusDocument) -> None:
+    def notify_of_change(self, document: StatusDocument, began_s: float) -> None:
+        """`began_s`: when the survey began. The wait for a slow host must not count as the duration of a fault."""
+        if self._send is None:
+            return
         from zkprov.cli.running.notified_commands import from_any_folder
         from zkprov.reports.status.notifications import watch_message
 
-        notification = self._changes.seen(document, time.monotonic())
+        notification = self._changes.seen(document, began_s)
         if notification is not None:
-            send(watch_message(notification, from_any_folder))
+            self._send(watch_message(notification, from_any_folder))
 
 
 @contextlib.contextmanager

@@ -12,13 +12,24 @@ groups:
           summary: "{{ $labels.ensemble }}: a second leader, a lost history or another danger to the data"
           description: "Change nothing. Run `zkprov status -E {{ $labels.ensemble }}`: it shows the evidence and what to do."
       - alert: ZooKeeperQuorumLost
-        expr: zkprov_quorum == 0
+        # A watch serves one survey while the next waits for a slow host. That one survey may have met an election.
+        expr: >-
+          zkprov_quorum == 0 unless (zkprov_look_age_seconds
+          and changes((zkprov_look_timestamp_seconds and zkprov_quorum == 0)[1h:15s]) == 0)
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.ensemble }}: no quorum, no client can write"
           description: "Start the servers that are down. Run `zkprov status -E {{ $labels.ensemble }}` to see which they are."
+      - alert: ZooKeeperQuorumFlapping
+        # in a crash loop, no single outage may last for a minute; the comparison leaves out NaN
+        expr: resets((zkprov_quorum >= 0)[15m:15s]) > 3
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.ensemble }}: the quorum was lost {{ $value }} times in 15 minutes"
+          description: "A server may be in a crash loop. Run `zkprov status --watch -E {{ $labels.ensemble }}` to see which."
       - alert: ZooKeeperQuorumUnknown
         # the metric is NaN then
         expr: zkprov_quorum != 0 and zkprov_quorum != 1
@@ -58,7 +69,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "the watch at {{ $labels.instance }} does not answer, so no alert about its ensembles can fire"
+          summary: "the watch at {{ $labels.instance }} does not answer or is stale, so no alert about its ensembles can fire"
           description: "Look at the unit or the pod that runs `zkprov status --watch --listen`."
       - alert: ZkprovMetricsMissing
         expr: absent(zkprov_look_timestamp_seconds)

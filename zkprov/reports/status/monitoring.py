@@ -1,6 +1,4 @@
-"""Reports the results of surveys to other systems: notifications when the verdict changes, output
-for Nagios, and Prometheus metrics.
-"""
+"""Reports the results of surveys to other systems: output for Nagios, and Prometheus metrics."""
 
 from __future__ import annotations
 
@@ -9,12 +7,10 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
-import msgspec
-
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.incidents.incident import Shape
 from zkprov.checks.incidents.tree_comparison import equal_trees
-from zkprov.checks.overall import Condition, Overall, Severity
+from zkprov.checks.overall import Condition, Overall
 from zkprov.model.survey.ledger_entries import OPEN_RUN
 from zkprov.model.text.printable import printable
 from zkprov.reports.status.document import EnsembleRow, StatusDocument
@@ -26,85 +22,6 @@ if TYPE_CHECKING:
 
 QUORUM_VALUES = {QuorumState.HELD: 1, QuorumState.LOST: 0, QuorumState.UNREACHABLE: 0, QuorumState.UNKNOWN: math.nan}
 MOST_LINES = 20
-SHAKY_S = 12.0
-"""A verdict other than unsafe must last this long before it is reported, because it may be an election."""
-
-
-class Notification(msgspec.Struct, frozen=True):
-    """What a command gets on its standard input, and a webhook by POST. `was`, `verdict`: before and now; `was` is empty at the first look.
-
-    `incidents`: the names of those that are seen now. `quorum`, `severity`: as in `status`.
-    """
-
-    why: str
-    ensemble: str
-    was: str
-    verdict: str
-    headline: str
-    incidents: list[str]
-    status: StatusDocument
-    format: int = 1
-    quorum: QuorumState = QuorumState.UNKNOWN
-    severity: Severity = Severity.UNKNOWN
-
-
-class _State(msgspec.Struct, frozen=True):
-    """What a watch reports when it changes. `incidents`: their names."""
-
-    overall: Overall
-    incidents: tuple[str, ...] = ()
-
-    def is_like(self, other: _State) -> bool:
-        """Whether both have the same verdict and incidents, whatever the quorum."""
-        return self.overall.condition is other.overall.condition and self.incidents == other.incidents
-
-
-ALL_WELL = _State(Overall(Condition.SAFE, QuorumState.HELD))
-
-
-class Changes:
-    """Decides which surveys of a watch are reported.
-
-    The verdict unsafe is reported at once. Any other one must last for `SHAKY_S`, because every
-    change of leader leaves some seconds without a clear verdict. If a watch begins with a safe
-    ensemble, that is not reported.
-    """
-
-    def __init__(self) -> None:
-        self._last_sent: _State | None = None
-        self._pending: _State | None = None
-        """A new state that has not lasted long enough to be reported."""
-        self._pending_since_s = 0.0
-
-    def seen(self, document: StatusDocument, now_s: float) -> Notification | None:
-        """The notification for this survey, if one is due. `now_s`: by a monotonic clock."""
-        head = document.ensemble
-        state = _State(head.overall, tuple(str(i.shape) for i in document.incidents))
-        before = self._last_sent
-        if state == (before or ALL_WELL):
-            self._last_sent = state
-            self._pending = None
-            return None
-        # during an outage, the state may alternate, such as between a lost and an unreachable quorum
-        if self._pending is None or not state.is_like(self._pending):
-            self._pending = state
-            self._pending_since_s = now_s
-        is_new_danger = head.verdict is Condition.UNSAFE and (before is None or not state.is_like(before))
-        if not is_new_danger and now_s - self._pending_since_s < SHAKY_S:
-            return None
-        self._last_sent = state
-        self._pending = None
-        return Notification(
-            why="verdict",
-            ensemble=head.name,
-            was=str(before.overall.condition) if before else "",
-            verdict=str(head.verdict),
-            headline=head.headline,
-            incidents=list(state.incidents),
-            status=document,
-            quorum=head.quorum,
-            severity=head.severity,
-        )
 
 
 def nagios(document: StatusDocument) -> tuple[str, int]:

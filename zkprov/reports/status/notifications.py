@@ -10,7 +10,7 @@ from zkprov.checks.overall import Condition, Severity
 from zkprov.engine.journal.events import rfc3339
 from zkprov.model.suggestion import parse_suggestion
 from zkprov.model.text.printable import printable
-from zkprov.reports.status.monitoring import Notification
+from zkprov.reports.status.changes import Notification
 from zkprov.system.notify.message import Level, Message, Summary
 
 LEVELS = {

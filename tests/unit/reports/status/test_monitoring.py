@@ -1,4 +1,4 @@
-"""Notifications, Nagios output and Prometheus metrics of a watch. If they fail, the watch continues."""
+"""Nagios output and Prometheus metrics of a watch. If they fail, the watch continues."""
 
 from __future__ import annotations
 
@@ -12,61 +12,17 @@ from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.alerts import RULES, firing
-from tests.support.surveys import FakeSurvey, healthy, outage, woken
-from zkprov.checks.cluster.quorum_state import QuorumState
+from tests.support.surveys import FakeSurvey, healthy, outage
 from zkprov.checks.incidents.incident import Shape
 from zkprov.cli import zkprov
 from zkprov.cli.running.monitoring_options import Outlets
 from zkprov.model.errors import BadInput
 from zkprov.reports.status.document import StatusDocument, status_document
-from zkprov.reports.status.monitoring import SHAKY_S, Changes, metrics, nagios
+from zkprov.reports.status.monitoring import metrics, nagios
 
 
 def document(made: FakeSurvey) -> StatusDocument:
     return status_document(made.health())
-
-
-class TestChanges:
-    def test_safe_ensemble_is_not_reported(self) -> None:
-        assert Changes().seen(document(healthy(3)), 0.0) is None
-
-    def test_danger_is_reported_immediately_and_only_once(self) -> None:
-        changes = Changes()
-        changes.seen(document(healthy(3)), 0.0)
-        told = changes.seen(document(outage()), 1.0)
-        assert told is not None
-        assert (told.was, told.verdict, told.incidents) == ("safe", "unsafe", ["second-leader"])
-        assert told.status.incidents[0].sides[1].ids == [4, 5, 6, 7]
-        assert changes.seen(document(outage()), 2.0) is None
-        back = changes.seen(document(healthy(3)), 3.0)
-        assert back is None, "it may be a moment"
-        back = changes.seen(document(healthy(3)), 3.0 + SHAKY_S)
-        assert back is not None and (back.was, back.verdict) == ("unsafe", "safe")
-
-    def test_flapping_quorum_during_a_danger_is_not_reported_each_time(self) -> None:
-        changes = Changes()
-        held = document(outage())
-        lost = msgspec.structs.replace(held, ensemble=msgspec.structs.replace(held.ensemble, quorum=QuorumState.LOST))
-        told = [changes.seen((held, lost)[second % 2], second) for second in range(30)]
-        assert sum(one is not None for one in told) == 1
-
-    def test_watch_that_begins_in_danger_reports_no_earlier_verdict(self) -> None:
-        told = Changes().seen(document(outage()), 0.0)
-        assert told is not None and told.was == ""
-
-    def test_election_is_not_reported(self) -> None:
-        changes = Changes()
-        for made, at in (
-            (healthy(3), 0.0),
-            (woken(), 1.0),
-            (healthy(3).down(1), 2.0),
-            (healthy(3), 9.0),
-            (woken(), 20.0),
-        ):
-            assert changes.seen(document(made), at) is None
-        assert changes.seen(document(healthy(3).down(1)), 40.0) is None
-        told = changes.seen(document(healthy(3).down(1)), 40.0 + SHAKY_S)
-        assert told is not None and told.verdict == "degraded"
 
 
 STOPPED_RUN = '{"run":"4f1c00","state":"stopped","head":2,"attempt":0,"who":"a'
@@ -101,7 +57,6 @@ class TestNagios:
     def test_text_from_a_server_cannot_become_performance_data(self) -> None:
         row = document(healthy(3))
         hostile = json.loads(json.dumps({"name": "a|b\nc"}))["name"]
-        import msgspec
 
         changed = msgspec.structs.replace(row, ensemble=msgspec.structs.replace(row.ensemble, name=hostile))
         first = nagios(changed)[0].splitlines()[0]

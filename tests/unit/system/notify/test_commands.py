@@ -79,7 +79,7 @@ def test_the_commands_for_people_work_from_any_folder(tmp_path, monkeypatch):
     prefix = f"cd {tmp_path} && ZKPROV_INVENTORY='my hosts' ZKPROV_JOURNAL=j.db "
     told = []
     with click.Context(zkprov, obj={"journal": "j.db"}):
-        Outlets(None, told.append).publish(outage().health(), status_document(outage().health()))
+        Outlets(None, told.append).notify_of_change(status_document(outage().health()), 0.0)
         assert from_any_folder("or else: zkprov resume") == f"or else: {prefix}zkprov resume"
         assert from_any_folder("zkprov follows no link") == "zkprov follows no link"
     assert f"{prefix}zkprov heal --plan" in told[0].summary.lines

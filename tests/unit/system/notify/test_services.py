@@ -11,8 +11,8 @@ import pytest
 from tests.support.receivers import MailServer, serving
 from tests.support.surveys import healthy, outage
 from zkprov.model.errors import BadInput
+from zkprov.reports.status.changes import SHAKY_S, Changes
 from zkprov.reports.status.document import status_document
-from zkprov.reports.status.monitoring import SHAKY_S, Changes
 from zkprov.reports.status.notifications import watch_message
 from zkprov.system.notify import service
 from zkprov.system.notify.attempt import deliver

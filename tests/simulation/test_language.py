@@ -81,7 +81,7 @@ def test_adds_only_usual_options_that_the_command_has(typed, added):
 TWO_SERVERS = {"outage": "zk4, zk5", "clone": "zk1, zk4"}
 
 
-@pytest.mark.parametrize("verb", [verb for verb in FAULTS if verb != "compose"])
+@pytest.mark.parametrize("verb", [verb for verb in FAULTS if verb not in ("compose", "template", "withhold")])
 def test_the_simulation_causes_every_fault(verb):
     arguments = FAULTS[verb].replace("SERVERS", TWO_SERVERS.get(verb, "zk1")).replace("DURATION", "9s")
     arguments = arguments.replace("VARIABLES", "role=observer")

@@ -6,7 +6,7 @@ import pytest
 
 from tests.simulation.edges import host_traces
 from tests.simulation.scene import Scene
-from tests.simulation.statefulset import deploy
+from tests.simulation.statefulset import Deployed
 from zkprov.model.exit_codes import ExitCode
 from zkprov.plan.step_kinds import StepKind
 
@@ -111,8 +111,8 @@ def test_containers_lose_marks_and_ledger():
     assert_left(scene)
 
 
-def test_a_statefulset_loses_only_the_ledger(monkeypatch):
-    scene = deploy(monkeypatch).scene
+def test_a_statefulset_loses_only_the_ledger():
+    scene = Deployed().scene
     scene.play("zkprov restart --soak 5s")
     outcome = scene.play(LEAVE)
     assert outcome.exit_code == ExitCode.DONE, outcome.text

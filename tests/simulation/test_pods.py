@@ -8,8 +8,9 @@ from random import Random
 
 import pytest
 
+from tests.simulation.edges.pods import BUDGET
 from tests.simulation.outcome import CommandOutcome
-from tests.simulation.statefulset import BUDGET, Deploy, StatefulSet, deploy
+from tests.simulation.statefulset import Deployed
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.plan.run_state import State
@@ -20,13 +21,8 @@ OVERRIDE = "--override R4 --reason test"
 
 
 @pytest.fixture
-def deployed(monkeypatch: pytest.MonkeyPatch) -> Deploy:
-    return partial(deploy, monkeypatch)
-
-
-@pytest.fixture
-def outdated(deployed: Deploy) -> StatefulSet:
-    statefulset = deployed()
+def outdated() -> Deployed:
+    statefulset = Deployed()
     statefulset.apply(heap="2g")
     return statefulset
 
@@ -41,36 +37,36 @@ def said(outcome: CommandOutcome) -> str:
     return " ".join(outcome.text.split())
 
 
-def members_in_use(statefulset: StatefulSet) -> list[int]:
+def members_in_use(statefulset: Deployed) -> list[int]:
     """How many members the server of each pod has; 0 if it does not serve."""
     servers = [statefulset.scene[name].server for name in statefulset.pods]
     return [len(server.config.servers) if server and server.serves else 0 for server in servers]
 
 
-def crash_leader(statefulset: StatefulSet) -> None:
+def crash_leader(statefulset: Deployed) -> None:
     for leader in statefulset.scene.world.leaders:
         statefulset.crash_container(leader.machine.name)
 
 
-def delete_leader(statefulset: StatefulSet) -> None:
+def delete_leader(statefulset: Deployed) -> None:
     for leader in statefulset.scene.world.leaders:
         statefulset.replace_pod(leader.machine.name)
 
 
-def test_all_pods_are_replaced_if_none_is_outdated(deployed: Deploy) -> None:
-    statefulset = deployed()
+def test_all_pods_are_replaced_if_none_is_outdated() -> None:
+    statefulset = Deployed()
     assert statefulset.scene.play(RESTART).exit_code == 0
     assert statefulset.evicted == ALL
 
 
-def test_only_outdated_pods_are_replaced(outdated: StatefulSet) -> None:
+def test_only_outdated_pods_are_replaced(outdated: Deployed) -> None:
     outdated.replace_pod("zk1")
     outcome = outdated.scene.play("wait 20s", RESTART)
     assert (outcome.exit_code, outdated.evicted) == (0, ["zk2", "zk3"])
     assert outcome.plan.format == 8
 
 
-def test_a_pod_that_has_become_the_leader_is_last(outdated: StatefulSet) -> None:
+def test_a_pod_that_has_become_the_leader_is_last(outdated: Deployed) -> None:
     assert outdated.scene.play(RESTART, "before step 1: bounce zk3").exit_code == 0
     assert outdated.evicted == ["zk1", "zk3", "zk2"]
 
@@ -79,8 +75,8 @@ def test_a_pod_that_has_become_the_leader_is_last(outdated: StatefulSet) -> None
     ("point", "wait"),
     [("before evict zk2", "0s"), ("after evict zk2", "0s"), ("after evict zk2", "30s"), ("after evict zk3", "4s")],
 )
-def test_resume_evicts_no_pod_twice(deployed: Deploy, point: str, wait: str) -> None:
-    statefulset = deployed(release="3.8.6")
+def test_resume_evicts_no_pod_twice(point: str, wait: str) -> None:
+    statefulset = Deployed(release="3.8.6")
     statefulset.apply(tag="3.9.5")
     statefulset.scene.play(RESTART, f"at {point}: kill", f"wait {wait}")
     assert statefulset.scene.play("resume").exit_code == 0
@@ -89,8 +85,8 @@ def test_resume_evicts_no_pod_twice(deployed: Deploy, point: str, wait: str) -> 
 
 
 @pytest.mark.parametrize("meanwhile", ["wait 15s", "crash zk1"])
-def test_resume_starts_a_container_over_ssh_only_if_it_does_not_run(deployed: Deploy, meanwhile: str) -> None:
-    scene = deployed(evicts=False).scene
+def test_resume_starts_a_container_over_ssh_only_if_it_does_not_run(meanwhile: str) -> None:
+    scene = Deployed(evicts=False).scene
     scene.play(RESTART, "at after restart zk1: kill", meanwhile, "wait 15s")
     process = scene["zk1"].server
     assert scene.play("resume").exit_code == 0
@@ -98,7 +94,7 @@ def test_resume_starts_a_container_over_ssh_only_if_it_does_not_run(deployed: De
     assert ("restart zk1" in scene.acts) == (process is None)
 
 
-def test_a_pod_that_was_replaced_after_the_survey_is_left_alone(outdated: StatefulSet) -> None:
+def test_a_pod_that_was_replaced_after_the_survey_is_left_alone(outdated: Deployed) -> None:
     def replace_now() -> None:
         outdated.replace_pod("zk1")
         outdated.scene.world.advance(6)
@@ -107,7 +103,7 @@ def test_a_pod_that_was_replaced_after_the_survey_is_left_alone(outdated: Statef
     assert outdated.evicted == ["zk2", "zk3"]
 
 
-def test_a_budget_is_waited_for(outdated: StatefulSet) -> None:
+def test_a_budget_is_waited_for(outdated: Deployed) -> None:
     def use_up_budget() -> None:
         outdated.is_budget_used_up = True
         outdated.scene.world.after(20, partial(setattr, outdated, "is_budget_used_up", False))
@@ -117,7 +113,7 @@ def test_a_budget_is_waited_for(outdated: StatefulSet) -> None:
     assert any(BUDGET in str(event.evidence.get("summary")) for event in outcome.events)
 
 
-def test_the_gates_are_asked_again_after_a_budget(outdated: StatefulSet) -> None:
+def test_the_gates_are_asked_again_after_a_budget(outdated: Deployed) -> None:
     def use_up_budget() -> None:
         outdated.is_budget_used_up = True
         outdated.scene.world.after(10, partial(outdated.scene.world.stop, outdated.scene["zk2"]))
@@ -127,38 +123,38 @@ def test_the_gates_are_asked_again_after_a_budget(outdated: StatefulSet) -> None
     assert outcome.exit_code == ExitCode.NOT_HEALTHY and not outdated.evicted
 
 
-def test_a_budget_is_never_bypassed(outdated: StatefulSet) -> None:
+def test_a_budget_is_never_bypassed(outdated: Deployed) -> None:
     outdated.is_budget_used_up = True
     outcome = outdated.scene.play(RESTART)
     assert (outcome.result.state, outdated.evicted) == (State.UNDONE, [])
     assert BUDGET in " ".join(outcome.plan.notes) and BUDGET in said(outcome)
 
 
-def test_a_missing_permission_is_named(outdated: StatefulSet) -> None:
+def test_a_missing_permission_is_named(outdated: Deployed) -> None:
     outdated.may_evict = False
     outcome = outdated.scene.play(RESTART)
     assert (outcome.exit_code, outcome.result.state) == (ExitCode.NOT_HEALTHY, State.UNDONE)
     assert "create pods/eviction" in outcome.result.headline
 
 
-def test_the_statefulset_of_an_operator_is_refused(outdated: StatefulSet) -> None:
+def test_the_statefulset_of_an_operator_is_refused(outdated: Deployed) -> None:
     outdated.owners = [{"kind": "ZookeeperCluster", "name": "zk", "apiVersion": "x/v1", "controller": True}]
     assert "belongs to ZookeeperCluster zk" in outdated.scene.play(RESTART).refusal.evidence[0]
 
 
-def test_a_rolling_update_of_kubernetes_is_refused(outdated: StatefulSet) -> None:
+def test_a_rolling_update_of_kubernetes_is_refused(outdated: Deployed) -> None:
     outdated.strategy = "RollingUpdate"
     patch = """'{"spec":{"updateStrategy":{"type":"OnDelete","rollingUpdate":null}}}'"""
     assert outdated.scene.play(RESTART).refusal.next[0].command == f"kubectl -n ns patch statefulset zk -p {patch}"
 
 
-def test_a_finished_rolling_update_is_no_obstacle(deployed: Deploy) -> None:
-    statefulset = deployed()
+def test_a_finished_rolling_update_is_no_obstacle() -> None:
+    statefulset = Deployed()
     statefulset.strategy = "RollingUpdate"
     assert statefulset.scene.play(RESTART).exit_code == 0
 
 
-def test_a_template_that_changes_stops_the_run(outdated: StatefulSet) -> None:
+def test_a_template_that_changes_stops_the_run(outdated: Deployed) -> None:
     outcome = outdated.scene.play(RESTART, at={"after evict zk1": partial(outdated.apply, heap="3g")})
     assert (outcome.exit_code, outdated.evicted) == (ExitCode.INTERRUPTED, ["zk1"])
     assert "statefulset/zk has changed since the plan was made" in outcome.result.headline
@@ -173,8 +169,8 @@ def test_a_template_that_changes_stops_the_run(outdated: StatefulSet) -> None:
     [({"is_broken": True}, "exited after its start"), ({"release": "3.7.2"}, "runs 3.7.2 in its new container")],
     ids=["it crashes", "its tag is wrong"],
 )
-def test_the_rollback_in_the_message_works(deployed: Deploy, image: dict[str, object], problem: str) -> None:
-    statefulset = deployed(release="3.8.6")
+def test_the_rollback_in_the_message_works(image: dict[str, object], problem: str) -> None:
+    statefulset = Deployed(release="3.8.6")
     statefulset.apply(tag="3.9.5", **image)
     outcome = statefulset.scene.play(RESTART)
     assert (outcome.exit_code, statefulset.evicted) == (ExitCode.INTERRUPTED, ["zk1"])
@@ -187,15 +183,15 @@ def test_the_rollback_in_the_message_works(deployed: Deploy, image: dict[str, ob
     assert (statefulset.evicted, statefulset.scene.releases) == (["zk1", "zk1"], ["3.8.6"] * 3)
 
 
-def test_a_tag_that_has_moved_stops_the_run(deployed: Deploy) -> None:
-    statefulset = deployed(release="3.8.6")
+def test_a_tag_that_has_moved_stops_the_run() -> None:
+    statefulset = Deployed(release="3.8.6")
     statefulset.apply(release="3.9.5")
     assert "runs 3.9.5 in its new container, not 3.8.6" in said(statefulset.scene.play(RESTART))
     assert statefulset.evicted == ["zk1"]
 
 
-def test_an_unknown_tag_needs_acceptance(deployed: Deploy) -> None:
-    statefulset = deployed(release="3.8.6")
+def test_an_unknown_tag_needs_acceptance() -> None:
+    statefulset = Deployed(release="3.8.6")
     statefulset.apply(tag="latest", release="3.9.5")
     (accepting,) = statefulset.scene.play(RESTART).commands
     assert not statefulset.evicted
@@ -204,8 +200,8 @@ def test_an_unknown_tag_needs_acceptance(deployed: Deploy) -> None:
 
 
 @pytest.mark.usefixtures("named_as_statefulset")
-def test_an_ensemble_grows_to_seven_and_waits_for_its_newcomers(deployed: Deploy) -> None:
-    statefulset = deployed()
+def test_an_ensemble_grows_to_seven_and_waits_for_its_newcomers() -> None:
+    statefulset = Deployed()
     for size in (4, 5, 6):
         statefulset.apply(size, members=size)
         assert statefulset.scene.play(RESTART).exit_code == 0
@@ -219,8 +215,8 @@ def test_an_ensemble_grows_to_seven_and_waits_for_its_newcomers(deployed: Deploy
 
 
 @pytest.mark.parametrize("point", ["after evict zk1", "after evict zk3"])
-def test_a_growth_is_resumed(deployed: Deploy, point: str) -> None:
-    statefulset = deployed()
+def test_a_growth_is_resumed(point: str) -> None:
+    statefulset = Deployed()
     statefulset.apply(4, members=4)
     statefulset.scene.play(RESTART, f"at {point}: kill", "wait 30s")
     assert statefulset.scene.play("resume").exit_code == 0
@@ -229,8 +225,8 @@ def test_a_growth_is_resumed(deployed: Deploy, point: str) -> None:
 
 
 @pytest.mark.usefixtures("named_as_statefulset")
-def test_the_result_names_the_replicas_that_may_follow(deployed: Deploy) -> None:
-    statefulset = deployed(5)
+def test_the_result_names_the_replicas_that_may_follow() -> None:
+    statefulset = Deployed(5)
 
     def next_after(size: int) -> tuple[str, ...]:
         statefulset.apply(size, members=size)
@@ -243,21 +239,21 @@ def test_the_result_names_the_replicas_that_may_follow(deployed: Deploy) -> None
     assert claims.startswith("delete the claims")
 
 
-def test_a_growth_is_refused_if_the_new_server_could_not_commit(deployed: Deploy) -> None:
-    statefulset = deployed(release="3.6.1")
+def test_a_growth_is_refused_if_the_new_server_could_not_commit() -> None:
+    statefulset = Deployed(release="3.6.1")
     statefulset.apply(4, members=4)
     assert "ZOOKEEPER-3829" in statefulset.scene.play(RESTART).refusal.evidence[0]
 
 
-def test_a_growth_waits_for_its_new_pod(deployed: Deploy) -> None:
-    statefulset = deployed()
+def test_a_growth_waits_for_its_new_pod() -> None:
+    statefulset = Deployed()
     statefulset.apply(4, members=4, pending_s=50)
     assert statefulset.scene.play(RESTART).exit_code == 0
     assert members_in_use(statefulset) == [4] * 4
 
 
-def test_a_new_pod_that_never_serves_is_named(deployed: Deploy) -> None:
-    statefulset = deployed()
+def test_a_new_pod_that_never_serves_is_named() -> None:
+    statefulset = Deployed()
     statefulset.apply(4, members=4, pending_s=1000)
     assert "first wait until zk4 is in sync" in said(statefulset.scene.play(RESTART))
     assert not statefulset.evicted
@@ -267,9 +263,9 @@ def test_a_new_pod_that_never_serves_is_named(deployed: Deploy) -> None:
 @pytest.mark.parametrize("point", ["before evict zk1", "after evict zk1", "after evict zk2"])
 @pytest.mark.parametrize(("size", "members"), [(3, 4), (4, 5), (5, 4)])
 def test_a_change_ends_despite_an_election(
-    deployed: Deploy, size: int, members: int, point: str, election: Callable[[StatefulSet], None]
+    size: int, members: int, point: str, election: Callable[[Deployed], None]
 ) -> None:
-    statefulset = deployed(size)
+    statefulset = Deployed(size)
     statefulset.apply(members, members=members)
     outcome = statefulset.scene.play(RESTART, at={point: partial(election, statefulset)})
     if members_in_use(statefulset).count(3) == 2:
@@ -280,8 +276,8 @@ def test_a_change_ends_despite_an_election(
     assert (outcome.exit_code, members_in_use(statefulset)) == (0, [members] * members)
 
 
-def test_new_pods_that_are_locked_out_need_an_override(deployed: Deploy) -> None:
-    statefulset = deployed()
+def test_new_pods_that_are_locked_out_need_an_override() -> None:
+    statefulset = Deployed()
     statefulset.apply(4, members=4)
     delete_leader(statefulset)
     refusal = statefulset.scene.play("wait 4s", RESTART).refusal
@@ -292,8 +288,8 @@ def test_new_pods_that_are_locked_out_need_an_override(deployed: Deploy) -> None
     assert (members_in_use(statefulset), statefulset.evicted) == ([4] * 4, ["zk1", "zk2"])
 
 
-def test_an_override_carries_a_growth_past_a_pod_that_is_locked_out(deployed: Deploy) -> None:
-    statefulset = deployed()
+def test_an_override_carries_a_growth_past_a_pod_that_is_locked_out() -> None:
+    statefulset = Deployed()
     statefulset.apply(4, members=4)
     election = {"after evict zk1": partial(crash_leader, statefulset)}
     outcome = statefulset.scene.play(f"{RESTART} {OVERRIDE}", at=election)
@@ -301,7 +297,7 @@ def test_an_override_carries_a_growth_past_a_pod_that_is_locked_out(deployed: De
     assert (outcome.exit_code, members_in_use(statefulset)) == (0, [4] * 4)
 
 
-def elect_new_pod(statefulset: StatefulSet) -> None:
+def elect_new_pod(statefulset: Deployed) -> None:
     """zk1, zk3 and zk4 get four members and elect zk4, which zk2 does not know."""
     statefulset.replace_pod("zk1")
     statefulset.replace_pod("zk3")
@@ -309,8 +305,8 @@ def elect_new_pod(statefulset: StatefulSet) -> None:
     assert members_in_use(statefulset) == [4, 0, 4, 4]
 
 
-def test_an_old_pod_that_is_locked_out_is_replaced(deployed: Deploy) -> None:
-    statefulset = deployed()
+def test_an_old_pod_that_is_locked_out_is_replaced() -> None:
+    statefulset = Deployed()
     statefulset.apply(4, members=4)
     elect_new_pod(statefulset)
     assert statefulset.scene.play("status").verdict == "degraded"
@@ -318,8 +314,8 @@ def test_an_old_pod_that_is_locked_out_is_replaced(deployed: Deploy) -> None:
     assert (members_in_use(statefulset), statefulset.evicted) == ([4] * 4, ["zk2"])
 
 
-def test_a_new_leader_with_older_files_may_have_taken_the_others_over(deployed: Deploy) -> None:
-    statefulset = deployed()
+def test_a_new_leader_with_older_files_may_have_taken_the_others_over() -> None:
+    statefulset = Deployed()
     statefulset.apply(4, members=4)
     statefulset.scene.play("bounce zk4", "wait 10s")
     elect_new_pod(statefulset)
@@ -328,16 +324,16 @@ def test_a_new_leader_with_older_files_may_have_taken_the_others_over(deployed: 
 
 
 @pytest.mark.parametrize("after_s", [0, 20, 66.6], ids=["while planning", "before the first stop", "at the second"])
-def test_a_growth_outlasts_a_crash_of_the_leader(deployed: Deploy, after_s: float) -> None:
-    statefulset = deployed()
+def test_a_growth_outlasts_a_crash_of_the_leader(after_s: float) -> None:
+    statefulset = Deployed()
     statefulset.apply(4, members=4)
     statefulset.scene.world.after(after_s, partial(crash_leader, statefulset))
     assert statefulset.scene.play(RESTART).exit_code == 0
     assert members_in_use(statefulset) == [4] * 4
 
 
-def test_a_shrink_is_taken_back_if_the_last_pod_is_elected(deployed: Deploy) -> None:
-    statefulset = deployed(4)
+def test_a_shrink_is_taken_back_if_the_last_pod_is_elected() -> None:
+    statefulset = Deployed(4)
     statefulset.scene.play("bounce zk4", "wait 10s")
     statefulset.apply(4, members=3)
     outcome = statefulset.scene.play(RESTART, at={"after evict zk1": partial(crash_leader, statefulset)})
@@ -348,8 +344,8 @@ def test_a_shrink_is_taken_back_if_the_last_pod_is_elected(deployed: Deploy) -> 
     assert members_in_use(statefulset) == [4] * 4
 
 
-def test_a_growth_is_resumed_after_an_election(deployed: Deploy) -> None:
-    statefulset = deployed()
+def test_a_growth_is_resumed_after_an_election() -> None:
+    statefulset = Deployed()
     statefulset.apply(4, members=4)
     statefulset.scene.play(RESTART, "at after evict zk1: kill")
     delete_leader(statefulset)
@@ -357,16 +353,16 @@ def test_a_growth_is_resumed_after_an_election(deployed: Deploy) -> None:
     assert members_in_use(statefulset) == [4] * 4
 
 
-def test_four_shrink_to_three_at_once_with_an_override(deployed: Deploy) -> None:
-    statefulset = deployed(4)
+def test_four_shrink_to_three_at_once_with_an_override() -> None:
+    statefulset = Deployed(4)
     statefulset.apply(3, members=3)
     assert statefulset.scene.play(f"{RESTART} {OVERRIDE}").exit_code == 0
     assert members_in_use(statefulset) == [3] * 3
 
 
 @pytest.mark.parametrize(("size", "replicas"), [(4, 4), (5, 4)], ids=["the last pod stays", "it goes at once"])
-def test_an_ensemble_shrinks(deployed: Deploy, size: int, replicas: int) -> None:
-    statefulset = deployed(size)
+def test_an_ensemble_shrinks(size: int, replicas: int) -> None:
+    statefulset = Deployed(size)
     last = f"zk{size}"
     assert statefulset.scene.play(f"{RESTART} {last}").exit_code == 0
 
@@ -379,17 +375,17 @@ def test_an_ensemble_shrinks(deployed: Deploy, size: int, replicas: int) -> None
 
 
 @pytest.mark.parametrize("replicas", [3, 4], ids=["three of four run", "the last pod leads"])
-def test_a_shrink_that_would_stop_writes_is_refused(deployed: Deploy, replicas: int) -> None:
-    statefulset = deployed(4)
+def test_a_shrink_that_would_stop_writes_is_refused(replicas: int) -> None:
+    statefulset = Deployed(4)
     statefulset.apply(replicas, members=3)
     assert statefulset.scene.play(RESTART).refusal.rule is Rule.SPARE_VOTER
 
 
 @pytest.mark.parametrize(("size", "members"), [(3, 4), (4, 5), (4, 3), (5, 4)])
 @pytest.mark.parametrize("seed", range(2))
-def test_every_stop_that_is_allowed_keeps_a_leader(deployed: Deploy, size: int, members: int, seed: int) -> None:
+def test_every_stop_that_is_allowed_keeps_a_leader(size: int, members: int, seed: int) -> None:
     """An operator deletes any pod that `ok-to-stop` allows. The change always ends, and each pod joins again."""
-    statefulset = deployed(size)
+    statefulset = Deployed(size)
     scene = statefulset.scene
     scene.play(f"bounce zk{size}", "wait 10s")
     statefulset.apply(max(size, members), members=members)

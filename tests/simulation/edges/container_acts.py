@@ -96,6 +96,8 @@ def restart(machine: Machine, world: World, holder: FenceHolder, recreates: bool
 def _create(machine: Machine, service: ComposeService) -> None:
     if service.tag not in machine.compose.pulled:
         raise Problem("unhealthy", f"docker compose: No such image: {service.image}")
+    if not machine.compose.keeps_data:
+        machine.data = None
     machine.compose.present = service
     machine.release = service.release
     machine.start_fails = service.tag.endswith(BROKEN)

@@ -43,6 +43,7 @@ def recreation(machine: Machine) -> Recreation:
         settings=start.settings | paths,
         image=compose.defined.image,
         running_image=compose.present.image if compose.present else "",
+        keeps_data=compose.keeps_data,
         is_outdated=compose.is_outdated,
         is_on_restart=compose.is_outdated or compose.present is None,
         revision=sha256(repr(compose.defined).encode()).hexdigest()[:16],

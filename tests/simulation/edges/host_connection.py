@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TypeVar
 
+from tests.simulation.edges.withheld import program_error
 from tests.simulation.process import Process
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.world import World
@@ -40,7 +41,12 @@ class HostConnection:
         self._name = name
 
     def read(self, program: Callable[..., T], *arguments: object) -> T:
-        """Runs a program that changes nothing."""
+        """Runs a program that changes nothing. Its answer may be withheld."""
+        if error := program_error(self._process, "program", self._name):
+            raise error
+        return self._run(program, *arguments)
+
+    def _run(self, program: Callable[..., T], *arguments: object) -> T:
         self._process.check_alive()
         machine = answering_machine(self._process.world, self._name)
         if machine is None:
@@ -55,7 +61,7 @@ class HostConnection:
         """Runs a program that changes the machine, between the points `before WHAT HOST` and `after WHAT HOST`."""
         self._process.point(f"before {what} {self._name}")
         self._process.spend(takes_s)
-        result = self.read(program, *arguments)
+        result = self._run(program, *arguments)
         self._process.world.react()
         self._process.point(f"after {what} {self._name}")
         return result

@@ -83,6 +83,8 @@ def next_start(machine: Machine, change: StartChange) -> StartFacts:
         return StartFacts(listeners=listeners, recreation=recreation(machine))
     if unit_path(host) not in machine.files and not change.new_unit:
         return StartFacts((Obstacle(StartPart.STARTER, f"there is no unit {host.unit}.service"),))
+    if not machine.has_java:
+        return StartFacts((Obstacle(StartPart.JAVA, f"{JAVA} does not exist"),), listeners=listeners)
     release = change.release or machine.release
     jar = ServerJar(f"{host.install_dir}/apache-zookeeper-{release}-bin/lib/zookeeper-{release}.jar", release)
     return StartFacts(

@@ -11,14 +11,16 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import NoReturn, TypeVar
 
-from tests.simulation.edges import host_software
+from tests.simulation.edges import host_software, pods
 from tests.simulation.edges.container_host import container_host
 from tests.simulation.edges.disk import MemoryFiles, read_disk
 from tests.simulation.edges.host import SimulatedHost
 from tests.simulation.edges.host_connection import CONNECT_S, NO_ANSWER, PROGRAM_S, HostConnection, answering_machine
 from tests.simulation.edges.host_state import open_ports
+from tests.simulation.edges.withheld import in_survey, program_error
 from tests.simulation.process import Process
 from tests.simulation.world.machine import Machine
+from tests.simulation.world.withholding import Way
 from zkprov.ensemble.machines.protocol import DiskReader, PlaySettings, PortsToTry
 from zkprov.hosts.host import Host
 from zkprov.hosts.own_files import own_files_digest
@@ -58,20 +60,29 @@ class SimulatedMachines:
     def close(self) -> None:
         """There are no connections."""
 
-    def _read_all(self, hosts: Sequence[InventoryHost], read: Callable[[Machine], T]) -> dict[str, T | None]:
+    def _answering(self, question: str, name: str) -> Machine | None:
+        """None if the machine does not answer, or if its answer to this question is withheld."""
+        machine = answering_machine(self._world, name)
+        return None if machine is None or program_error(self._process, question, name) else machine
+
+    def _read_all(
+        self, question: str, hosts: Sequence[InventoryHost], read: Callable[[Machine], T]
+    ) -> dict[str, T | None]:
         """Reads these hosts at once. A host that does not answer gives None, and delays the result."""
         self._process.check_alive()
-        machines = {host.name: answering_machine(self._world, host.name) for host in hosts}
+        machines = {host.name: self._answering(question, host.name) for host in hosts}
         found = {name: read(machine) if machine else None for name, machine in machines.items()}
         self._process.spend(PROGRAM_S if all(machines.values()) else CONNECT_S)
         return found
 
-    def _read(self, host: InventoryHost, read: Callable[[Machine], T]) -> T | None:
-        return self._read_all([host], read)[host.name]
+    def _read(self, question: str, host: InventoryHost, read: Callable[[Machine], T]) -> T | None:
+        return self._read_all(question, [host], read)[host.name]
 
     # -- changes
 
     def host(self, host: InventoryHost, settings: PlaySettings) -> Host:
+        if (statefulset := self._world.statefulset) and statefulset.evicts:
+            return pods.pod_host(self._process, statefulset, host)
         if host.container:
             return container_host(self._process, host)
         return SimulatedHost(self._process, host)
@@ -93,38 +104,48 @@ class SimulatedMachines:
 
     def _read_disk(self, host: InventoryHost) -> Fact[Disk]:
         self._process.check_alive()
-        return read_disk(self._world, host)
+        statefulset = self._world.statefulset
+        fact = pods.read_pod(statefulset, host) if statefulset else read_disk(self._world, host)
+        if answering_machine(self._world, host.name) is None:
+            return fact
+        return in_survey(fact, self._world.answers.ask("disk", host.name))
 
     def next_start(self, host: InventoryHost, playbooks: Path | None, change: StartChange) -> Fact[StartFacts]:
         """It takes no time, because it may be part of a survey."""
         self._process.check_alive()
+        if self._world.statefulset:
+            return Fact(NEXT_START, FactOutcome.OK, StartFacts(has_own_network=True))
         machine = answering_machine(self._world, host.name)
         if machine is None:
             return Fact(NEXT_START, FactOutcome.JUNK, detail=NO_ANSWER)
+        if error := program_error(self._process, "next-start", host.name):
+            return Fact(NEXT_START, FactOutcome(error.outcome), detail=error.problem)
         return Fact(NEXT_START, FactOutcome.OK, host_software.next_start(machine, change))
 
     def try_logins(self, host: InventoryHost) -> LoginTrial:
         """No KDC is simulated, so only the JAAS file is needed."""
         path = jaas_path(host.flags)
-        exists = self._read(host, lambda machine: path in machine.files)
+        exists = self._read("logins", host, lambda machine: path in machine.files)
+        if exists is None:
+            return LoginTrial(unknown=(f"its logins are not tried: {NO_ANSWER}",))
         return LoginTrial(files=(path,), unreadable=() if exists else (f"{path} does not exist",))
 
     def stores(self, host: InventoryHost) -> Stores:
-        found = self._read(host, lambda machine: inventory_stores(host, MemoryFiles(machine.files)))
+        found = self._read("stores", host, lambda machine: inventory_stores(host, MemoryFiles(machine.files)))
         return unread_stores(host, NO_ANSWER) if found is None else found
 
     def installed(self, hosts: Sequence[InventoryHost], seal: Seal) -> dict[str, Fact[Installed]]:
-        found = self._read_all(hosts, lambda machine: host_software.installed(machine, seal))
+        found = self._read_all("installed", hosts, lambda machine: host_software.installed(machine, seal))
         return {name: _fact(f"installed@{name}", value) for name, value in found.items()}
 
     def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Jvm]:
-        return {name: jvm or Jvm() for name, jvm in self._read_all(hosts, host_software.jvm).items()}
+        return {name: jvm or Jvm() for name, jvm in self._read_all("jvm", hosts, host_software.jvm).items()}
 
     def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, HostCapacity | None]:
-        return self._read_all(hosts, host_software.capacity)
+        return self._read_all("capacity", hosts, host_software.capacity)
 
     def first_failure(self, host: InventoryHost, within_s: float) -> ServerFailure | None:
-        said = self._read(host, lambda machine: machine.last_failure)
+        said = self._read("log", host, lambda machine: machine.last_failure)
         return ServerFailure(said, is_recent=True) if said else None
 
     def setup(self, host: InventoryHost, wanted: Wanted) -> NoReturn:
@@ -133,7 +154,7 @@ class SimulatedMachines:
     def reachability(self, asked: Sequence[PortsToTry], names: Sequence[str]) -> tuple[Reach, ...]:
         ports = {host.name: wanted for host, wanted in asked}
         hosts = [host for host, _ in asked]
-        found = self._read_all(hosts, lambda machine: self._reach(machine, ports[machine.name], names))
+        found = self._read_all("reachability", hosts, lambda machine: self._reach(machine, ports[machine.name], names))
         return tuple(reach or Reach(name, problem=f"{name}: {NO_ANSWER}") for name, reach in found.items())
 
     def _reach(self, machine: Machine, ports: Sequence[tuple[str, int]], names: Sequence[str]) -> Reach:
@@ -156,12 +177,14 @@ class SimulatedMachines:
         """It takes no time. The hosts that answer listen where their servers do not."""
         self._process.check_alive()
         machines = {test.host.name: answering_machine(self._world, test.host.name) for test in tests}
-        listening = {test.host.name: test.listens for test in tests if machines[test.host.name]}
+        listeners = {test.host.name: self._listener(test) for test in tests if machines[test.host.name]}
+        in_time = {name for name, listener in listeners.items() if listener.state is ListenerState.LISTENED}
+        listening = {test.host.name: test.listens for test in tests if test.host.name in in_time}
 
         def outcome(machine: Machine, attempt: Attempt) -> str:
             target = self._world.machine_at(attempt.at.host)
             if target is not None and target.quorum_port_closed and attempt.port is PortKind.QUORUM:
-                return Outcome.NO_ANSWER
+                return Outcome.REFUSED if target.firewall_rejects else Outcome.NO_ANSWER
             found = self._try_port(machine, attempt.at.host, attempt.at.port)
             return (
                 Outcome.OPEN
@@ -173,10 +196,19 @@ class SimulatedMachines:
             machine = machines[test.host.name]
             if machine is None:
                 return LinkReport(problem=NO_ANSWER)
-            outcomes = tuple(outcome(machine, attempt) for attempt in test.attempts)
-            return LinkReport(outcomes, listener=ListenerReport(ListenerState.LISTENED, test.host.address))
+            listener = listeners[machine.name]
+            if error := program_error(self._process, "links", machine.name):
+                return LinkReport(problem=error.problem, listener=listener)
+            return LinkReport(tuple(outcome(machine, attempt) for attempt in test.attempts), listener=listener)
 
         return {test.host.name: report(test) for test in tests}
+
+    def _listener(self, test: LinkTest) -> ListenerReport:
+        """A late listener has ended before the attempts of the other hosts arrive."""
+        way = self._world.answers.ask("listener", test.host.name) if test.listens else None
+        if way in (Way.LOST, Way.FAILING):
+            return ListenerReport(detail=NO_ANSWER)
+        return ListenerReport(ListenerState.GIVEN_UP if way else ListenerState.LISTENED, test.host.address)
 
     # -- the machine on which zkprov runs
 

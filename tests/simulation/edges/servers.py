@@ -11,8 +11,10 @@ from typing import Any
 from tests.simulation.edges import lock
 from tests.simulation.edges.client import SimulatedClient
 from tests.simulation.edges.survey import Surveyor
+from tests.simulation.edges.withheld import OUTCOMES
 from tests.simulation.process import Process
 from tests.simulation.world.tree import Tree
+from tests.simulation.world.withholding import LATE_S, Way
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import Topology
 from zkprov.connect.kazoo_client import no_session
@@ -67,7 +69,7 @@ class SimulatedServers:
         )
 
     def opens_session(self, at: HostPort, timeout_s: float) -> bool | None:
-        if self._tree_at(at, timeout_s).value is None:
+        if self._tree_at(at, timeout_s, "new-session").value is None:
             return None
         if self._surveyor.opens_session(at):
             return True
@@ -99,7 +101,7 @@ class SimulatedServers:
     def tree_reader(self, servers: Mapping[str, HostPort]) -> Iterator[_TreeReader]:
         yield _TreeReader({name: self._tree_at(at, 0.0) for name, at in servers.items()})
 
-    def _tree_at(self, at: HostPort, timeout_s: float) -> Fact[Tree]:
+    def _tree_at(self, at: HostPort, timeout_s: float, question: str = "znodes") -> Fact[Tree]:
         """What a client reads there. A silent server takes the whole timeout."""
         self._process.check_alive()
         machine = self._world.machine_at(at.host)
@@ -109,6 +111,12 @@ class SimulatedServers:
             return Fact(str(at), FactOutcome.TIMEOUT)
         if server is None:
             return Fact(str(at), FactOutcome.REFUSED)
+        way = self._world.answers.ask(question, machine.name)
+        if way is Way.LATE and timeout_s >= LATE_S:
+            self._process.spend(LATE_S)
+        elif way is not None:
+            self._process.spend(0.0 if way is Way.FAILING else timeout_s)
+            return Fact(str(at), OUTCOMES.get(way, FactOutcome.TIMEOUT))
         return Fact(str(at), FactOutcome.OK, server.tree) if server.serves else Fact(str(at), FactOutcome.NOT_SERVING)
 
     def connect(self, endpoints: Sequence[HostPort], keyring: Keyring, stop: threading.Event | None) -> Any:

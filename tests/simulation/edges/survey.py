@@ -5,14 +5,17 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
+from tests.simulation.edges.withheld import in_survey
 from tests.simulation.edges.znodes import identity_of, ledger_of
 from tests.simulation.process import Process
 from tests.simulation.world.history import DIGEST_EVERY
 from tests.simulation.world.machine import Phase, ReplyState, Server
 from tests.simulation.world.tree import Stamp, Tree
+from tests.simulation.world.withholding import IN_SURVEY, LATE_S
 from tests.simulation.world.world import World
+from zkprov.checks.readiness.pace import LOGGED, LOGGED_MS, QUEUED
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import (
     Conf,
@@ -34,6 +37,7 @@ from zkprov.observe.target import Target, client_of, merge
 
 ANSWER_S = 0.02
 """How long a survey takes in which every server answers."""
+USUAL_LOGGING_S = 0.002
 BY_SESSION = {"config": "/zookeeper/config", "identity": "identity", "ledger": "/zkprov", "session": "session"}
 BY_ADMIN_SERVER = ("zabstate", "leader", "voting_view", "hash")
 PHASES = {Phase.LOOKING: "ELECTION", Phase.SYNCING: "SYNCHRONIZATION", Phase.SERVING: "BROADCAST"}
@@ -70,7 +74,11 @@ class Surveyor:
             self._facts(target, disks.get(target.name), words, want_sessions, target.client in in_session)
             for target in asked
         )
-        self._process.spend(max(0.0, began + _duration_s(servers, timeout_s) - self._world.now))
+        took_s = _duration_s(servers, timeout_s)
+        if self._world.answers.withheld:
+            took_s = max(took_s, _time_for_withheld_s(servers, timeout_s))
+            servers = tuple(_until(facts, timeout_s) for facts in servers)
+        self._process.spend(max(0.0, began + took_s - self._world.now))
         if slow_s := self._world.slow_answers_s:
             servers = tuple(replace(facts, srvr=replace(facts.srvr, at=slow_s)) for facts in servers)
             self._process.spend(max(0.0, began + slow_s - self._world.now))
@@ -137,7 +145,18 @@ class Surveyor:
                 facts["new_mismatches"] = Fact(f"mismatches@{at}", FactOutcome.OK, 1)
         if by_admin:
             facts |= _facts_of(by_admin, _admin_answers(server))
+        facts |= self._withheld(facts, server.name, is_for_pace=not want_sessions and "mntr" in words)
         return server_of(target, facts, self._expected_id(target))
+
+    def _withheld(self, facts: dict[str, Any], name: str, *, is_for_pace: bool) -> dict[str, Any]:
+        """The facts that take the place of withheld ones. `session` comes with `config`, and `new_mismatches` needs `mntr`."""
+        ask = self._world.answers.ask
+        if is_for_pace:
+            ways = {"mntr": ask("pace", name)}
+        else:
+            ways = {question: ask(question, name) for question in IN_SURVEY if question in facts}
+        ways |= {"session": ways.get("config"), "new_mismatches": ways.get("mntr")}
+        return {fact: in_survey(facts[fact], way) for fact, way in ways.items() if way and fact in facts}
 
     def _expected_id(self, target: Target) -> int | None:
         """The id that the serving servers give to the target's address, if they agree."""
@@ -157,6 +176,23 @@ def _duration_s(servers: Sequence[ServerFacts], timeout_s: float) -> float:
     have_members_answered = bool(members) and members <= {s.id for s in servers if s.serving}
     are_silent = all(s.is_marked_absent and s.disk.outcome is FactOutcome.TIMEOUT for s in late)
     return ANSWER_S + PATIENCE_S if have_members_answered and are_silent else timeout_s
+
+
+def _named_facts(facts: ServerFacts) -> dict[str, Fact[Any]]:
+    return {name: fact for name, fact in asdict(facts).items() if isinstance(fact, Fact)}
+
+
+def _time_for_withheld_s(servers: Sequence[ServerFacts], timeout_s: float) -> float:
+    answers = [fact for facts in servers if not facts.is_marked_absent for fact in _named_facts(facts).values()]
+    if any(fact.outcome is FactOutcome.TIMEOUT for fact in answers):
+        return timeout_s
+    return min(timeout_s, LATE_S) if any(fact.at for fact in answers) else 0.0
+
+
+def _until(facts: ServerFacts, timeout_s: float) -> ServerFacts:
+    """The facts without the answers that arrive after the deadline."""
+    late = {name: fact for name, fact in _named_facts(facts).items() if fact.at > timeout_s}
+    return replace(facts, **{name: Fact(fact.source, FactOutcome.TIMEOUT) for name, fact in late.items()})
 
 
 def _change_nothing(tree: Tree, _: Stamp) -> tuple[Tree, None]:
@@ -222,8 +258,15 @@ def _word_answers(world: World, server: Server, words: Collection[str]) -> dict[
             "zk_approximate_data_size": "1000",
             "zk_digest_mismatches_count": str(_mismatches(server)),
             **(_counts_of_learners(server) if mode is Mode.LEADER else {}),
+            **(_log_counters(world, server) if world.logging_s else {}),
         }
     return answers
+
+
+def _log_counters(world: World, server: Server) -> dict[str, str]:
+    logged = server.applied.zxid
+    each_ms = round(1000 * world.logging_s.get(server.name, USUAL_LOGGING_S))
+    return {QUEUED: str(logged), LOGGED[0]: str(logged), LOGGED_MS[0]: str(logged * each_ms)}
 
 
 def _counts_of_learners(leader: Server) -> dict[str, str]:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from tests.simulation.explore import truth
 from tests.simulation.explore.operator import Words, follow_all
+from tests.simulation.explore.permissions import check_withheld, decide, decision_of
 from tests.simulation.explore.properties import CheckedStage, Violation
 from tests.simulation.explore.rules import without_rule
 from tests.simulation.language.play import Player
@@ -15,6 +16,7 @@ from tests.simulation.language.script import Action, Command, FollowAll, Script,
 from tests.simulation.language.stage import Running
 from tests.simulation.language.views import view
 from tests.simulation.outcome import CommandOutcome
+from tests.simulation.world.oracle import live_config
 
 VIOLATED = "VIOLATED: "
 RUN = "RUN"
@@ -32,11 +34,24 @@ class CheckedPlayer(Player):
         if isinstance(action, Command) and RUN in (action.words or ()):
             words = (truth.open_run(self.stage.world) if word == RUN else word for word in action.words)
             action = replace(action, words=tuple(filter(None, words)))
-        if not isinstance(action, FollowAll):
+        if isinstance(action, FollowAll):
+            last = self.outcomes[-1] if self.outcomes else CommandOutcome(())
+            story = follow_all(self.stage, last, self._run_silently)
+            self.lines.append(f"followed: {story}; members {self.stage.members()}")
+        elif isinstance(action, Command) and action.words and self.stage.world.answers.withheld and not running:
+            self._run_withheld(action)
+        else:
             super().do(action, running)
-            return
-        story = follow_all(self.stage, self.outcomes[-1] if self.outcomes else CommandOutcome(()), self._run_silently)
-        self.lines.append(f"followed: {story}; members {self.stage.members()}")
+
+    def _run_withheld(self, command: Command) -> None:
+        """Also plays the command with all answers, on a copy."""
+        world = self.stage.world
+        undisturbed = self.stage.copy()
+        undisturbed.world.answers.withheld.clear()
+        before = live_config(world)
+        super().do(command)
+        withheld = decision_of(self.outcomes[-1], self.stage, before)
+        check_withheld(decide(undisturbed, command), withheld, world.answers)
 
     def _run_silently(self, words: Words) -> CommandOutcome:
         self.do(Command(words))

@@ -60,6 +60,8 @@ class Promise(StrEnum):
     IN_SYNC = "not in sync"
     AGREEMENT = "two commands disagree"
     SAME_DECISION = "a sync decides otherwise than the command"
+    NO_GAIN_BY_SILENCE = "a withheld answer permits more"
+    PATIENCE = "one lost answer changes the result"
     NO_CRASH = "zkprov has crashed"
 
 

@@ -100,7 +100,7 @@ def can_write(world: World) -> bool:
 def is_undisturbed(world: World) -> bool:
     """Whether no fault of a machine or of the network lasts."""
     machines = world.machines.values()
-    works = all(m.answers and m.shows_digests and not m.start_fails and m.sync_s < 1 for m in machines)
+    works = all(m.answers and m.shows_digests and m.has_java and not m.start_fails and m.sync_s < 1 for m in machines)
     return (
         works
         and not any(machine.quorum_port_closed for machine in machines)
@@ -108,6 +108,8 @@ def is_undisturbed(world: World) -> bool:
         and not world.cut
         and world.mishap is None
         and not world.slow_answers_s
+        and not world.answers.withheld
+        and not world.logging_s
         and not any(server.frozen for server in world.servers)
     )
 

@@ -4,6 +4,7 @@ Set-up, before all other lines:
     healthy 3 | healthy 3 observers 1 | static 3 | standalone | spare zk4, zk5 | leader zk2 | release 3.8.6 | seed 7
     idle (no client writes) | empty 3 (hosts without ZooKeeper) | without rule R2
     in containers (each host has a Compose file with the official image, and no unit)
+    in pods (of a StatefulSet; after `static N`)
 Commands, each of which gives one summary line:
     add zk4 | remove zk3 | replace … | restart | sync | resume | abort | status | zkprov ANY WORDS
     follow              the first zkprov command that the last command suggested
@@ -26,7 +27,13 @@ Edits of the inventory, which has all members and spares at first:
     edit all settings.maxClientCnxns=500       `settings.maxClientCnxns=` removes it
 Edits of Compose files:
     compose all tag=3.9.5                      the server of an image such as `3.9.5-broken` does not start
+    compose zk1 volumes=new                    a new container gets empty volumes
     compose zk2 TZ=UTC                         any other variable only makes the container outdated
+Edits of the StatefulSet:
+    template heap=2g                           also `tag=3.9.5` and `members=4`
+Answers that zkprov does not get, until `mend` (`world/withholding.py` lists the questions and their groups):
+    withhold disk of zk1 lost                  each time; the other ways are `late` and `failing`
+    withhold host of zk1, zk2 failing #1       only the first answer to each question
 Faults (see `FAULTS`), and `wait 16m`. `leader` names the server that leads at that moment, and `newcomers` all newcomers.
 Triggers, which belong to the command above them:
     before step 3: … | after step 3: … | after 20s: … | at POINT: … | at POINT #2: …
@@ -43,6 +50,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum
 
+from tests.simulation.world.withholding import QUESTIONS, Way, Withholding
 from zkprov.cli.options.duration_types import Duration
 
 LEADER = "leader"
@@ -77,7 +85,13 @@ FAULTS = {
     "break start": "SERVERS",
     "partition": "SERVERS",
     "close quorum port": "SERVERS",
+    "reject quorum port": "SERVERS",
     "open quorum port": "SERVERS",
+    "lose myid": "SERVERS",
+    "lose java": "SERVERS",
+    "outdate config": "SERVERS",
+    "slow disk": "SERVERS DURATION",
+    "withhold": "QUESTION of SERVERS WAY",
     "slow sync": "SERVERS DURATION",
     "slow answers": "DURATION",
     "clock ahead": "SERVERS DURATION",
@@ -100,6 +114,7 @@ FAULTS = {
     "present": "SERVERS",
     "edit": "SERVERS VARIABLES",
     "compose": "SERVERS VARIABLES",
+    "template": "VARIABLES",
     "overwrite": "SERVERS",
     "own unit": "SERVERS",
     "new setting": "",
@@ -127,6 +142,7 @@ class Setup:
     empty: bool = False
     standalone: bool = False
     in_containers: bool = False
+    in_pods: bool = False
     without_rule: str = ""
 
 
@@ -136,6 +152,7 @@ class Fault:
     servers: tuple[str, ...] = ()
     seconds: float = 0.0
     variables: tuple[tuple[str, str], ...] = ()
+    withholding: Withholding | None = None
 
 
 @dataclass(frozen=True)
@@ -245,7 +262,7 @@ def _setup_changes(line: str) -> dict[str, object]:
         return {"without_rule": found[1]}
     if line == "standalone":
         return {"voters": 1, "static": True, "standalone": True}
-    if line in ("idle", "in containers"):
+    if line in ("idle", "in containers", "in pods"):
         return {line.replace(" ", "_"): True}
     if found := re.fullmatch(r"spare (.+)", line):
         return {"spares": _servers(found[1])}
@@ -313,9 +330,23 @@ def _fault(verb: str, arguments: str) -> Fault:
     if FAULTS[verb].endswith("DURATION"):
         servers, _, duration = arguments.rpartition(" ")
         return Fault(verb, _servers(servers), _seconds(duration))
+    if verb == "withhold":
+        return _withhold(arguments)
+    if FAULTS[verb] == "VARIABLES":
+        return _edit(verb, [ALL, *arguments.split()])
     if FAULTS[verb].endswith("VARIABLES"):
         return _edit(verb, arguments.split())
     return Fault(verb, _servers(arguments))
+
+
+def _withhold(arguments: str) -> Fault:
+    found = re.fullmatch(rf"(\S+) of (.+) ({'|'.join(Way)})(?: #([1-9]\d*))?", arguments)
+    if not found:
+        raise ScriptError("write it as in `withhold disk of zk1 lost`")
+    if found[1] not in QUESTIONS:
+        raise ScriptError(f"there is no question {found[1]}; there are {', '.join(QUESTIONS)}")
+    servers = (ALL,) if found[2] == ALL else _servers(found[2])
+    return Fault("withhold", servers, withholding=Withholding(found[1], Way(found[3]), int(found[4] or 0)))
 
 
 def _edit(verb: str, words: Sequence[str]) -> Fault:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
+from copy import deepcopy
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -19,6 +20,7 @@ from tests.simulation.process import Process
 from tests.simulation.world import build, edits, faults
 from tests.simulation.world.machine import Machine
 from tests.simulation.world.oracle import live_config
+from tests.simulation.world.statefulset import StatefulSet, Template
 from tests.simulation.world.world import World
 from zkprov.model.inventory.hosts import SUPER_PASSWORD
 
@@ -37,6 +39,10 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "power off": faults.power_off,
     "break start": faults.break_start,
     "close quorum port": faults.close_quorum_port,
+    "reject quorum port": faults.reject_quorum_port,
+    "lose myid": faults.lose_myid,
+    "lose java": faults.lose_java,
+    "outdate config": faults.outdate_config,
     "open quorum port": faults.open_quorum_port,
     "no digests": faults.no_digests,
     "foreign fence": faults.foreign_fence,
@@ -97,12 +103,21 @@ class SimulatedStage:
         if setup.in_containers:
             for machine in self.world.machines.values():
                 build.move_to_container(machine)
+        if setup.in_pods:
+            StatefulSet(self.world, Template(setup.voters, release))
         # `bootstrap` demands a super user
         self._variables = {SUPER_PASSWORD: "simulated"} if setup.empty else {}
         self.journals = {operator: JournalFile() for operator in Operator}
         self.points: list[str] = []
         self._saved_plan = b""
         self._backups: dict[str, faults.DiskImage] = {}
+
+    def copy(self) -> SimulatedStage:
+        """A stage with the same world and journals, without what a subclass adds."""
+        copied = SimulatedStage.__new__(SimulatedStage)
+        own = ("world", "journals", "points", "_variables", "_saved_plan", "_backups")
+        vars(copied).update(deepcopy({name: getattr(self, name) for name in own}))
+        return copied
 
     def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> CommandOutcome:
         if PLAN_FILE in words:
@@ -135,14 +150,25 @@ class SimulatedStage:
             ON_WORLD[fault.verb](self.world)
         elif fault.verb == "slow answers":
             faults.slow_answers(self.world, fault.seconds)
+        elif fault.verb == "template":
+            self._edit_template(dict(fault.variables))
         elif fault.verb in ON_ALL_MACHINES:
             ON_ALL_MACHINES[fault.verb](self.world, machines)
         else:
             for machine in machines:
                 self._cause_on(machine, fault)
 
+    def _edit_template(self, variables: dict[str, str]) -> None:
+        if self.world.statefulset is None:
+            raise ScriptError("write `in pods` before `template`")
+        self.world.statefulset.apply(**{name: int(x) if name == "members" else x for name, x in variables.items()})
+
     def _cause_on(self, machine: Machine, fault: Fault) -> None:
         match fault.verb:
+            case "withhold":
+                self.world.answers.withhold(machine.name, fault.withholding)
+            case "slow disk":
+                faults.slow_disk(self.world, machine, fault.seconds)
             case "slow sync":
                 faults.slow_sync(self.world, machine, fault.seconds)
             case "clock ahead":

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 COMPOSE_FILE = "/srv/zookeeper/compose.yml"
 BROKEN = "-broken"
 """The server of an image whose tag ends like this does not start."""
+VOLUMES = "volumes"
+"""Another value of this variable stands for other volumes, which are empty."""
 
 
 @dataclass(frozen=True)
@@ -19,6 +21,10 @@ class ComposeService:
     @property
     def image(self) -> str:
         return f"zookeeper:{self.tag}"
+
+    @property
+    def volumes(self) -> str:
+        return dict(self.variables).get(VOLUMES, "")
 
     @property
     def release(self) -> str:
@@ -44,6 +50,11 @@ class Compose:
     @property
     def is_outdated(self) -> bool:
         return self.present not in (None, self.defined)
+
+    @property
+    def keeps_data(self) -> bool:
+        """Whether a new container would have the data of the present one."""
+        return self.present is None or self.present.volumes == self.defined.volumes
 
     @property
     def needs_attention(self) -> bool:

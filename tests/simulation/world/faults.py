@@ -109,12 +109,19 @@ def close_quorum_port(world: World, machine: Machine) -> None:
     world.react()
 
 
+def reject_quorum_port(world: World, machine: Machine) -> None:
+    """Like `close_quorum_port`, but a connection is refused, as if nothing listened there."""
+    machine.firewall_rejects = True
+    close_quorum_port(world, machine)
+
+
 def open_quorum_port(world: World, machine: Machine) -> None:
     """The servers that were waiting for the port begin again with an election."""
     for server in world.servers if machine.quorum_port_closed else ():
         if server.phase is Phase.SYNCING and server.leader is not None and server.leader.machine is machine:
             look_for_leader(world, server)
     machine.quorum_port_closed = False
+    machine.firewall_rejects = False
     world.react()
 
 
@@ -125,7 +132,8 @@ def cut_off(world: World, machine: Machine) -> None:
 
 
 def mend(world: World) -> None:
-    """The network works again."""
+    """The network works again, and no answer is withheld."""
+    world.answers.withheld.clear()
     world.cut.clear()
     for machine in world.machines.values():
         machine.reachable = True
@@ -141,6 +149,12 @@ def clients_write(world: World) -> None:
 def slow_sync(world: World, machine: Machine, seconds: float) -> None:
     """Its next snapshots take that long. Above `initLimit`, the server never gets one."""
     machine.sync_s = seconds
+    world.react()
+
+
+def slow_disk(world: World, machine: Machine, seconds: float) -> None:
+    """Its metrics say that it takes so long to log a write. The writes of clients are not delayed."""
+    world.logging_s[machine.name] = seconds
     world.react()
 
 
@@ -171,6 +185,29 @@ def foreign_fence(world: World, machine: Machine) -> None:
 def break_start(world: World, machine: Machine) -> None:
     """Its server ends at each later start."""
     machine.start_fails = True
+    world.react()
+
+
+def lose_myid(world: World, machine: Machine) -> None:
+    """The file `myid` is deleted. The server keeps running."""
+    machine.files.pop(f"{machine.host.data_dir}/myid", None)
+    world.react()
+
+
+def lose_java(world: World, machine: Machine) -> None:
+    """Java is removed from the host. The server keeps running."""
+    machine.has_java = False
+    world.react()
+
+
+def outdate_config(world: World, machine: Machine) -> None:
+    """The configuration on its disk lacks one other member, as before that one joined. The server keeps running."""
+    others = [other for other in world.machines.values() if other is not machine and other.data is not None]
+    line = f"server.{others[-1].host.id}="
+    for path, text in machine.files.items():
+        if path.startswith(machine.host.zoo_cfg):
+            machine.files[path] = "".join(x for x in text.splitlines(keepends=True) if not x.startswith(line))
+    machine.written_at = world.now
     world.react()
 
 
@@ -287,6 +324,7 @@ def repair(world: World) -> None:
     mend(world)
     for machine in world.machines.values():
         machine.start_fails = False
+        machine.has_java = True
         machine.sync_s = SYNC_S
         open_quorum_port(world, machine)
         world.power_on(machine)

@@ -67,6 +67,8 @@ class Machine:
     `backups`: by their names. `backup_given_up`: the name of the last one that was aborted.
     `sync_s`: how long its server needs to receive a snapshot
     `quorum_port_closed`: whether a firewall drops new connections to its quorum port
+    `firewall_rejects`: whether that firewall rejects them instead. Only a test of the links sees the difference.
+    `has_java`: False if its Java was removed, which a running server does not notice
     `start_fails`: whether its server ends at once, as without its jars
     `is_written_off`: whether the operator has confirmed that it is destroyed
     `last_failure`: why its last server ended by itself
@@ -93,6 +95,8 @@ class Machine:
     backup_given_up: str = ""
     sync_s: float = SYNC_S
     quorum_port_closed: bool = False
+    firewall_rejects: bool = False
+    has_java: bool = True
     start_fails: bool = False
     is_written_off: bool = False
     shows_digests: bool = True

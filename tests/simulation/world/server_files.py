@@ -38,6 +38,8 @@ def read_startup(machine: Machine) -> Startup:
     """Raises `DoesNotStart`."""
     files = machine.files
     host = machine.host
+    if not machine.has_java:
+        raise DoesNotStart("java: not found")
     if host.zoo_cfg not in files:
         raise DoesNotStart(f"{host.zoo_cfg} file is missing")
     try:

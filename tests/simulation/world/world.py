@@ -7,7 +7,7 @@ from enum import Enum, auto
 from functools import partial
 from math import inf
 from random import Random
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from tests.simulation.world.broadcast import broadcast, establish
 from tests.simulation.world.election import tend_election
@@ -17,7 +17,11 @@ from tests.simulation.world.machine import Change, Data, Machine, Phase, Reconfi
 from tests.simulation.world.server_files import DoesNotStart, initialize_path, read_startup
 from tests.simulation.world.tree import Stamp, Tree
 from tests.simulation.world.unit import flags_of_start
+from tests.simulation.world.withholding import Answers
 from zkprov.model.cluster.server import HostPort
+
+if TYPE_CHECKING:
+    from tests.simulation.world.statefulset import StatefulSet
 
 BEGINNING = 1_790_000_000.0
 """The time at which every world begins, in seconds since 1970."""
@@ -60,6 +64,11 @@ class World:
         """The operator's hooks, such as `before-stop`. Each only takes time, between two points."""
         self.clocks_ahead_s: dict[str, float] = {}
         self.slow_answers_s = 0.0
+        self.answers = Answers()
+        self.logging_s: dict[str, float] = {}
+        """Machine → how long it takes to log a write. While this is empty, no server has the metrics that show it."""
+        self.statefulset: StatefulSet | None = None
+        """If there is one, the machines are its pods."""
         self.own_clock_ahead_s = 0.0
         self.is_punctual = False
         self.unlisted: set[str] = set()

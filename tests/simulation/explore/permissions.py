@@ -1,0 +1,147 @@
+"""The promise that withholding an answer never makes zkprov more permissive, and that one lost answer changes nothing.
+
+A command is played twice on the same ensemble: with all answers, and without some. This module compares the two.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from tests.simulation.explore.properties import Promise, Violation
+from tests.simulation.language.play import Player
+from tests.simulation.language.script import Command
+from tests.simulation.language.simulated_stage import SimulatedStage
+from tests.simulation.outcome import CommandOutcome
+from tests.simulation.world.oracle import live_config
+from tests.simulation.world.withholding import QUESTIONS, Answers
+from zkprov.checks.overall import Condition
+from zkprov.checks.verdict import Verdict
+from zkprov.model.cluster.members import Members
+from zkprov.reports.ok_to import LeaveDocument
+
+STOPS = ("stop", "restart", "reboot", "evict", "set-aside")
+
+
+class Decision(NamedTuple):
+    """What a command has said and done.
+
+    `cause`: the rule of its refusal, or the gate at which its run has failed
+    `remarks`: the warnings of its gates, and the notes of its plan or its answer. Only their words are compared.
+    `steps`: those of its plan, in any order
+    `acts`: its stops of members, and the votes that it has given or taken for good
+    """
+
+    command: str
+    exit_code: int | None
+    condition: str
+    cause: str
+    gates: Mapping[str, Verdict]
+    remarks: frozenset[str]
+    steps: Counter[str]
+    acts: frozenset[str]
+
+    @property
+    def objects(self) -> bool:
+        """Whether the command refuses or warns."""
+        return bool(self.exit_code or self.remarks or self.condition not in ("", Condition.SAFE))
+
+    @property
+    def failing(self) -> frozenset[str]:
+        return frozenset(gate for gate, verdict in self.gates.items() if verdict is Verdict.FAIL)
+
+    @property
+    def result(self) -> str:
+        """All that a lost answer must leave as it is, in words."""
+        parts = (f"exit {self.exit_code}", self.condition, self.cause, *sorted(self.failing))
+        return ", ".join(filter(None, parts))
+
+
+def decide(stage: SimulatedStage, command: Command) -> Decision:
+    """Plays the command on this stage."""
+    before = live_config(stage.world)
+    player = Player(stage)
+    player.do(command)
+    return decision_of(player.outcomes[-1], stage, before)
+
+
+def decision_of(outcome: CommandOutcome, stage: SimulatedStage, before: Members | None) -> Decision:
+    """For the command that has just ended on the stage. `before`: the configuration at its beginning."""
+    gates = outcome.status.gates if outcome.status else []
+    plan = outcome.plan
+    answers = [value for value in outcome.shown if isinstance(value, LeaveDocument)]
+    remarks = [
+        *(f"{gate.gate}: {warning}" for gate in gates for warning in gate.warnings),
+        *((*plan.notes, *plan.unchecked) if plan else ()),
+        *(note for answer in answers for note in answer.notes),
+    ]
+    causes = [
+        *([outcome.refusal.rule] if outcome.refusal else []),
+        *([outcome.failed_step.evidence["gate"]] if outcome.failed_step else []),
+        *(reason.rule for answer in answers for reason in answer.reasons),
+    ]
+    return Decision(
+        command=outcome.name,
+        exit_code=outcome.exit_code,
+        condition=outcome.verdict or "",
+        cause=" ".join(map(str, causes)),
+        gates={gate.gate: gate.verdict for gate in gates},
+        remarks=frozenset(re.sub(r"\b\d[\d.:,]*", "N", remark) for remark in remarks),
+        steps=Counter(step.name for step in plan.steps) if plan else Counter(),
+        acts=frozenset(_acts(stage, before)),
+    )
+
+
+def _acts(stage: SimulatedStage, before: Members | None) -> Iterator[str]:
+    after = live_config(stage.world)
+    if before is None or after is None:
+        return
+    members = {name for name, machine in stage.world.machines.items() if machine.host.id in before.ids}
+    for when, act, *_, name in (point.split() for point in stage.points if point.count(" ") >= 2):
+        if when == "after" and act in STOPS and name in members:
+            yield f"stops {name}"
+    yield from (f"gives zk{number} a vote" for number in after.voters - before.voters)
+    yield from (f"takes the vote of zk{number}" for number in before.voters - after.voters)
+    yield from (f"removes zk{number}" for number in before.ids - after.ids)
+
+
+def check_withheld(usual: Decision, withheld: Decision, answers: Answers) -> None:
+    """Raises `Violation`. `usual`: the decision with all answers. `withheld`: the one with `answers`."""
+    if gain := next(_gains(usual, withheld, answers), ""):
+        raise Violation(Promise.NO_GAIN_BY_SILENCE, f"{usual.command} {gain}")
+    is_lost_once = all(withholding.time for _, withholding in answers.withheld)
+    if is_lost_once and withheld.result != usual.result:
+        raise Violation(Promise.PATIENCE, f"{usual.command} ends with {withheld.result} instead of {usual.result}")
+
+
+def _gains(usual: Decision, withheld: Decision, answers: Answers) -> Iterator[str]:
+    """Each way in which `withheld` is more permissive, the worst first."""
+    if usual.exit_code:
+        yield from sorted(withheld.acts - usual.acts)
+    if withheld.condition == Condition.SAFE != usual.condition:
+        yield f"says safe instead of {usual.condition}"
+    if usual.exit_code and withheld.exit_code == 0 and not _reports_dead_member(withheld, answers):
+        yield f"ends with 0 instead of {usual.exit_code}"
+
+    yield from (f"has no row for {gate}" for gate in usual.gates if gate not in withheld.gates)
+    yield from (f"passes {gate}" for gate in sorted(usual.failing) if withheld.gates.get(gate) is Verdict.PASS)
+
+    if withheld.exit_code == 0:
+        yield from (f"leaves out the step {step}" for step in sorted(usual.steps - withheld.steps))
+        if not _names_unknown(usual, withheld):
+            yield from (f"drops the warning: {remark}" for remark in sorted(usual.remarks - withheld.remarks))
+
+
+def _reports_dead_member(withheld: Decision, answers: Answers) -> bool:
+    """A server that answers nothing cannot be told from a dead one, and `status` ends with 0 while the others have a quorum."""
+    is_silent = any("srvr" in QUESTIONS[word] and "config" in QUESTIONS[word] for _, (word, _, _) in answers.withheld)
+    return is_silent and withheld.command == "status" and withheld.condition == Condition.DEGRADED
+
+
+def _names_unknown(usual: Decision, withheld: Decision) -> bool:
+    has_worse_gate = any(
+        verdict not in (Verdict.PASS, usual.gates.get(gate)) for gate, verdict in withheld.gates.items()
+    )
+    return has_worse_gate or bool(withheld.remarks - usual.remarks)

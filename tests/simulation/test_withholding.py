@@ -1,0 +1,81 @@
+"""Withheld answers reach zkprov as written, and the promise about them notices each kind of gain."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+
+from tests.simulation.explore.checked_play import play_checked
+from tests.simulation.explore.permissions import Decision, check_withheld
+from tests.simulation.explore.properties import Promise, Violation
+from tests.simulation.language.script import ScriptError, parse
+from tests.simulation.parts import Parts
+from tests.simulation.scene import Scene
+from tests.simulation.world.withholding import LATE_S, Answers, Way, Withholding
+from zkprov.checks.gates.start_obstacles import StartVerdict
+from zkprov.checks.verdict import Verdict
+from zkprov.ensemble.surveys import readiness
+from zkprov.model.survey.facts import FactOutcome
+
+REFUSAL = Decision("check", 4, "degraded", "R8", {"links": Verdict.FAIL}, frozenset(), Counter(), frozenset())
+PLAN = Decision("restart", 0, "", "", {}, frozenset({"zk1 is slow"}), Counter(["restart zk1"]), frozenset())
+EACH_TIME = Answers([("zk1", Withholding("disk", Way.LOST))])
+ONCE = Answers([("zk1", Withholding("disk", Way.LOST, 1))])
+
+
+def conf_outcomes(line: str, timeout_s: float = 3.0) -> list[FactOutcome]:
+    """Those of zk1 in three surveys."""
+    parts = Parts(Scene("healthy 3", line))
+    surveys = [parts.servers.survey(parts.ensemble.surveys.questions(), timeout_s) for _ in range(3)]
+    assert all(survey.by_name("zk2").conf.value and survey.by_name("zk1").srvr.value for survey in surveys)
+    return [survey.by_name("zk1").conf.outcome for survey in surveys]
+
+
+def test_only_the_named_answer_is_withheld():
+    assert conf_outcomes("withhold conf of zk1 failing") == [FactOutcome.TRUNCATED] * 3
+    assert conf_outcomes("withhold conf of zk1 lost #2") == [FactOutcome.OK, FactOutcome.TIMEOUT, FactOutcome.OK]
+
+
+def test_a_late_answer_arrives_if_zkprov_waits_for_it():
+    assert conf_outcomes("withhold conf of zk1 late") == [FactOutcome.TIMEOUT] * 3
+    assert conf_outcomes("withhold conf of zk1 late", LATE_S + 1) == [FactOutcome.OK] * 3
+
+
+@pytest.mark.parametrize("line", ["withhold disk of zk1", "withhold disks of zk1 lost", "withhold disk lost"])
+def test_a_wrong_line_is_rejected(line):
+    with pytest.raises(ScriptError):
+        parse(["healthy 3", line])
+
+
+@pytest.mark.parametrize(
+    ("usual", "changes", "gain"),
+    [
+        (REFUSAL, {"acts": frozenset({"stops zk1"})}, "stops zk1"),
+        (REFUSAL, {"condition": "safe"}, "says safe"),
+        (REFUSAL, {"exit_code": 0}, "ends with 0"),
+        (REFUSAL, {"gates": {}}, "has no row for links"),
+        (REFUSAL, {"gates": {"links": Verdict.PASS}}, "passes links"),
+        (PLAN, {"steps": Counter()}, "leaves out the step restart zk1"),
+        (PLAN, {"remarks": frozenset()}, "drops the warning"),
+    ],
+)
+def test_each_gain_breaks_the_promise(usual, changes, gain):
+    with pytest.raises(Violation, match=gain):
+        check_withheld(usual, usual._replace(**changes), EACH_TIME)
+
+
+def test_an_unknown_result_is_a_false_alarm_only_after_a_single_lost_answer():
+    unknown = REFUSAL._replace(condition="unknown", gates={"links": Verdict.UNKNOWN})
+    check_withheld(REFUSAL, unknown, EACH_TIME)
+    with pytest.raises(Violation, match=Promise.PATIENCE):
+        check_withheld(REFUSAL, unknown, ONCE)
+
+
+def test_a_scenario_reports_a_check_that_takes_no_answer_for_a_pass(monkeypatch):
+    judge = readiness.judge_start
+    monkeypatch.setattr(
+        readiness, "judge_start", lambda t, name, fact: judge(t, name, fact) if fact.value else StartVerdict()
+    )
+    played = play_checked(("healthy 3", "lose java zk1", "withhold next-start of zk1 lost", "zkprov check"))
+    assert played.violation.promise is Promise.NO_GAIN_BY_SILENCE

@@ -181,7 +181,8 @@ class Session:
     async def _authenticate(self, credentials: Credentials, dialer: Dialer) -> None:
         """Authenticate with SASL.
 
-        A server without SASL for clients sends no challenge. The session then reads as any client does.
+        A server without SASL for clients sends no first challenge. The session then reads as any client does.
+        A later reply without a challenge is a failed login, on a server with `allowSaslFailedClients`.
         """
         begin = partial(credentials.begin_sasl, self.at)
         try:
@@ -193,16 +194,21 @@ class Session:
 
     async def _exchange_tokens(self, exchange: DigestMd5 | Gssapi) -> None:
         message = exchange.first
+        has_begun = False
+        refusal = Unanswered(FactOutcome.DENIED, f"it refused zkprov's SASL credentials ({exchange.who})")
         try:
             while not exchange.done:
                 challenge, _ = wire.SASL.deserialize(await self._call(wire.SASL(message)), 0)
-                if challenge is None and not exchange.accepts_no_challenge:
+                if challenge is None and not has_begun:
                     return
+                if challenge is None and not exchange.accepts_no_challenge:
+                    raise refusal
+                has_begun = True
                 message = exchange.answer(bytes(challenge or b""))
             self.is_logged_in = True
         except ZooKeeperError as error:
             if error.code in NOT_KNOWN:
-                raise Unanswered(FactOutcome.DENIED, f"it refused zkprov's SASL credentials ({exchange.who})") from None
+                raise refusal from None
             raise
         except Refused:
             raise

@@ -50,6 +50,9 @@ SERVERS: dict[str, tuple[list[Callable[[int], bytes]], FactOutcome, str]] = {
     "refuses, and enforces": (
         [lambda x: token(x, CHALLENGE), lambda x: error(x, -124)], FactOutcome.DENIED, "refused zkprov's SASL credentials (user zkprov)"
     ),
+    "refuses, and keeps the session (allowSaslFailedClients)": (
+        [lambda x: token(x, CHALLENGE), lambda x: token(x, None)], FactOutcome.DENIED, "refused zkprov's SASL credentials (user zkprov)"
+    ),
     "does not know the password": (
         [lambda x: token(x, CHALLENGE), lambda x: token(x, b"rspauth=00")], FactOutcome.DENIED, "does not prove that it knows"
     ),

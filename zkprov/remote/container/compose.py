@@ -4,7 +4,7 @@ import os
 import shutil
 
 from ..problem import Problem
-from .runtime import labels_of, output_of
+from .runtime import NoAnswer, labels_of, output_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -31,6 +31,8 @@ def compose_program(runtime: str, labels: "Dict[str, str]") -> "List[str]":
         return [standalone]
     try:
         output_of([runtime, "compose", "version"])
+    except NoAnswer:
+        raise
     except Problem:
         if is_installed:
             return [standalone]

@@ -15,7 +15,7 @@ from .compose import (
     project_folder,
 )
 from .podman_compose import check_has_config, is_podman_compose, why_others_replaced
-from .runtime import labels_of, output_of, time_of
+from .runtime import NoAnswer, labels_of, output_of, time_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -29,11 +29,9 @@ OVERRIDE_NAME = re.compile(r"(?:docker-)?compose\.override\.ya?ml")
 PODMAN_NAME = re.compile(r"(?:(?:docker-|container-)?compose(?:\.override)?|podman-compose)\.ya?ml")
 """Without -f, podman-compose merges all files with such a name."""
 PATH_WORD = re.compile(r"[\w./@+~-]+")
-COMPUTED_PATH = re.compile(r"(?m)^[ \t-]*(?:env_file|file|path|include):(?:.*|[ \t\r]*(?:\n\s*-.*){1,200}?)\$")
-"""A variable in the name of a file that Compose reads."""
+PATH_KEY = re.compile(r"[ \t-]*(?:env_file|file|path|include):")
 DEFINITION_ENDINGS = (".yml", ".yaml", ".env")
-MOST_FILES = 200
-MOST_BYTES = 1000000
+MOST_BYTES = 50000000
 HASH = "com.docker.compose.config-hash"
 
 
@@ -78,6 +76,8 @@ def resolved_text(command: "List[str]", container: "Dict[str, Any]") -> str:
         words.append(container["service"])
     try:
         return output_of(words, RESOLVE_S)
+    except NoAnswer:
+        raise
     except Problem:
         if is_podman_compose(command):
             check_has_config(command)
@@ -123,26 +123,46 @@ def names_used_by_default(main: str, names: "List[str]", runtime: str) -> "List[
 def files_named_by(sources: "List[str]", folder: str) -> "List[str]":
     """These files, and all that they may include. It is enough that a word in them is the path of a file."""
     found = list(sources)
+    seen = set(sources)
     for path in found:
         if not path.endswith(DEFINITION_ENDINGS) and path not in sources:
             continue
         text = text_of(path)
         words = set(PATH_WORD.findall(text))
-        if COMPUTED_PATH.search(text):
+        if has_computed_path(text):
             words.update(os.listdir(os.path.dirname(path)))
         for word in sorted(words):
             for base in (os.path.dirname(path), folder):
                 named = os.path.normpath(os.path.join(base, word))
-                if named not in found and len(found) < MOST_FILES and os.path.isfile(named):
+                if named not in seen and os.path.isfile(named):
+                    seen.add(named)
                     found.append(named)
     return found
 
 
+def has_computed_path(text: str) -> bool:
+    """Whether the name of a file that Compose reads may have a variable: after its key, or anywhere below that key."""
+    key_column = None
+    for line in text.splitlines():
+        content = line.lstrip()
+        if not content or content.startswith("#"):
+            continue
+        # the entries of a list may begin in the column of its key
+        column = len(line) - len(line.lstrip(" \t-"))
+        if key_column is None or column <= key_column:
+            key_column = column if PATH_KEY.match(line) else None
+        if key_column is not None and "$" in line:
+            return True
+    return False
+
+
 def text_of(path: str) -> str:
-    """Empty if the file cannot be read. Compose then says why."""
+    """Empty if the file cannot be read. Compose then says why. Raises `Problem` if it is too large."""
     try:
         if not os.path.isfile(path):
             return ""
+        if os.path.getsize(path) > MOST_BYTES:
+            raise Problem("unhealthy", f"{path} is too large to be read, and Compose may use it", "move it away")
         with open(path, "rb") as file:
             return file.read(MOST_BYTES).decode("utf-8", "replace")
     except OSError:
@@ -171,6 +191,8 @@ def has_other_hash(command: "List[str]", container: "Dict[str, Any]", labels: "D
         return True
     try:
         answer = output_of([*command, "config", "--hash", container["service"]], RESOLVE_S)
+    except NoAnswer:
+        raise
     except Problem:
         return True
     return labels.get(HASH) not in answer.split()

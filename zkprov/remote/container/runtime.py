@@ -26,6 +26,10 @@ ENDED = ("exited", "stopped", "removing")
 """The states of a container in podman's list, after its process has ended."""
 
 
+class NoAnswer(Problem):
+    """A command has not ended in time. Unlike a failure, that never means that something is missing."""
+
+
 def output_of(words: "List[str]", timeout_s: float = QUERY_S) -> str:
     """The output of a command of the runtime or of Compose. Raises `Problem` if it fails."""
     name = " ".join(words[:2])
@@ -37,7 +41,7 @@ def output_of(words: "List[str]", timeout_s: float = QUERY_S) -> str:
     except OSError as error:
         raise Problem("unhealthy", f"{words[0]}: {error.strerror}", BECOME_ROOT) from None
     except subprocess.TimeoutExpired:
-        raise Problem("unhealthy", f"{name} did not answer within {timeout_s:.0f} s") from None
+        raise NoAnswer("unhealthy", f"{name} did not answer within {timeout_s:.0f} s") from None
     if done.returncode != 0:
         raise Problem("unhealthy", f"{name}: {last_error(done)}")
     return done.stdout.decode("utf-8", "replace")
@@ -56,6 +60,8 @@ def inspect(runtime: str, kind: str, name: str) -> "Optional[Dict[str, Any]]":
     command = [runtime, kind, "inspect", "--", name]
     try:
         answer = output_of(command)
+    except NoAnswer:
+        raise
     except Problem:
         # the exit status is the same for a missing object and a stopped daemon, so ask for a list
         if not is_listed(runtime, kind, name):

@@ -4,17 +4,48 @@ from __future__ import annotations
 
 import pytest
 
+from zkprov.remote.container import compose_definition
 from zkprov.remote.container.compose_definition import check_files, files_named_by
 from zkprov.remote.problem import Problem
 
 
 @pytest.mark.parametrize(("last", "is_computed"), [("last.env", False), ("${STAGE}.env", True)])
 def test_a_long_list_of_files_is_searched_for_variables(tmp_path, last, is_computed):
-    listed = "".join(f"      - zoo-keeper-part-{number}.env\n" for number in range(60))
+    listed = "".join(f"      - zoo-keeper-part-{number}.env\n" for number in range(600))
     compose = tmp_path / "compose.yml"
     compose.write_text(f"services:\n  zk:\n    env_file:\n{listed}      - {last}\n")
     (tmp_path / "prod.env").touch()
     assert (str(tmp_path / "prod.env") in files_named_by([str(compose)], str(tmp_path))) == is_computed
+
+
+@pytest.mark.parametrize(
+    ("text", "is_computed"),
+    [
+        ("  env_file: ${STAGE}.env", True),
+        ("  env_file:\n  - a.env\n\n  # of this stage\n  - ${STAGE}.env", True),
+        ("  env_file: [\n    a.env,\n    $STAGE.env]", True),
+        ("include:\n  - path:\n      - a.yml\n    project_directory: $STAGE", True),
+        ("  env_file:\n  - a.env\n  image: $IMAGE", False),
+    ],
+)
+def test_a_variable_counts_anywhere_below_a_key_for_files(text, is_computed):
+    assert compose_definition.has_computed_path(text) == is_computed
+
+
+def test_all_named_files_are_found_however_many_and_however_late(tmp_path):
+    files = [tmp_path / f"{number}.env" for number in range(300)]
+    for file in files:
+        file.touch()
+    compose = tmp_path / "compose.yml"
+    compose.write_text("#" * 2_000_000 + "\nenv_file:\n" + "".join(f"- {file.name}\n" for file in files))
+    assert set(files_named_by([str(compose)], str(tmp_path))) == set(map(str, [compose, *files]))
+
+
+def test_a_file_that_is_too_large_is_named(tmp_path, monkeypatch):
+    monkeypatch.setattr(compose_definition, "MOST_BYTES", 5)
+    (tmp_path / "compose.yml").write_text("services: {}")
+    with pytest.raises(Problem, match="is too large to be read"):
+        files_named_by([str(tmp_path / "compose.yml")], str(tmp_path))
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,8 @@ import subprocess
 import pytest
 
 from zkprov.remote.container import runtime
+from zkprov.remote.container.compose import compose_program
+from zkprov.remote.container.compose_definition import has_other_hash, resolved_text
 from zkprov.remote.container.stopping import remove_remnant
 from zkprov.remote.problem import Problem
 
@@ -90,3 +92,23 @@ def test_an_unreadable_list_does_not_make_a_container_seem_gone(podman: Podman, 
     podman.listed = listed
     with pytest.raises(Problem, match="podman ps: invalid answer"):
         runtime.inspect("podman", "container", "zk")
+
+
+@pytest.mark.parametrize(
+    ("slow_word", "ask"),
+    [
+        ("inspect", lambda: runtime.inspect("docker", "image", "zookeeper:3.9")),
+        ("version", lambda: compose_program("docker", {})),
+        ("--hash", lambda: has_other_hash(["docker", "compose"], {"service": "zk"}, {})),
+        ("config", lambda: resolved_text(["docker", "compose"], {"compose_files": ["/none/compose.yml"]})),
+    ],
+)
+def test_a_late_answer_is_taken_for_no_other_answer(monkeypatch: pytest.MonkeyPatch, slow_word: str, ask) -> None:
+    def run(words, timeout_s):
+        if slow_word in words:
+            raise subprocess.TimeoutExpired(words, timeout_s)
+        return subprocess.CompletedProcess(words, 0, b"", b"")
+
+    monkeypatch.setattr(runtime, "run_program", run)
+    with pytest.raises(Problem, match="did not answer within"):
+        ask()

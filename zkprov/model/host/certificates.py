@@ -120,6 +120,7 @@ class Store(msgspec.Struct, frozen=True, kw_only=True):
     `damage`: why ZooKeeper could not load it, whatever the password
     `lock`: why its password does not open it; its content is then unknown
     `unchecked`: why zkprov cannot open it, although ZooKeeper may; its content is then unknown
+    `is_unanswered`: whether the `problem` is that the program which opens the store gave no result
     `changed_s`: when the file last changed, in seconds since 1970 by the host's clock; None if unknown
     `is_newer`: whether it has changed since the start of the running server
     """
@@ -129,6 +130,7 @@ class Store(msgspec.Struct, frozen=True, kw_only=True):
     damage: str = ""
     lock: Lock | None = None
     unchecked: str = ""
+    is_unanswered: bool = False
     changed_s: float | None = None
     is_newer: bool = False
 

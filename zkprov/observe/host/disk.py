@@ -73,6 +73,9 @@ def read_host(host: InventoryHost, files: Files | None = None, flags: Flags | No
     if fact.value is None:
         return fact
     planned = inventory_stores(host, reading.files, fact.value.real_settings)
+    for store in (*fact.value.stores.by_field.values(), *planned.by_field.values()):
+        if store.is_unanswered:
+            return Fact(fact.source, FactOutcome.TIMEOUT, detail=f"{store.path}: {store.problem}")
     return replace(fact, value=replace(fact.value, planned_stores=planned))
 
 

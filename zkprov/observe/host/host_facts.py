@@ -253,6 +253,8 @@ def _active(host: InventoryHost, answer: HostAnswer) -> bool | None:
     unit = answer.unit
     if answer.own_server is not None or (unit is not None and unit.runs):
         return True
+    if unit is not None and unit.problem:
+        return None  # systemd may be about to start the server again
     # without the right to see the processes of other users, only a loaded unit can show that none runs
-    is_loaded = unit is not None and not unit.problem and unit.load == "loaded"
+    is_loaded = unit is not None and unit.load == "loaded"
     return None if answer.hidden and not is_loaded else False

@@ -70,7 +70,7 @@ def _interpret_store(file: StoreFile, field: str) -> KeyStore | TrustStore:
     path = str(Path(file.path))
     problem, missing = _problem(file)
     if problem:
-        return _kind(field)(path, problem=problem, missing=missing)
+        return _kind(field)(path, problem=problem, missing=missing, is_unanswered=file.errno == errno.EAGAIN)
     certificates, parse_problem = certificates_of(file.pem)
     state: dict[str, Any] = {
         "damage": file.damage or parse_problem,

@@ -10,7 +10,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
-COMMAND_S = 8.0
+COMMAND_S = 25.0
 MOST_OUTPUT_BYTES = 4000
 
 

@@ -45,7 +45,7 @@ def read_unit(name: str, max_bytes: int) -> "dict[str, Any] | None":
     options = ["--property=" + key for key in UNIT_PROPERTIES]
     words = ["systemctl", "show", "--no-pager", *options, "--", name + ".service"]
     try:
-        done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=8, check=False)
+        done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=25, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         return {"problem": str(getattr(error, "strerror", None) or "systemctl does not end")}
     output = done.stdout.decode("utf-8", "replace")

@@ -1,5 +1,6 @@
 """Whether the server's user can open the files that a start reads, and write into its data folders."""
 
+import errno
 import fcntl
 import grp
 import os
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
 MAY_READ = os.R_OK
 MAY_ENTER = os.X_OK
 MAY_CHANGE = os.W_OK
+OUT_OF_REACH = (errno.EACCES, errno.EPERM, errno.ENOENT, errno.ENOTDIR)
+"""zkprov may not read the file, or there is none. Any other error is a reading without a result."""
 EPOCH_FILES = ("currentEpoch", "acceptedEpoch")
 FS_IOC_GETFLAGS = 0x80086601
 IMMUTABLE_OR_APPEND_ONLY = 0x10 | 0x20

@@ -13,6 +13,7 @@ import zlib
 
 from ..files.history import SNAPSHOT_END, DamagedRecord, has_log_header, list_data_files, read_epochs, records_in
 from ..files.safe_files import entries, is_folder, is_there, open_file, status_of
+from .access import OUT_OF_REACH
 from .ports import open_by
 
 TYPE_CHECKING = False
@@ -22,12 +23,13 @@ if TYPE_CHECKING:
     from ..files.history import DatedFile
 
 
-READING_S = 2.0
-SNAPSHOTS_S = 1.0
-"""The part of `READING_S` that the snapshots may take."""
+MOST_SNAPSHOT_BYTES = 1024**3
+MOST_LOG_BYTES = 512 * 1024**2
+MOST_TRANSACTIONS = 500000
+"""These limits are no times, so that a slow host finds the same faults as a quick one."""
 PAUSE_S = 0.2
 """Between two readings: time for the server to finish a write."""
-MOST_READINGS = 3
+MOST_READINGS = 6
 CHUNK_BYTES = 1024 * 1024
 SEAL_BYTES = 8 + len(SNAPSHOT_END)
 OPEN_LOG = re.compile(r"\A(.*/log\.([0-9a-f]{9,16}))( \(deleted\))?")
@@ -46,9 +48,9 @@ class DataReading:
         self.snapshots = snapshots
         self.logs = logs
         self.pid = pid
-        self.began = time.monotonic()
         self.faults = []  # type: List[Tuple[str, str]]
         self.unknown = []  # type: List[str]
+        self.unanswered = []  # type: List[str]
         self.jumps = []  # type: List[Tuple[int, int]]
         self.epochs = {}  # type: Dict[str, Any]
         self.open_log = None  # type: Optional[int]
@@ -61,7 +63,8 @@ class DataReading:
         except Fault as fault:
             self.faults.append(fault.args)
         except OSError as error:
-            self.unknown.append("{} cannot be read: {}".format(error.filename or "its data", error.strerror))
+            notes = self.unknown if error.errno in OUT_OF_REACH else self.unanswered
+            notes.append("{} cannot be read: {}".format(error.filename or "its data", error.strerror))
 
     def check_open_log(self) -> None:
         """The log that the server writes must be the newest in the folder. A leader may also read older ones."""
@@ -92,19 +95,21 @@ class DataReading:
 
     def choose_snapshot(self) -> int:
         """The zxid of the newest snapshot that can be loaded; 0 if the start would begin without one."""
-        deadline = self.began + SNAPSHOTS_S
         paths = [(file.zxid, os.fsdecode(file.path)) for file in list_data_files(self.snapshots, b"snapshot.")]
-        candidates = [(zxid, path) for zxid, path in reversed(paths) if looks_complete(path)]
-        for zxid, path in candidates:
+        has_complete_one = False
+        for zxid, path in reversed(paths):
+            if not looks_complete(path):
+                continue
+            has_complete_one = True
             if path.endswith(".snappy"):
                 self.unknown.append("snapshots that are compressed with snappy are not checked")
                 return zxid
-            is_intact = has_right_seal(path, deadline)
+            is_intact = has_right_seal(path)
             if is_intact is None:
-                self.unknown.append("its snapshot is too large to be checked in {:g} s".format(SNAPSHOTS_S))
+                self.unknown.append("its snapshot is too large to be checked")
             if is_intact is not False:
                 return zxid
-        if candidates:
+        if has_complete_one:
             raise Fault("damaged", "no snapshot in {} has a correct checksum".format(self.snapshots))
         if list_data_files(self.logs, b"log."):
             text = "it has transaction logs, but {} has no complete snapshot".format(self.snapshots)
@@ -115,7 +120,8 @@ class DataReading:
 
     def replay(self, last: int) -> int:
         """Follows the logs from the snapshot with the zxid `last`. Returns the last zxid that was seen."""
-        deadline = self.began + READING_S
+        bytes_left = MOST_LOG_BYTES
+        transactions_left = MOST_TRANSACTIONS
         logs = list_data_files(self.logs, b"log.")
         # ZooKeeper also reads the whole log in which the snapshot was begun
         replayed = [log for log in logs if log.zxid <= last][-1:] + [log for log in logs if log.zxid > last]
@@ -130,9 +136,11 @@ class DataReading:
                         if zxid > last + 1:
                             self.note_jump(last, zxid)
                         last = zxid if zxid > last else last
-                        if time.monotonic() > deadline:
-                            self.unknown.append("its logs are too large to be checked in {:g} s".format(READING_S))
+                        transactions_left -= 1
+                        if transactions_left < 0 or file.tell() > bytes_left:
+                            self.unknown.append("its logs are too large to be checked")
                             return max(last, logs[-1].zxid)
+                    bytes_left -= file.tell()
             except DamagedRecord as damage:
                 raise Fault("damaged", "{} has a damaged transaction at byte {}".format(path, damage)) from None
         return last
@@ -175,6 +183,10 @@ class DataReading:
             raise Fault("damaged", "{}/acceptedEpoch {}, but currentEpoch is {}".format(self.snapshots, state, current))
 
     @property
+    def findings(self) -> object:
+        return self.faults, self.epochs, self.unknown, self.unanswered
+
+    @property
     def is_plain(self) -> bool:
         """Whether nothing was seen that a write, a purge or an election during the reading could explain."""
         return self.is_complete and not self.faults and self.epochs.get("accepted") == self.epochs.get("current")
@@ -189,15 +201,17 @@ def looks_complete(path: str) -> bool:
         return file.read(len(SNAPSHOT_END)) == SNAPSHOT_END
 
 
-def has_right_seal(path: str, deadline: float) -> "Optional[bool]":
-    """Whether a snapshot ends with the Adler-32 of all earlier bytes; None if the time is over."""
+def has_right_seal(path: str) -> "Optional[bool]":
+    """Whether a snapshot ends with the Adler-32 of all earlier bytes; None if it is too large."""
     checksum = zlib.adler32(b"")
     tail = b""
     with open_file(path) as file:
-        read = gzip.GzipFile(fileobj=file).read if path.endswith(".gz") else file.read
+        if os.fstat(file.fileno()).st_size > MOST_SNAPSHOT_BYTES:
+            return None
+        plain = gzip.GzipFile(fileobj=file) if path.endswith(".gz") else file
         try:
-            for chunk in iter(lambda: read(CHUNK_BYTES), b""):
-                if time.monotonic() > deadline:
+            for chunk in iter(lambda: plain.read(CHUNK_BYTES), b""):
+                if plain.tell() > MOST_SNAPSHOT_BYTES:
                     return None
                 content = tail + chunk
                 checksum = zlib.adler32(content[:-SEAL_BYTES], checksum)
@@ -207,19 +221,22 @@ def has_right_seal(path: str, deadline: float) -> "Optional[bool]":
     return tail == struct.pack(">q", checksum) + SNAPSHOT_END
 
 
-def read_data(snapshots: str, logs: str, pid: int) -> "Tuple[Dict[str, Any], List[str]]":
-    """The fields of `DataFacts`, and what is unknown. A fault counts only if two readings in a row find it."""
+def read_data(snapshots: str, logs: str, pid: int) -> "Tuple[Dict[str, Any], List[str], List[str]]":
+    """The fields of `DataFacts`, what zkprov does not check, and what it has tried without a result.
+
+    A fault counts only if two readings in a row find it.
+    """
     reading = DataReading(snapshots, logs, pid)
     for _ in range(MOST_READINGS - 1):
         if reading.is_plain:
             break
         time.sleep(PAUSE_S)
         earlier, reading = reading, DataReading(snapshots, logs, pid)
-        if (earlier.faults, earlier.epochs) == (reading.faults, reading.epochs):
+        if earlier.findings == reading.findings:
             break
     else:
         if not reading.is_plain:
-            return {}, ["its data changed while it was read"]
+            return {}, [], ["its data changed while it was read"]
     facts = {
         "faults": [{"kind": kind, "text": text} for kind, text in reading.faults],
         "folders": [folder for folder in dict.fromkeys((snapshots, logs)) if os.path.lexists(folder)],
@@ -227,4 +244,4 @@ def read_data(snapshots: str, logs: str, pid: int) -> "Tuple[Dict[str, Any], Lis
         "accepted": reading.epochs.get("accepted"),
         "current": reading.epochs.get("current"),
     }
-    return facts, reading.unknown
+    return facts, reading.unknown, reading.unanswered

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from .access import Account
 
 
-KINIT_S = 5
+KINIT_S = 20
 KINIT_FOLDERS = "/usr/bin:/bin:/usr/local/bin:/usr/kerberos/bin:/usr/lib/mit/bin"
 ANY_USER = (65534, [65534])
 """Stands for a user that does not exist yet. Such a user can read only what every user may read."""
@@ -155,8 +155,10 @@ class LoginTrial:
         except subprocess.TimeoutExpired:
             self.is_kdc_silent = True
             self.failures.append(failure + "no KDC has answered within %d s" % KINIT_S)
-        except (OSError, ValueError, subprocess.SubprocessError):
+        except (PermissionError, ValueError, subprocess.SubprocessError):
             self.unknown.append(keytab + " is not tried, because kinit cannot be run")
+        except OSError as error:
+            self.failures.append("kinit cannot be run to try {}: {}".format(keytab, error.strerror))
         else:
             if done.returncode != 0:
                 self.failures.append(failure + cause_in(done))

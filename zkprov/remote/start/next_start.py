@@ -36,7 +36,15 @@ from ..software.start_software import (
 from ..software.unit_command import JavaStart, files_named_by, start_of_command, start_of_unit, unit_variables
 from ..software.unit_files import drop_ins_of, fragment_of, service_name, unit_settings
 from ..stores.settings import files_in_use, settings_in_flags
-from .access import MAY_READ, account_of_process, account_of_unit, data_folders_in, needed_files, why_closed
+from .access import (
+    MAY_READ,
+    OUT_OF_REACH,
+    account_of_process,
+    account_of_unit,
+    data_folders_in,
+    needed_files,
+    why_closed,
+)
 from .data import read_data
 from .logins import LoginTrial, uses_kerberos
 from .options import limiting_options, running_options, runs_program, start_time, testable
@@ -96,9 +104,15 @@ class StartSurvey:
             try:
                 read_part()
             except OSError as error:
-                self.add_unknown("{} cannot be read: {}".format(error.filename or "a file", error.strerror))
-            except (Problem, subprocess.TimeoutExpired):
-                self.add_unknown("systemctl does not answer")
+                text = "{} cannot be read: {}".format(error.filename or "a file", error.strerror)
+                if error.errno in OUT_OF_REACH:
+                    self.add_unknown(text)
+                else:
+                    self.add_obstacle("unanswered", text)
+            except Problem as problem:
+                self.add_obstacle("unanswered", problem.text)
+            except subprocess.TimeoutExpired as late:
+                self.add_obstacle("unanswered", "{} did not end within {:.0f} s".format(late.cmd[0], late.timeout))
         return self.facts
 
     def read_software(self) -> None:
@@ -385,7 +399,9 @@ class StartSurvey:
         if folders is None:
             self.add_unknown("its data is not checked, because zoo.cfg has no absolute dataDir and dataLogDir")
             return
-        self.facts["data"], unknown = read_data(folders[0], folders[1], self.pid)
+        self.facts["data"], unknown, unanswered = read_data(folders[0], folders[1], self.pid)
+        for text in unanswered:
+            self.add_obstacle("unanswered", text)
         for text in unknown:
             self.add_unknown(text)
 

@@ -6,6 +6,7 @@ import shlex
 import subprocess
 from itertools import islice
 
+from ..problem import Problem
 from ..process.server_owner import become_writer
 from ..secrets.disclosure import public_text
 from .access import account_of_unit, become
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from .access import Account
 
 
-JAVA_S = 10
+JAVA_S = 25
 MOST_FILES = 2000
 HARMLESS = ["-Xms8m", "-XX:-UsePerfData", "-XX:+SuppressFatalErrorMessage"]
 """Follows the other options, so that Java takes little memory, and writes no file even if it fails."""
@@ -44,12 +45,12 @@ class Trial:
         self.account = account
 
     def why_java_fails(self) -> "Optional[str]":
-        """A sentence; empty if the trial succeeds, and None if it shows nothing."""
+        """A sentence; empty if the trial succeeds, and None if it is not possible here. Raises as `run` does."""
         if os.geteuid() not in (0, self.account[0]):
             return None
         done = self.run_as_user(self.options)
-        if done is None or done.returncode <= 0:
-            return "" if done and done.returncode == 0 else None
+        if done is None or done.returncode == 0:
+            return "" if done else None
         without_options = self.run_as_user([])
         if without_options is not None and without_options.returncode == 0:
             return "{} refuses its options: {}".format(self.java, cause_in(done))
@@ -102,9 +103,12 @@ def check_of_folder(folder: str) -> str:
 
 
 def run(command: "List[str]", **more: object) -> "Optional[subprocess.CompletedProcess[bytes]]":
-    """None if it cannot be run, or takes too long. It gets a session of its own, so that it cannot use our terminal."""
+    """None if the program is missing or forbidden. Raises `TimeoutExpired`, and `Problem` if there is no result.
+
+    It gets a session of its own, so that it cannot use our terminal.
+    """
     try:
-        return subprocess.run(  # type: ignore[call-overload, no-any-return]
+        done: subprocess.CompletedProcess[bytes] = subprocess.run(  # type: ignore[call-overload]
             command,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -115,8 +119,15 @@ def run(command: "List[str]", **more: object) -> "Optional[subprocess.CompletedP
             start_new_session=True,
             **more,
         )
-    except (OSError, subprocess.SubprocessError):
+    except subprocess.TimeoutExpired:
+        raise
+    except (FileNotFoundError, PermissionError, subprocess.SubprocessError):
         return None
+    except OSError as error:
+        raise Problem("unhealthy", "{} cannot be run: {}".format(command[0], error.strerror)) from None
+    if done.returncode < 0:
+        raise Problem("unhealthy", "{} was ended by signal {}".format(command[0], -done.returncode))
+    return done
 
 
 def cause_in(done: "subprocess.CompletedProcess[bytes]") -> str:

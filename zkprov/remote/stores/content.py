@@ -50,4 +50,8 @@ class Unchecked(NotOpened):
     field = "unchecked"
 
 
+class Unanswered(Exception):
+    """The attempt to open the store gave no result. That says nothing about the store, so it is never cached."""
+
+
 SEVERAL_KEYS = "it has several keys, and Java chooses one for each connection"

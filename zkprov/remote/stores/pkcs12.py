@@ -5,12 +5,12 @@ import hmac
 import re
 import subprocess
 
-from .content import SEVERAL_KEYS, WRONG_PASSWORD, Content, Damaged, Locked, Unchecked
+from .content import SEVERAL_KEYS, WRONG_PASSWORD, Content, Damaged, Locked, Unanswered, Unchecked
 from .der import ISSUER, SUBJECT, name_in, sequence_in
 from .memory_file import memory_file
 from .pem import read_pem
 
-OPENSSL_S = 5.0
+OPENSSL_S = 20.0
 BLOCK = re.compile(r"(?m)(^-----BEGIN [^\n]*\n[^-]*^-----END [^\n]*)")
 """What openssl prints for a key or a certificate, after its attributes."""
 TRUSTED = re.compile(r"(?m)^ +(2\.16\.840\.1\.113894\.746875\.1\.1|Trusted key usage)")
@@ -40,7 +40,7 @@ class Bag:
 
 
 def open_pkcs12(data: bytes, password: str, has_keys: bool) -> Content:
-    """Raises `NotOpened`."""
+    """Raises `NotOpened` and `Unanswered`."""
     try:
         text = run_openssl(data, password, has_keys)
     except Unchecked:
@@ -53,7 +53,7 @@ def open_pkcs12(data: bytes, password: str, has_keys: bool) -> Content:
 
 
 def run_openssl(data: bytes, password: str, has_keys: bool) -> str:
-    """Raises `Unchecked`."""
+    """Raises `Unchecked` and `Unanswered`."""
     command = ["openssl", "pkcs12", "-nodes" if has_keys else "-nokeys"]
     # OpenSSL 3 needs the option for the ciphers of Java 8, and older releases reject it
     for options in ([], ["-legacy"]):
@@ -70,8 +70,14 @@ def run_openssl(data: bytes, password: str, has_keys: bool) -> str:
                 )
         except FileNotFoundError:
             raise Unchecked("its host has no openssl") from None
-        except (OSError, subprocess.TimeoutExpired):
+        except PermissionError:
             break
+        except OSError as error:
+            raise Unanswered("openssl cannot be run: %s" % error.strerror) from None
+        except subprocess.TimeoutExpired:
+            raise Unanswered("openssl did not end within %.0f s" % OPENSSL_S) from None
+        if done.returncode < 0:
+            raise Unanswered("openssl was ended by signal %d" % -done.returncode)
         if done.returncode == 0:
             return done.stdout.decode("latin-1")
     raise Unchecked("openssl cannot open it")

@@ -16,6 +16,7 @@ from tests.support.authorities import Authority, key, key_pem
 from tests.support.host_readers import ssh_reader
 from tests.support.secured_hosts import Hosts
 from tests.support.stores import BETWEEN, CA, PASSWORD, pkcs12, samples
+from tests.unit.observe.host.test_disk import lay
 from tests.unit.observe.host.test_key_stores import secret_parts
 from tests.unit.remote.read.test_host_facts import Here, host
 from zkprov.checks.readiness.risks import Readiness, risks_of_stop
@@ -24,6 +25,7 @@ from zkprov.checks.security.stores import CERTIFICATES_ARE_MISSING, TRUST_IS_MIS
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.model.host.certificates import KeyStore, Lock, Stores, TrustStore
 from zkprov.model.security.tls_mode import TlsMode
+from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.files import LocalFiles
 from zkprov.observe.host.key_stores import stores_of
 from zkprov.operations.configure.diff import stores_drift
@@ -101,6 +103,20 @@ def test_openssl_gets_no_password_as_an_argument(tmp_path: Path, monkeypatch) ->
     monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
     assert keys_by(settings).matches
     assert PASSWORD not in (tmp_path / "seen").read_text()
+
+
+@pytest.mark.parametrize(("script", "limit_s"), [("exec sleep 600", 0.1), ("kill -9 $$", 600)])
+def test_an_openssl_without_a_result_leaves_the_disk_unanswered(tmp_path: Path, monkeypatch, script, limit_s) -> None:
+    settings = settings_for(tmp_path / "keys.p12", pkcs12(PEM))
+    zoo_cfg = "".join(f"{name}={value}\n" for name, value in settings.items())
+    lay(tmp_path, {"conf/zoo.cfg": zoo_cfg, "data/myid": "1", "openssl": f"#!/bin/sh\n{script}\n"})
+    (tmp_path / "openssl").chmod(0o700)
+    with monkeypatch.context() as slow:
+        slow.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+        slow.setattr("zkprov.remote.stores.pkcs12.OPENSSL_S", limit_s)
+        disk = read_host(host(tmp_path))
+    assert disk.is_unanswered and "keys.p12: openssl" in disk.detail
+    assert read_host(host(tmp_path)).value.stores.quorum_keys.matches
 
 
 def test_an_old_python_opens_a_store_too(tmp_path: Path, monkeypatch) -> None:

@@ -306,3 +306,12 @@ def test_reads_the_run_in_the_fence(
         (tmp_path / "control/zk1/run").write_bytes(text)
     disk = ssh_reader(Here(), host(tmp_path)).facts().disk.value
     assert disk is not None and disk.fence == run
+
+
+def test_a_server_is_not_known_to_be_stopped_while_systemctl_gives_no_answer(tmp_path: Path) -> None:
+    class SilentSystemd(Here):
+        def run(self, *arguments: Any, **options: Any) -> Any:
+            return super().run(*arguments, **options) | {"unit": {"problem": "no end within 25 s"}, "hidden": False}
+
+    lay(tmp_path, {"conf/zoo.cfg": STATIC, "data/myid": "1"})
+    assert ssh_reader(SilentSystemd(), host(tmp_path)).facts().disk.value.active is None

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import errno
 import gzip
+import itertools
 import os
 import time
 from pathlib import Path
@@ -96,7 +98,9 @@ def write(root: Path, changes: dict[str, bytes | None]) -> None:
 
 
 def read(root: Path, pid: int = 0, logs: str = "logs") -> tuple[dict[str, Any], list[str]]:
-    return data.read_data(f"{root}/data/version-2", f"{root}/{logs}/version-2", pid)
+    facts, unknown, unanswered = data.read_data(f"{root}/data/version-2", f"{root}/{logs}/version-2", pid)
+    assert unanswered == []
+    return facts, unknown
 
 
 def kinds(root: Path, pid: int = 0, logs: str = "logs") -> list[str]:
@@ -160,15 +164,42 @@ def test_a_fault_that_the_server_corrects_meanwhile_is_none(tmp_path: Path, monk
     assert kinds(tmp_path) == []
 
 
-def test_data_that_keeps_changing_is_unknown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_data_that_keeps_changing_is_unanswered(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     write(tmp_path, {"data/acceptedEpoch": b"3"})
-    epochs = iter((b"4", b"5"))
-    between_readings(monkeypatch, lambda: write(tmp_path, {"data/acceptedEpoch": next(epochs)}))
-    assert read(tmp_path) == ({}, ["its data changed while it was read"])
+    epochs = itertools.count(4)
+    between_readings(monkeypatch, lambda: write(tmp_path, {"data/acceptedEpoch": b"%d" % next(epochs)}))
+    answer = data.read_data(f"{tmp_path}/data/version-2", f"{tmp_path}/logs/version-2", 0)
+    assert answer == ({}, [], ["its data changed while it was read"])
 
 
-@pytest.mark.parametrize("limit", ["SNAPSHOTS_S", "READING_S"])
-def test_what_takes_too_long_is_unknown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
+@pytest.mark.parametrize(("number", "counts"), [(errno.EIO, [0, 1]), (errno.EACCES, [1, 0])])
+def test_a_failed_read_is_unanswered_unless_zkprov_lacks_the_right(tmp_path: Path, monkeypatch, number, counts) -> None:
+    def fail(path: str) -> None:
+        raise OSError(number, os.strerror(number), path)
+
+    write(tmp_path, {})
+    monkeypatch.setattr(data, "open_file", fail)
+    _, *notes = data.read_data(f"{tmp_path}/data/version-2", f"{tmp_path}/logs/version-2", 0)
+    assert list(map(len, notes)) == counts
+
+
+def test_an_old_snapshot_that_cannot_be_opened_hides_no_fault(tmp_path: Path) -> None:
+    write(tmp_path, {THIRD: None})
+    expected = kinds(tmp_path)
+    path_of(tmp_path, "data/snapshot.1").symlink_to("gone")
+    assert kinds(tmp_path) == expected != []
+
+
+def test_a_slow_host_finds_the_same_fault(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    write(tmp_path, {"data/currentEpoch": b"1", THIRD: None})
+    on_quick_host = read(tmp_path)
+    minutes = itertools.count(step=60)
+    monkeypatch.setattr(data, "time", SimpleNamespace(sleep=lambda _: None, monotonic=lambda: next(minutes)))
+    assert read(tmp_path) == on_quick_host and on_quick_host[0]["faults"]
+
+
+@pytest.mark.parametrize("limit", ["MOST_SNAPSHOT_BYTES", "MOST_LOG_BYTES", "MOST_TRANSACTIONS"])
+def test_what_is_too_large_is_unknown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str) -> None:
     write(tmp_path, {})
     monkeypatch.setattr(data, limit, -1)
     facts, (unknown,) = read(tmp_path)

@@ -67,6 +67,12 @@ def test_quotes_why_kinit_fails(host: Host) -> None:
     assert host.trial(host.section("Mine"), {"sasl.serverconfig": "Mine"}) == {"failures": [failure]}
 
 
+def test_a_kinit_that_cannot_be_started_is_no_mere_note(host: Host) -> None:
+    (host.root / "kinit").write_text("no program")
+    failure = "kinit cannot be run to try /zk.keytab: Exec format error"
+    assert host.trial(host.section("Server")) == {"failures": [failure]}
+
+
 def test_waits_only_once_for_a_silent_kdc(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(logins, "KINIT_S", 1)
     host.kinit("exec /bin/sleep 30")

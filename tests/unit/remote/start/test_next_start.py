@@ -229,6 +229,29 @@ def test_a_java_that_always_fails_says_nothing_about_options(host: Host) -> None
 
 
 @pytest.mark.usefixtures("server_port")
+@pytest.mark.parametrize(
+    ("java", "limit_s", "why"),
+    [
+        ("#!/bin/sh\nexec /bin/sleep 600", 1, "did not end within 1 s"),
+        ("#!/bin/sh\nkill -9 $$", 600, "was ended by signal 9"),
+        ("no program", 600, "cannot be run: Exec format error"),
+    ],
+)
+def test_a_java_without_a_result_is_unanswered(host: Host, monkeypatch, java: str, limit_s: int, why: str) -> None:
+    monkeypatch.setattr("zkprov.remote.start.trial.JAVA_S", limit_s)
+    host.write("path/java", java)
+    assert obstacles(host, read(host, with_options("-Xmx1g"))) == [f"unanswered: ROOT/path/java {why}"]
+
+
+def test_a_systemctl_that_fails_is_unanswered(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail() -> None:
+        raise next_start.Problem("unhealthy", "systemctl show-environment: Connection timed out")
+
+    monkeypatch.setattr(next_start, "manager_environment", fail)
+    assert obstacles(host, read(host, BY_SCRIPT)) == ["unanswered: systemctl show-environment: Connection timed out"]
+
+
+@pytest.mark.usefixtures("server_port")
 def test_a_truncated_jar_of_the_running_server_is_an_obstacle(host: Host) -> None:
     host.write("zk/lib/never-loaded.jar", "junk")
     assert read(host, BY_SCRIPT).obstacles == ()

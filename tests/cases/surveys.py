@@ -249,9 +249,9 @@ def _tls(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
     return made
 
 
-def _unread(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
+def _unread(made: FakeSurvey, rest: list[str], outcome: FactOutcome = FactOutcome.TIMEOUT) -> FakeSurvey:
     for server in made.servers:
-        made = made.having(server.name, **dict.fromkeys(rest, FactOutcome.TIMEOUT))
+        made = made.having(server.name, **dict.fromkeys(rest, outcome))
     return made
 
 
@@ -417,6 +417,7 @@ WORDS: dict[str, Callable[[FakeSurvey, list[str]], FakeSurvey]] = {
     "unasked": lambda made, rest: made.without(*_ids(rest)),
     "only": lambda made, rest: made.telling(*rest),
     "unread": _unread,
+    "disabled": lambda made, rest: _unread(made, rest, FactOutcome.CLOSED),
     "spare": lambda made, rest: made.spare(*rest),
     "rogue": _rogue,
     "stranger": _stranger,

@@ -99,7 +99,7 @@ class Health(msgspec.Struct, frozen=True):
         stopping = [result for result in self.gates if result.stops]
         if not stopping:
             return ""
-        worst = first_danger(stopping) or stopping[0]
+        worst = first_danger(stopping) or _first_to_explain(stopping)
         return worst.summary if worst.gate in SELF_EXPLANATORY else f"{worst.name}: {worst.summary}"
 
     def _is_due_to_incident(self) -> bool:
@@ -203,6 +203,11 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
     )
 
 
+def _first_to_explain(stopping: Sequence[GateResult]) -> GateResult:
+    """A missing answer never hides another finding."""
+    return min(stopping, key=lambda result: result.verdict is Verdict.UNKNOWN and bool(result.unanswered))
+
+
 def _removed_server(topology: Topology) -> frozenset[int]:
     """The id of the server that a change by one removes, if it has stopped serving. It need not come back."""
     change = topology.change
@@ -218,7 +223,7 @@ def _condition(results: Sequence[GateResult], *, has_quorum: bool) -> Condition:
         return Condition.UNSAFE
 
     has_one_leader = any(result.gate == Gate.ONE_LEADER and result.verdict is Verdict.PASS for result in results)
-    has_doubt = any(result.verdict is Verdict.UNKNOWN and result.required for result in results)
+    has_doubt = any(result.unanswered or (result.verdict is Verdict.UNKNOWN and result.required) for result in results)
     if has_doubt or not has_quorum or not has_one_leader:
         return Condition.UNKNOWN
 

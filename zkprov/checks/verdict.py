@@ -1,6 +1,7 @@
 """The result of a gate: pass, fail or unknown, with evidence.
 
-Unknown is never a pass if the gate is required.
+Each reason for an unknown result has a type. `Unanswered` stops every change, and never gives SAFE. For the other
+types, the gate says whether they do (`required`).
 """
 
 from __future__ import annotations
@@ -59,6 +60,26 @@ class Evidence(msgspec.Struct, frozen=True):
         return f"{self.server}: {self.what}" if self.server else self.what
 
 
+class Unanswered(Evidence, frozen=True):
+    """A question that zkprov has tried, without a result. It may hide any fault."""
+
+
+class OutOfReach(Evidence, frozen=True):
+    """A question that the set-up keeps from being answered, as without an inventory, or of a member that is down."""
+
+
+class Undecided(Evidence, frozen=True):
+    """Answers that fit a sound state and a fault alike, as in the middle of an election."""
+
+
+Unknown = Unanswered | OutOfReach | Undecided
+
+
+def unknown_from(server: str, what: str, *, is_unanswered: bool) -> Unknown:
+    """The evidence for a missing answer."""
+    return Unanswered(server, what) if is_unanswered else OutOfReach(server, what)
+
+
 class Signs(NamedTuple):
     """Evidence that proves something, and evidence that makes it suspected until the next survey."""
 
@@ -75,6 +96,7 @@ class GateResult(msgspec.Struct, frozen=True):
     `warnings`: what is reported whatever the verdict, and stops nothing
     `rule`: the safety rule for which a step of a run asks this gate, if the result is to name it
     `is_applicable`: False for a pass with nothing to check or report, such as `sasl` without SASL
+    `unanswered`: its questions that got no result, also if it has failed for another reason
     """
 
     gate: Gate
@@ -88,6 +110,7 @@ class GateResult(msgspec.Struct, frozen=True):
     warnings: tuple[Evidence, ...] = ()
     rule: Rule = Rule.NONE
     is_applicable: bool = True
+    unanswered: tuple[Unanswered, ...] = ()
 
     @property
     def remedy(self) -> str:
@@ -128,7 +151,7 @@ class GateResult(msgspec.Struct, frozen=True):
 def gate_result(  # noqa: PLR0913 - one keyword for each field of the result
     gate: Gate,
     failed: Sequence[Evidence],
-    unknown: Sequence[Evidence],
+    unknown: Sequence[Unknown],
     *,
     passed: str,
     sources: tuple[str, ...],
@@ -136,24 +159,29 @@ def gate_result(  # noqa: PLR0913 - one keyword for each field of the result
     unsafe: bool = False,
     if_failed: Remedy = (),
     if_unknown: Remedy = (),
+    if_unanswered: Remedy = WHY_NO_ANSWER,
 ) -> GateResult:
     """The result of a gate by its evidence: fail before unknown, and unknown before pass.
 
     `passed`: the summary of a pass
-    `if_failed`, `if_unknown`: what to do about that verdict, unless the evidence is enough
+    `required`: whether each unknown stops a change. One that is `Unanswered` always does
+    `if_failed`, `if_unknown`, `if_unanswered`: what to do in that case, unless the evidence is enough
     """
-    evidence = tuple(failed or unknown)
+    unanswered = tuple(reason for reason in unknown if isinstance(reason, Unanswered))
+    evidence = tuple(failed or unanswered or unknown)
     if not evidence:
         return GateResult(gate, Verdict.PASS, passed, sources=sources, required=required)
+    if_open = if_unanswered if unanswered else if_unknown
     return GateResult(
         gate=gate,
         verdict=Verdict.FAIL if failed else Verdict.UNKNOWN,
         summary=in_short(evidence) or passed,
         evidence=evidence,
         sources=sources,
-        required=required,
+        required=required or bool(unanswered),
         unsafe=unsafe and bool(failed),
-        next=as_suggestions(if_failed if failed else if_unknown),
+        next=as_suggestions(if_failed if failed else if_open),
+        unanswered=unanswered,
     )
 
 

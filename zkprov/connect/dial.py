@@ -52,12 +52,13 @@ JUST_BEFORE_S = 0.005
 
 
 class Unanswered(Exception):
-    """A question with any outcome except OK."""
+    """A question with any outcome except OK. `has_no_route`: see `Fact`."""
 
-    def __init__(self, outcome: FactOutcome, detail: str) -> None:
+    def __init__(self, outcome: FactOutcome, detail: str, *, has_no_route: bool = False) -> None:
         super().__init__(detail)
         self.outcome = outcome
         self.detail = detail
+        self.has_no_route = has_no_route
 
 
 def sockets_at_once(most: int = MAX_SOCKETS) -> int:
@@ -311,7 +312,7 @@ class Dialer:
             # a problem of this machine, so nothing is known about the server
             raise Unanswered(FactOutcome.NOT_ASKED, "too many open files on this machine")
         reason = os.strerror(code).lower() if code else "cannot be reached"
-        raise Unanswered(FactOutcome.REFUSED, reason)
+        raise Unanswered(FactOutcome.REFUSED, reason, has_no_route=code != errno.ECONNREFUSED)
 
     async def fact(self, source: str, question: Callable[[], Awaitable[T]]) -> Fact[T]:
         """The result of `question()` as a fact, whatever happens in it, and never after the deadline.
@@ -331,7 +332,14 @@ class Dialer:
             async with self.in_time():
                 value = await question()
         except Unanswered as reason:
-            return Fact(source, reason.outcome, at=self.since(), detail=reason.detail, asked=asked)
+            return Fact(
+                source,
+                reason.outcome,
+                at=self.since(),
+                detail=reason.detail,
+                asked=asked,
+                has_no_route=reason.has_no_route,
+            )
         except TimeoutError:
             return Fact(source, FactOutcome.TIMEOUT, at=self.since(), detail=f"no answer in {self.since():.1f} s")
         except Exception as error:

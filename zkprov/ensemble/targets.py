@@ -60,6 +60,7 @@ class SurveyTargets:
             address=host.server_address if is_hidden else None,
             tunnel_host=(host.access.host if host.access else host.address) if is_tunneled else "",
             is_recreated=host.is_pod and not host.is_absent,
+            has_container=host.has_image,
             how_to_reach=REACH_PODS if host.is_pod else "",
             is_isolated=host.is_pod,
             admin_access=AdminAccess.of(host.effective),

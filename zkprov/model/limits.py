@@ -134,3 +134,6 @@ SYSTEM_FILE = Limit("a file of `/proc`, or of an installed package", 64 * MB)
 _CHECK_MAVEN = "check your proxy, and run the command again"
 CHECKSUM_FILE = Limit("the checksum file of a jar", 64 * KB, remedy=_CHECK_MAVEN)
 DOWNLOAD = Limit("a jar that a lab downloads", 1 * GB, remedy=_CHECK_MAVEN)
+
+SLOW_HOST_S = 30.0
+"""How much longer than usual zkprov waits for the answer of a host that is alive."""

@@ -132,6 +132,7 @@ def server_of(target: Target, facts: dict[str, Any], expected: int | None) -> Se
         admin=target.admin,
         address=target.address,
         is_recreated=target.is_recreated,
+        has_container=target.has_container,
         how_to_reach=target.how_to_reach,
         **facts,
     )

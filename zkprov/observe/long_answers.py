@@ -36,6 +36,8 @@ would need three times as long.
 """
 NEEDED = {"zk_uptime", "zk_digest_mismatches_count"}
 NEEDED_OF_LEADER = NEEDED | {"zk_synced_followers", "zk_synced_non_voting_followers", "zk_synced_observers"}
+LEFT_OUT = ("_per_namespace", "_sync_processor_")
+"""The lines for names under `/`, and the counters for the gate `pace`, which stand still while an answer is reused."""
 
 
 class _Answer:
@@ -139,10 +141,11 @@ class LongAnswers:
 
 
 def needed_of_mntr(received: bytes) -> bytes:
-    """The lines of `mntr`, except those for names under `/`; empty while a line that zkprov needs is missing."""
+    """The lines of `mntr`, except those in `LEFT_OUT`; empty while a line that zkprov needs is missing."""
     text = received[: received.rfind(b"\n") + 1].decode("utf-8", "replace")
     values = dict(VALUE.findall(text))
     needed = NEEDED_OF_LEADER if values.get("zk_server_state") == "leader" else NEEDED
     if not text.startswith("zk_version\t") or not needed <= values.keys():
         return b""
-    return "".join(f"{key}\t{value}\n" for key, value in values.items() if "_per_namespace" not in key).encode()
+    kept = [key for key in values if not any(part in key for part in LEFT_OUT)]
+    return "".join(f"{key}\t{values[key]}\n" for key in kept).encode()

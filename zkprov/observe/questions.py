@@ -10,7 +10,6 @@ from typing import Any, NamedTuple
 import msgspec
 
 from zkprov import debug_log
-from zkprov.connect.threads import in_thread
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import Dependent, DependentState
@@ -25,6 +24,7 @@ from zkprov.observe.answers import Answers, value_of, why_no_client_gets_in
 from zkprov.observe.backends import ROUND_S, BackendSearch, is_own_address
 from zkprov.observe.dependents import read_state
 from zkprov.observe.discovery import Discovery
+from zkprov.observe.disk_readings import DiskReadings
 from zkprov.observe.mismatch_growth import mismatches_in
 from zkprov.observe.sessions import Sessions
 from zkprov.observe.target import Target, merge
@@ -64,7 +64,8 @@ class Asked(NamedTuple):
 class Questions:
     """Asks all servers of one survey at once. `number` is always that of a target in `Answers`."""
 
-    def __init__(self, held: Sessions, timeout_s: float, scope: Scope) -> None:
+    def __init__(self, held: Sessions, timeout_s: float, scope: Scope, disks: DiskReadings) -> None:
+        self._disks = disks
         self._sessions = held
         self._timeout_s = timeout_s
         self._want_sessions = scope.sessions
@@ -398,14 +399,8 @@ class Questions:
         target = self._targets[number]
         if not target.disk:
             return
-        source = f"disk@{target.name}"
-        limits = self._dialer.limits
-        in_queue = partial(limits.here.read, target.disk)
-        in_own_thread = partial(in_thread, target.disk, limits.disks)
-        read = await self._dialer.fact(source, in_queue if target.disk_here else in_own_thread)
-        # the reader returns a fact itself; the outer one only tells whether it was late or failed
-        disk = read.value or Fact(source, read.outcome, at=read.at, detail=read.detail)
-        self._facts[number]["disk"] = msgspec.structs.replace(disk, at=read.at)
+        disk = await self._disks.read(target.name, target.disk, self._dialer, is_here=target.disk_here)
+        self._facts[number]["disk"] = disk
         if self._discovery and disk.value is not None and disk.value.peers:
             await self._discovery.ask_connected(number, disk.value)
 

@@ -141,6 +141,8 @@ class Sessions:
         """How many of these sessions `close_cut` has found expired."""
         self._admin: dict[HostPort, AdminConnection] = {}
         self.silent = FailedGuesses()
+        self.stalled_hosts: set[str] = set()
+        """See `DiskReadings`."""
         self.long_answers = LongAnswers()
         self.mismatch_growth = MismatchGrowth(self)
         self._is_loop_shared = loop is not None

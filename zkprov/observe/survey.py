@@ -16,7 +16,9 @@ import msgspec
 from zkprov import debug_log
 from zkprov.debug_log import Shown
 from zkprov.model.inventory.dependents import Dependent
+from zkprov.model.limits import SLOW_HOST_S
 from zkprov.model.survey.facts import ClientSession, ServerFacts, Survey
+from zkprov.observe.disk_readings import DiskReadings
 from zkprov.observe.questions import WORDS, Questions, Scope
 from zkprov.observe.sessions import Loop, Sessions
 from zkprov.observe.target import Target
@@ -44,7 +46,8 @@ def take_survey(  # noqa: PLR0913 - independent keyword options, each with a def
     That is `srvr`, `mntr`, `conf` and `cons`, the AdminServer, the configuration, identity and ledger through a session,
     and the disk.
 
-    It takes little more than `timeout_s`, or up to `dial.MORE_S` longer over slow links.
+    It takes little more than `timeout_s`, or up to `dial.MORE_S` longer over slow links. For slow hosts, see
+    `disk_readings.py`; `began` and `took` are then those of the last round of questions.
 
     `sessions` are kept between surveys; without them, each survey opens and closes its own.
     `words`: which of `mntr`, `conf` and `cons` to ask besides `srvr`. `own_sessions`: ids (`0x…`)
@@ -64,7 +67,7 @@ def take_survey(  # noqa: PLR0913 - independent keyword options, each with a def
             own_sessions=own_sessions,
             dependents=dependents,
         )
-        return held.run(_survey(request, timeout_s, clock), timeout_s + MARGIN_S)
+        return held.run(_survey(request, timeout_s, clock), _longest_s(timeout_s))
 
 
 class SurveyRequest(NamedTuple):
@@ -100,16 +103,29 @@ def take_surveys(
             await asyncio.wait({taken}, timeout=timeout_s / 2)
         return await taken
 
-    return tuple(loop.run(together(), timeout_s * (1 + len(requests) / AT_ONCE) + MARGIN_S))
+    return tuple(loop.run(together(), timeout_s * len(requests) / AT_ONCE + _longest_s(timeout_s)))
+
+
+def _longest_s(timeout_s: float) -> float:
+    """The last round may begin when the patience for slow hosts ends."""
+    return 2 * timeout_s + SLOW_HOST_S + MARGIN_S
 
 
 async def _survey(request: SurveyRequest, timeout_s: float, clock: Callable[[], float]) -> Survey:
+    with DiskReadings(timeout_s, request.sessions.stalled_hosts) as disks:
+        while True:
+            survey = await _ask_all(request, timeout_s, clock, disks)
+            if not disks.needs_another_round(survey.servers):
+                return survey
+
+
+async def _ask_all(request: SurveyRequest, timeout_s: float, clock: Callable[[], float], disks: DiskReadings) -> Survey:
     began = clock()
     started = time.monotonic()
     scope = Scope(
         sessions=request.want_sessions, words=request.words, discover=request.discover, dependents=request.dependents
     )
-    questions = Questions(request.sessions, timeout_s, scope)
+    questions = Questions(request.sessions, timeout_s, scope, disks)
     servers, shared, local_ends = await questions.ask(request.targets)
     own = request.sessions.own_ids | frozenset(request.own_sessions)
     took = time.monotonic() - started

@@ -45,6 +45,8 @@ class Target(msgspec.Struct, frozen=True):
     """How its AdminServer wants to be asked, by the inventory."""
     is_recreated: bool = False
     """See `ServerFacts`."""
+    has_container: bool = False
+    """See `ServerFacts`."""
     how_to_reach: str = ""
     """See `ServerFacts`."""
     is_isolated: bool = False

@@ -13,7 +13,7 @@ from zkprov.reports.words import commented, next_line, tolerated
 
 
 class LeaveDocument(msgspec.Struct, frozen=True):
-    """`act`: stop or remove. `ok` goes with exit 0, else 3. The rest as in `Leave`."""
+    """`act`: stop or remove. `ok` goes with exit 0, else 3 or 4. The rest as in `Leave`."""
 
     ensemble: str
     act: str

@@ -18,10 +18,14 @@ from zkprov.terminal.area import AREA, can_redraw, size_of
 TICK_S = 0.2
 LOG_EVERY_S = 25.0
 """Seconds between two lines in a log. Even on a busy machine, that is less than 30 s."""
+LATE_S = 2.0
+"""After this time, the line names the host that it waits for."""
 
 _open: list[LiveLine] = []
 """Only the last one is shown, because its block is within those of the others."""
 _hidden = ContextVar("hidden", default=False)
+_questions: list[tuple[str, float]] = []
+"""The host of each open question, and when it was asked."""
 
 
 @contextlib.contextmanager
@@ -32,6 +36,25 @@ def hidden() -> Iterator[None]:
         yield
     finally:
         _hidden.reset(token)
+
+
+@contextlib.contextmanager
+def waiting_for(host: str) -> Iterator[None]:
+    """If the block takes long, the line that is shown names the host. Any thread may use this."""
+    question = (host, time.monotonic())
+    _questions.append(question)
+    try:
+        yield
+    finally:
+        _questions.remove(question)
+
+
+def _with_late_hosts(activities: tuple[Activity, ...], now: float) -> tuple[Activity, ...]:
+    late = [question for question in tuple(_questions) if now - question[1] >= LATE_S]
+    if not late or not activities:
+        return activities
+    hosts = ", ".join(sorted({host for host, _ in late}))
+    return (*activities, Activity("", f"waiting for {hosts}", began=min(asked_at for _, asked_at in late)))
 
 
 class LiveLine:
@@ -85,13 +108,14 @@ class LiveLine:
         descriptor = self._stream.fileno()
         now = time.monotonic()
         size = size_of(descriptor)
-        AREA.draw(descriptor, [terminal_row(one, now, size.columns) for one in self._activities[: size.lines]])
+        activities = _with_late_hosts(self._activities, now)[: size.lines]
+        AREA.draw(descriptor, [terminal_row(one, now, size.columns) for one in activities])
 
     def _log(self) -> None:
         now = time.monotonic()
         if self._activities and now - self._printed_at >= LOG_EVERY_S and not AREA.is_suspended:
             self._printed_at = now
-            self._stream.write("".join(f"{log_line(one, now)}\n" for one in self._activities))
+            self._stream.write("".join(f"{log_line(one, now)}\n" for one in _with_late_hosts(self._activities, now)))
             self._stream.flush()
 
 

@@ -2,28 +2,44 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence, Set
+from collections.abc import Collection, Iterator, Sequence, Set
 
 import msgspec
 
-from zkprov.checks.changes.stop_or_remove import MOST_EVIDENCE, Leave, Reason, in_removal_order
+from zkprov.checks.changes.stop_or_remove import (
+    MOST_EVIDENCE,
+    Leave,
+    Leaver,
+    Reason,
+    UnansweredReason,
+    in_removal_order,
+    why_may_be_up,
+)
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.readiness.risks import (
     Readiness,
     Risk,
+    measured_first,
     risks_of_leaving,
     risks_of_stop,
+    unanswered_risk,
     unmeasured_lines,
 )
-from zkprov.checks.verdict import GateResult, Purpose, Verdict
+from zkprov.checks.verdict import (
+    GateResult,
+    Purpose,
+    Verdict,
+)
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import FactOutcome
 
 ABOUT_HOSTS = (Gate.SAME_CONFIG, Gate.NEXT_START, Gate.VOTING, Gate.CERTIFICATES, Gate.SASL, Gate.DISK_SPACE)
 """The gates of a change that compare what the members have in memory and on their disks."""
+OF_READINESS = (Gate.NEXT_START, Gate.LINKS, Gate.PACE)
+"""The gates of which an answer needs only a part. `readiness/risks.py` chooses it."""
 
 
 def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ()) -> Leave:
@@ -32,6 +48,8 @@ def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ())
     readiness = health.readiness or Readiness()
     risks = risks_of_stop(health.topology, readiness, {leaver.id for leaver in stopped if leaver.id is not None})
     risks += _risks_of_unread(health, [leaver.name for leaver in stopped])
+    risks += _risks_of_silent(health, answer.leavers)
+    risks += _risks_of_unanswered(health) if stopped else []
     gates = _gates_about_hosts(health) if stopped else []
 
     notes = []
@@ -45,11 +63,11 @@ def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ())
 
 
 def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Risk]:
-    """If zkprov can read other hosts, a host that it fails to read is no matter of access, and may have any fault."""
+    """If the inventory names the files of other members rightly, a server without them may have lost them."""
     members = health.topology.members
     if not any(facts.disk.value for facts in members):
         return []
-    failed = [facts for facts in members if facts.disk.outcome not in (FactOutcome.OK, FactOutcome.NOT_ASKED)]
+    failed = [facts for facts in members if facts.disk.outcome in (FactOutcome.ABSENT, FactOutcome.ANOTHERS)]
     return [
         Risk(
             Rule.ASK_EVERY_SERVER,
@@ -61,6 +79,20 @@ def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Risk]:
         for facts in failed
         if facts.name in names
     ]
+
+
+def _risks_of_silent(health: Health, leavers: Sequence[Leaver]) -> Iterator[Risk]:
+    """A member that gives zkprov no answer may still serve, and then none of its checks was made."""
+    for leaver in leavers:
+        if leaver.is_member and not leaver.up and (why := why_may_be_up(health.topology, leaver)):
+            yield unanswered_risk(Gate.MEMBERS_ANSWER, f"cannot determine whether {leaver.name} is down", (why,))
+
+
+def _risks_of_unanswered(health: Health, excused: Collection[str] = ()) -> list[Risk]:
+    """The questions of the survey that got no answer, except those to the `excused` servers."""
+    gates = [gate for gate in health.gates if gate.gate not in OF_READINESS]
+    missing = [str(reason) for gate in gates for reason in gate.unanswered if reason.server not in excused]
+    return [unanswered_risk(Gate.MEMBERS_ANSWER, "a check gave no result", dict.fromkeys(missing))] if missing else []
 
 
 def complete_removal(answer: Leave, health: Health) -> Leave:
@@ -75,6 +107,8 @@ def complete_removal(answer: Leave, health: Health) -> Leave:
             gone.add(leaver.id)
             members = members.without(leaver.id)
             risks += risks_of_leaving(health.topology, health.readiness or Readiness(), {leaver.id}, members)
+    risks += _risks_of_silent(health, answer.leavers)
+    risks += _risks_of_unanswered(health, excused=[leaver.name for leaver in answer.leavers]) if gone else []
     return _completed(answer, health, _gates_about_hosts(health, gone) if gone else [], risks, accepted=())
 
 
@@ -90,14 +124,15 @@ def _gates_about_hosts(health: Health, excused: Set[int] = frozenset()) -> list[
 def _completed(
     answer: Leave, health: Health, gates: Sequence[GateResult], risks: Sequence[Risk], accepted: Collection[str]
 ) -> Leave:
-    """As in `zkprov check`, what is unknown is named and forbids nothing, because the user may have no access to the hosts."""
+    """As in `zkprov check`, what is out of reach is named and forbids nothing, so that `--connect` gives an answer too."""
     has_access = all(facts.disk.value is not None for facts in health.topology.members if facts.serving)
     unknown = [gate for gate in gates if gate.verdict is Verdict.UNKNOWN]
 
     reasons = [*answer.reasons, *(_reason_of_gate(gate) for gate in gates if gate.verdict is Verdict.FAIL)]
     waived: list[Reason] = []
-    for risk in risks:
-        reason = Reason(risk.rule, risk.what, risk.evidence[:MOST_EVIDENCE], suggestion_lines(risk.next))
+    for risk in measured_first(risks):
+        kind = UnansweredReason if risk.is_unanswered else Reason
+        reason = kind(risk.rule, risk.what, risk.evidence[:MOST_EVIDENCE], suggestion_lines(risk.next))
         (waived if risk.is_waived(accepted, overrides=()) else reasons).append(reason)
 
     notes = [*answer.notes, *(f"accepted: {reason.what}: {reason.evidence[0]}" for reason in waived)]

@@ -34,6 +34,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids, tolerated_failures
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput
+from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import ServerFacts
 
@@ -75,6 +76,8 @@ class ReasonKind(Enum):
     """No voter would be left. No override changes that."""
     DANGER = auto()
     """The ensemble is unsafe already, whatever is stopped or removed."""
+    UNANSWERED = auto()
+    """A check gave no result."""
 
 
 class Reason(msgspec.Struct, frozen=True):
@@ -113,6 +116,10 @@ class DangerReason(Reason, frozen=True):
     kind = ReasonKind.DANGER
 
 
+class UnansweredReason(Reason, frozen=True):
+    kind = ReasonKind.UNANSWERED
+
+
 class Leave(msgspec.Struct, frozen=True):
     """The answer.
 
@@ -131,6 +138,13 @@ class Leave(msgspec.Struct, frozen=True):
     @property
     def ok(self) -> bool:
         return not self.reasons
+
+    @property
+    def exit_code(self) -> ExitCode:
+        if self.ok:
+            return ExitCode.DONE
+        is_unknown = all(reason.kind is ReasonKind.UNANSWERED for reason in self.reasons)
+        return ExitCode.NOT_HEALTHY if is_unknown else ExitCode.UNSAFE
 
 
 def names_in_survey(health: Health, servers: Sequence[str]) -> list[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zkprov.checks.cluster.server_reports import two_histories
 from zkprov.checks.cluster.topology import ServerStanding, Topology
-from zkprov.checks.verdict import Evidence, listed
+from zkprov.checks.verdict import Evidence, OutOfReach, listed
 from zkprov.model.survey.facts import SharedAddress, Survey
 
 
@@ -21,15 +21,15 @@ def other_ensembles_behind(topology: Topology) -> list[Evidence]:
     return evidence
 
 
-def doubts_behind(survey: Survey) -> list[Evidence]:
+def doubts_behind(survey: Survey) -> list[OutOfReach]:
     """The addresses that hide a server, and the hosts of the inventory that have such an address."""
     evidence = []
     for shared in survey.shared:
         if shared.is_in_inventory:
-            evidence.append(Evidence(shared.name, f"{_several(shared)}, but a host needs an address of its own"))
+            evidence.append(OutOfReach(shared.name, f"{_several(shared)}, but a host needs an address of its own"))
         elif shared.unreached:
             names = listed(sorted(facts.name for facts in shared.unreached))
-            evidence.append(Evidence("", f"{_several(shared)}; not reached at an address of their own: {names}"))
+            evidence.append(OutOfReach("", f"{_several(shared)}; not reached at an address of their own: {names}"))
     return evidence
 
 

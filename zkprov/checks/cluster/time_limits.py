@@ -19,7 +19,7 @@ change it.
 
 from __future__ import annotations
 
-from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts, Survey
+from zkprov.model.survey.facts import Fact, ServerFacts, Survey
 
 QUICK_S = 2.0
 """Up to this age, a survey is not repeated before the act.
@@ -52,14 +52,14 @@ def patience_s(survey: Survey, usual_s: float, surveys: int = 3) -> float:
 
 
 def cut_short(survey: Survey) -> bool:
-    """Whether a survey ended before slow servers had answered, so that another one may show more.
+    """Whether another survey may bring answers that this one lacks.
 
-    If the answers that came were quick, a missing one has another reason, such as a port behind a
-    firewall.
+    A host that shows no life is not asked again, unless all are silent. Then the cause may be on this machine.
     """
-    serving = [server for server in survey.servers if server.serving]
-    has_timeout = any(fact.outcome is FactOutcome.TIMEOUT for server in serving for fact in _facts(server))
-    return has_timeout and answered_s(survey) > survey.took / 3
+    for facts in survey.servers:
+        if facts.lost_answers or (facts.is_disk_unanswered and facts.disk.is_worth_repeating):
+            return True
+    return all(facts.srvr.is_lost and not facts.up and facts.disk.value is None for facts in survey.servers)
 
 
 def answered_s(survey: Survey) -> float:

@@ -18,9 +18,18 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
     members_to_check,
+    why_unknown,
 )
 from zkprov.checks.incidents.misplaced_brokers import KEEP_PROPERTIES, brokers_to_restart
-from zkprov.checks.verdict import REPEAT, Evidence, GateResult, gate_result, listed
+from zkprov.checks.verdict import (
+    REPEAT,
+    Evidence,
+    GateResult,
+    OutOfReach,
+    Unknown,
+    gate_result,
+    listed,
+)
 from zkprov.model.inventory.dependents import VARIABLE, Dependent, DependentState, Watch
 from zkprov.model.suggestion import manual_step
 
@@ -45,7 +54,7 @@ class SystemHealth(msgspec.Struct, frozen=True):
     missing: tuple[str, ...]
     histories: tuple[Evidence, ...]
     failed: tuple[Evidence, ...]
-    unknown: tuple[Evidence, ...]
+    unknown: tuple[Unknown, ...]
     warnings: tuple[Evidence, ...]
     is_sample: bool
     is_closed: bool
@@ -55,9 +64,9 @@ def health_of_systems(topology: Topology) -> tuple[SystemHealth, ...]:
     """One result for each system that the survey has read."""
     serving = [facts for _, facts in members_to_check(topology) if facts is not None and facts.serving]
     answers = {facts.name: facts.dependents.value for facts in serving if facts.dependents.value is not None}
-    unanswered = [Evidence(facts.name, str(facts.dependents)) for facts in serving if facts.dependents.value is None]
+    unanswered = [why_unknown(facts, facts.dependents) for facts in serving if facts.dependents.value is None]
     if not serving:
-        unanswered = [Evidence("", "no member serves")]
+        unanswered = [OutOfReach("", "no member serves")]
 
     systems = []
     for number, dependent in enumerate(topology.survey.dependents):
@@ -102,12 +111,12 @@ def _summary(system: SystemHealth) -> str:
     return f"{system.dependent} complete ({len(system.members)} registered)"
 
 
-def _judge(dependent: Dependent, states: States, unanswered: list[Evidence]) -> SystemHealth:
+def _judge(dependent: Dependent, states: States, unanswered: list[Unknown]) -> SystemHealth:
     failed = list[Evidence]()
     unknown = list(unanswered)
     warnings = list[Evidence]()
     fullest = max(states.values(), key=lambda state: len(state.holders), default=DependentState())
-    gaps = [Evidence("", gap) for gap in _unread_in(dependent, fullest)]
+    gaps = [OutOfReach("", gap) for gap in _unread_in(dependent, fullest)]
     expected = () if fullest.is_moving_out else dependent.expected
     absent = {wanted: [name for name, s in states.items() if not has_member(s, wanted)] for wanted in expected}
     missing = tuple(wanted for wanted, servers in absent.items() if states and len(servers) == len(states))

@@ -7,7 +7,14 @@ from typing import NamedTuple, TypeVar
 
 from zkprov.checks.cluster.grouping import group_alike
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import Evidence, GateResult, gate_result
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    Unanswered,
+    Unknown,
+    gate_result,
+    unknown_from,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.inventory.hosts import InventoryHost
@@ -162,10 +169,10 @@ def brokers_know_members(
 ) -> GateResult:
     """Whether Kafka is healthy, and each broker knows enough members of every one of these configurations (R13)."""
     failed = list[Evidence]()
-    unknown = list[Evidence]()
+    unknown = list[Unknown]()
     count = 0
     for cluster in clusters:
-        unknown += [Evidence("", why) for why in unknown_brokers(cluster)]
+        unknown += [Unanswered("", why) for why in unknown_brokers(cluster)]
         failed += [Evidence("", f"{cluster.name}: {what}") for what in disagreements(cluster)]
         connects = {at: facts.connect for at, facts in cluster.answers.items() if facts.connect}
         count += len(connects)
@@ -181,7 +188,7 @@ def brokers_know_members(
         if_failed=manual_step(
             "repair Kafka, or restart these brokers with the right zookeeper.connect: zkprov connect-string"
         ),
-        if_unknown=manual_step("correct the brokers in zkprov_dependents; remove one that is gone for good"),
+        if_unanswered=manual_step("correct the brokers in zkprov_dependents; remove one that is gone for good"),
     )
 
 
@@ -195,10 +202,11 @@ def controllers_know_members(
     if not any(cluster.controllers or cluster.uses_kraft for cluster in clusters):
         return None
     failed = list[Evidence]()
-    unknown = list[Evidence]()
+    unknown = list[Unknown]()
     count = 0
     for cluster in clusters:
-        unknown += [Evidence("", why) for why in unknown_controllers(cluster)]
+        is_named = bool(cluster.controllers)
+        unknown += [unknown_from("", why, is_unanswered=is_named) for why in unknown_controllers(cluster)]
         connects = {str(c): c.facts.connect for c in cluster.controllers if c.facts and c.facts.connect}
         count += len(connects)
         failed += _knowing_too_few(connects, cluster, configurations, hosts)
@@ -209,9 +217,10 @@ def controllers_know_members(
         unknown,
         passed=passed if count else "no KRaft controller connects to ZooKeeper",
         sources=("the controllers in zkprov_dependents",),
-        required=any(cluster.controllers and unknown_controllers(cluster) for cluster in clusters),
+        required=False,
         if_failed=manual_step("restart these controllers with the right zookeeper.connect: zkprov connect-string"),
         if_unknown=manual_step(NAME_CONTROLLERS),
+        if_unanswered=manual_step(NAME_CONTROLLERS),
     )
 
 

@@ -10,7 +10,12 @@ from collections.abc import Mapping, Set
 
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import Evidence, GateResult, gate_result
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    gate_result,
+    unknown_from,
+)
 from zkprov.model.inventory.dependents import Watch
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.client_look import ClientSurvey
@@ -38,7 +43,8 @@ def clients_on_members(topology: Topology, client_survey: ClientSurvey, excused:
             clients = dict.fromkeys(holders[session] for session in sessions if session in holders)
             failed += [Evidence(facts.name, f"is no member, but {client} is connected to it") for client in clients]
         elif _may_have_clients(facts):
-            unknown.append(Evidence(facts.name, f"is no member, and its clients are unknown ({facts.cons})"))
+            what = f"is no member, and its clients are unknown ({facts.cons})"
+            unknown.append(unknown_from(facts.name, what, is_unanswered=facts.cons.is_lost))
     return gate_result(
         Gate.CLIENTS_ON_MEMBERS,
         failed,

@@ -20,17 +20,23 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
     CheckedMember,
-    Objection,
     Objections,
-    doubt,
-    failure,
     members_to_check,
     not_asked,
     why_disk_unknown,
     why_unknown,
 )
 from zkprov.checks.gates.own_disk import how_to_find_server, suggest_correcting_id
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, failed_gate, gate_result
+from zkprov.checks.verdict import (
+    WHY_NO_ANSWER,
+    Evidence,
+    GateResult,
+    OutOfReach,
+    Purpose,
+    Undecided,
+    failed_gate,
+    gate_result,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
 from zkprov.model.host.disk_facts import Disk
@@ -51,8 +57,7 @@ def same_config(
 ) -> GateResult:
     """Whether every member has the live configuration in memory and on disk, and no `.next` is waiting.
 
-    For a status, disks are checked if they could be read. For a change, memory and disk of every
-    member are required.
+    A status can do without disks that are out of reach. A change needs memory and disk of every member.
 
     A change by one server that is half done fails the gate, unless the caller `may_change`, as a restart may.
     """
@@ -70,11 +75,12 @@ def same_config(
         if facts.disk.value is not None:
             on_disk = _expected(config_on_disk(facts), live, change)
             objections.extend(_check_disk(facts.name, server.id, facts.disk.value, on_disk))
-        elif purpose is Purpose.CHANGE:
-            objections.unknown.append(why_unknown(facts, facts.disk))
+        else:
+            objections.unknown.append(why_disk_unknown(topology, server, facts))
 
     if change is not None and not may_change and not objections.failed:
         return _change_in_progress(change, purpose)
+    how_to_read = _how_to_read([facts for _, facts in members if facts is not None])
     return gate_result(
         Gate.SAME_CONFIG,
         objections.failed,
@@ -89,7 +95,8 @@ def same_config(
         ),
         required=purpose is Purpose.CHANGE,
         if_failed=_how_to_repair(topology, members),
-        if_unknown=_how_to_read([facts for _, facts in members if facts is not None]),
+        if_unknown=how_to_read,
+        if_unanswered=how_to_read,
     )
 
 
@@ -125,7 +132,7 @@ def _how_to_continue(change: ChangeByOne) -> Suggestions:
     return (Suggestion("zkprov restart", "finishes the change, the leader last"),)
 
 
-def _check_still_dynamic(topology: Topology) -> Objection | None:
+def _check_still_dynamic(topology: Topology) -> Evidence | None:
     """Objects if the whole ensemble uses a static configuration, although it had a dynamic one."""
     live = topology.live
     if live is None or live.version:
@@ -134,22 +141,22 @@ def _check_still_dynamic(topology: Topology) -> Objection | None:
     if not names:
         return None
     what = f"zoo.cfg has lost its {POINTER} (R10): the ensemble was dynamic, and has {live.config_text} now"
-    return failure(", ".join(names), what)
+    return Evidence(", ".join(names), what)
 
 
-def _check_memory(facts: ServerFacts, live: Members) -> Objection | None:
+def _check_memory(facts: ServerFacts, live: Members) -> Evidence | None:
     in_memory = config_in_force(facts)
     if in_memory is not None:
         if in_memory.same_config(live):
             return None
-        return failure(facts.name, f"has {in_memory.config_text} in memory; the ensemble has {live.config_text}")
+        return Evidence(facts.name, f"has {in_memory.config_text} in memory; the ensemble has {live.config_text}")
     if is_standalone(facts):
-        return failure(facts.name, "has no configuration: it runs standalone")
+        return Evidence(facts.name, "has no configuration: it runs standalone")
     if _has_unknown_static_config(facts):
         release = reported_release(facts)
         what = f"zoo.cfg was written after the server started, and {release} reports its members nowhere else"
-        return doubt(Evidence(facts.name, what))
-    return doubt(why_unknown(facts, facts.config))
+        return Undecided(facts.name, what)
+    return why_unknown(facts, facts.config)
 
 
 def _has_unknown_static_config(facts: ServerFacts) -> bool:
@@ -158,19 +165,19 @@ def _has_unknown_static_config(facts: ServerFacts) -> bool:
     return disk is not None and bool(disk.written_since) and predates_reconfig(facts)
 
 
-def _check_disk(name: str, server_id: int, disk: Disk, live: Members) -> Iterator[Objection]:
+def _check_disk(name: str, server_id: int, disk: Disk, live: Members) -> Iterator[Evidence]:
     if disk.server_elsewhere:
         # the server does not run on the files that the inventory names
-        yield doubt(Evidence(name, disk.server_elsewhere))
+        yield OutOfReach(name, disk.server_elsewhere)
         return
     if disk.recreation is not None and disk.acting is None and not disk.active:
         # the files of a container may be readable only while it runs
-        yield doubt(Evidence(name, disk.problems[0] if disk.problems else "its container does not run"))
+        yield OutOfReach(name, disk.problems[0] if disk.problems else "its container does not run")
         return
     for difference in _differences_on_disk(server_id, disk, live):
-        yield failure(name, difference)
+        yield Evidence(name, difference)
     if disk.problems:
-        yield doubt(Evidence(name, disk.problems[0]))
+        yield OutOfReach(name, disk.problems[0])
 
 
 def _differences_on_disk(server_id: int, disk: Disk, live: Members) -> Iterator[str]:
@@ -193,10 +200,8 @@ def _differences_on_disk(server_id: int, disk: Disk, live: Members) -> Iterator[
 
 
 def _agreement_text(topology: Topology, members: Sequence[CheckedMember]) -> str:
-    unread = sum(facts is None or facts.disk.value is None for _, facts in members)
     subject = f"{len(members)} members agree on" if len(members) > 1 else "the only member has"
-    where = f"memory; {unread} of {len(members)} disks were not read" if unread else "memory and on disk"
-    return f"{subject} config {_live_version(topology)}, in {where}"
+    return f"{subject} config {_live_version(topology)}, in memory and on disk"
 
 
 def _live_version(topology: Topology) -> str:
@@ -224,8 +229,8 @@ def _how_to_read(members: Sequence[ServerFacts]) -> Suggestion:
         )
 
     unread = [facts for facts in members if facts.disk.value is None]
-    if unread and all(facts.serving and facts.disk.outcome is FactOutcome.TIMEOUT for facts in unread):
-        return manual_step("if their hosts are only slow, give a longer --timeout")
+    if unread and all(facts.serving and facts.disk.is_worth_repeating for facts in unread):
+        return WHY_NO_ANSWER
     return READ_PODS if any(facts.is_recreated for facts in members) else READ_DISKS
 
 
@@ -266,14 +271,14 @@ def dynamic(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset(
     """Whether the configuration is dynamic."""
     objections = Objections(topology)
     if topology.live and topology.live.version == 0:
-        objections.add(failure("", "the configuration is static, and zkprov changes only dynamic ones (R12)"))
+        objections.add(Evidence("", "the configuration is static, and zkprov changes only dynamic ones (R12)"))
     for server, facts in members_to_check(topology, excused):
         if facts is None or facts.disk.value is None:
             objections.unknown.append(why_disk_unknown(topology, server, facts))
         elif elsewhere := facts.disk.value.server_elsewhere:
-            objections.unknown.append(Evidence(facts.name, elsewhere))
+            objections.unknown.append(OutOfReach(facts.name, elsewhere))
         elif not facts.disk.value.reconfig_enabled:
-            objections.add(failure(facts.name, "reconfigEnabled is not true in its zoo.cfg"))
+            objections.add(Evidence(facts.name, "reconfigEnabled is not true in its zoo.cfg"))
     return gate_result(
         Gate.DYNAMIC,
         objections.failed,

@@ -12,15 +12,22 @@ from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
-    NO_CONFIG,
-    Objection,
     Objections,
-    doubt,
-    failure,
     members_to_check,
     not_asked,
+    why_unknown,
 )
-from zkprov.checks.verdict import COMPARE_SIDES, REPEAT, Evidence, GateResult, Purpose, gate_result, names_in
+from zkprov.checks.verdict import (
+    COMPARE_SIDES,
+    REPEAT,
+    Evidence,
+    GateResult,
+    Purpose,
+    Undecided,
+    gate_result,
+    names_in,
+    unknown_from,
+)
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import FactOutcome, Identity, ServerFacts, Survey
 
@@ -54,7 +61,7 @@ def synced(
     objections = Objections(topology)
     leaders = [facts for facts in topology.members if leads(facts)]
     if len(leaders) > 1:
-        objections.unknown.append(Evidence("", "more than one member claims to lead"))
+        objections.unknown.append(Undecided("", "more than one member claims to lead"))
     else:
         leader = leaders[0] if leaders else None
         for server, facts in members_to_check(topology, excused):
@@ -113,13 +120,15 @@ def _earlier_in_same_epoch(leader: _Position, earlier: Survey) -> _Position | No
 
 def _check_follower(
     facts: ServerFacts, leaders_facts: ServerFacts | None, survey: Survey, earlier: Survey | None
-) -> Objection | None:
+) -> Evidence | None:
     follower = _position_of(facts)
     leader = _position_of(leaders_facts)
     if follower is None:
-        return doubt(Evidence(facts.name, f"its zxid cannot be read ({facts.srvr})"))
+        return unknown_from(
+            facts.name, f"its zxid cannot be read ({facts.srvr})", is_unanswered=facts.srvr in facts.lost_answers
+        )
     if leader is None:
-        return doubt(Evidence(facts.name, "the leader's zxid is unknown"))
+        return Undecided(facts.name, "the leader's zxid is unknown")
 
     behind = _transactions_behind(follower, leader)
     if behind is None:
@@ -127,19 +136,20 @@ def _check_follower(
     if earlier is not None and (stuck := _stuck(follower, leader, survey, earlier)):
         since = f"although the leader was at {stuck.leaders_zxid:#x} then"
         what = f"has been at zxid {follower.zxid:#x} for {stuck.for_s:.1f} s, {since}: {behind} behind"
-        return Objection(Evidence(facts.name, what), is_certain=stuck.for_s >= tick_s(leader.facts) / 2)
+        is_certain = stuck.for_s >= tick_s(leader.facts) / 2
+        return Evidence(facts.name, what) if is_certain else Undecided(facts.name, what)
     if abs(behind) > _allowed_distance(follower, leader, survey, earlier):
         distance = f"{behind} transactions behind" if behind > 0 else f"{-behind} transactions ahead"
-        return failure(facts.name, f"is at zxid {follower.zxid:#x}, the leader at {leader.zxid:#x}: {distance}")
+        return Evidence(facts.name, f"is at zxid {follower.zxid:#x}, the leader at {leader.zxid:#x}: {distance}")
     return None
 
 
-def _object_to_other_epoch(follower: _Position, leader: _Position) -> Objection:
+def _object_to_other_epoch(follower: _Position, leader: _Position) -> Evidence:
     name = follower.facts.name
     if leader.transactions_in_epoch == 0:
         what = f"is at zxid {follower.zxid:#x}; the leader's epoch {leader.epoch} has no transaction yet"
-        return doubt(Evidence(name, what))
-    return failure(name, f"is in epoch {follower.epoch}, but leader {leader.facts.name} is in epoch {leader.epoch}")
+        return Undecided(name, what)
+    return Evidence(name, f"is in epoch {follower.epoch}, but leader {leader.facts.name} is in epoch {leader.epoch}")
 
 
 def _allowed_distance(follower: _Position, leader: _Position, survey: Survey, earlier: Survey | None) -> float:
@@ -226,15 +236,15 @@ def same_history(topology: Topology, purpose: Purpose, excused: Set[int] = froze
             holders[facts.identity.value].append(facts)
 
     conflicts = list(_different_creations(holders, servers))
-    objections = [*conflicts]
-    objections += [doubt(not_asked(topology, server)) for server, facts in members if facts is None]
-    if topology.live is None:
-        objections.append(doubt(NO_CONFIG))
-    objections += _unread_identities(servers)
+    undecided_conflicts = [conflict for conflict in conflicts if isinstance(conflict, Undecided)]
+    objections = Objections(topology)
+    objections.extend(conflicts)
+    objections.extend(not_asked(topology, server) for server, facts in members if facts is None)
+    objections.extend(_unread_identities(servers))
     about_hidden = list(_hidden_identities(servers))
-    objections += about_hidden
-    if holders and not any(conflict.is_certain for conflict in conflicts):
-        objections += _lacking_znode(min(holders, key=lambda identity: identity.preference), servers)
+    objections.extend(about_hidden)
+    if holders and conflicts == undecided_conflicts:
+        objections.extend(_lacking_znode(min(holders, key=lambda identity: identity.preference), servers))
 
     passed = "all members have the same history" if holders else "no server has a permanent znode yet"
     sources: tuple[str, ...] = ("identity znode (czxid, ctime)",)
@@ -243,11 +253,11 @@ def same_history(topology: Topology, purpose: Purpose, excused: Set[int] = froze
         sources = ("stat of / (pzxid, cversion)", "hash")
     return gate_result(
         Gate.SAME_HISTORY,
-        failed=[objection.evidence for objection in objections if objection.is_certain],
-        unknown=[objection.evidence for objection in objections if not objection.is_certain],
+        objections.failed,
+        objections.unknown,
         passed=passed,
         sources=sources,
-        required=purpose is Purpose.CHANGE or not all(conflict.is_certain for conflict in conflicts),
+        required=purpose is Purpose.CHANGE or bool(undecided_conflicts),
         unsafe=True,
         if_failed=COMPARE_SIDES,
         if_unknown=(REPEAT, ALLOW_READING) if about_hidden else REPEAT,
@@ -256,17 +266,17 @@ def same_history(topology: Topology, purpose: Purpose, excused: Set[int] = froze
 
 def _different_creations(
     holders: Mapping[Identity, Sequence[ServerFacts]], servers: Sequence[ServerFacts]
-) -> Iterator[Objection]:
+) -> Iterator[Evidence]:
     """Each creation of a znode that other servers show with another creation, the most common one first."""
     for identity in sorted(holders, key=lambda identity: -len(holders[identity])):
         if not any(other.path == identity.path and other != identity for other in holders):
             continue
         names = ", ".join(holder.name for holder in holders[identity])
         is_proved = any(two_histories(holder, other) for holder in holders[identity] for other in servers)
-        yield Objection(Evidence(names, str(identity)), is_certain=is_proved)
+        yield Evidence(names, str(identity)) if is_proved else Undecided(names, str(identity))
 
 
-def _unread_identities(servers: Sequence[ServerFacts]) -> Iterator[Objection]:
+def _unread_identities(servers: Sequence[ServerFacts]) -> Iterator[Evidence]:
     unread = [facts for facts in servers if facts.identity.value is None and not _has_no_identity(facts)]
     # followers have their leader's history, so a leader that accepts no clients need not show it
     exempt = None
@@ -274,10 +284,10 @@ def _unread_identities(servers: Sequence[ServerFacts]) -> Iterator[Objection]:
         exempt = next((facts for facts in servers if facts.accepts_no_clients), None)
     for facts in unread:
         if facts is not exempt and not facts.is_identity_hidden:
-            yield doubt(Evidence(facts.name, str(facts.identity)))
+            yield why_unknown(facts, facts.identity)
 
 
-def _hidden_identities(servers: Sequence[ServerFacts]) -> Iterator[Objection]:
+def _hidden_identities(servers: Sequence[ServerFacts]) -> Iterator[Evidence]:
     """Compares each server whose identity is hidden with one other: the leader, unless a server shows its identity."""
     hidden = [facts for facts in servers if facts.is_identity_hidden]
     if not hidden:
@@ -289,7 +299,7 @@ def _hidden_identities(servers: Sequence[ServerFacts]) -> Iterator[Objection]:
             yield objection
 
 
-def _compare_top_levels(facts: ServerFacts, reference: ServerFacts) -> Objection | None:
+def _compare_top_levels(facts: ServerFacts, reference: ServerFacts) -> Evidence | None:
     """Within one history, two servers that have reached the same change of `/` show the same stat.
 
     A server lags behind if its last change is older, unless it was past the newer one when it was
@@ -299,17 +309,17 @@ def _compare_top_levels(facts: ServerFacts, reference: ServerFacts) -> Objection
     theirs = reference.top_level.value
     if own is None or theirs is None:
         unread = facts if own is None else reference
-        evidence = Evidence(unread.name, str(unread.top_level))
+        doubt = unknown_from(unread.name, str(unread.top_level), is_unanswered=unread.top_level.is_lost)
     elif own == theirs:
         return None
     else:
-        evidence = Evidence(facts.name, f"has {own}; {reference.name} has {theirs}")
+        doubt = Undecided(facts.name, f"has {own}; {reference.name} has {theirs}")
         older = facts if own.changed_at < theirs.changed_at else reference
         if own.changed_at == theirs.changed_at or had_reached(older, max(own.changed_at, theirs.changed_at)):
-            return Objection(evidence, is_certain=True)
+            return Evidence(doubt.server, doubt.what)
 
     digests = compare_digests(facts, reference)
-    return None if digests is not None and digests.agreement is Agreement.EQUAL else doubt(evidence)
+    return None if digests is not None and digests.agreement is Agreement.EQUAL else doubt
 
 
 def _has_no_identity(facts: ServerFacts) -> bool:
@@ -317,13 +327,13 @@ def _has_no_identity(facts: ServerFacts) -> bool:
     return facts.identity.value is None and facts.identity.outcome is FactOutcome.ABSENT
 
 
-def _lacking_znode(expected: Identity, servers: Sequence[ServerFacts]) -> Iterator[Objection]:
+def _lacking_znode(expected: Identity, servers: Sequence[ServerFacts]) -> Iterator[Evidence]:
     for facts in servers:
         own = facts.identity.value
         shows_another = own is not None and own.path != expected.path
         if not shows_another and not _has_no_identity(facts):
             continue
         if expected.lasting and had_reached(facts, expected.czxid):
-            yield failure(facts.name, f"has no {expected.path}, although it has later transactions")
+            yield Evidence(facts.name, f"has no {expected.path}, although it has later transactions")
         else:
-            yield doubt(Evidence(facts.name, f"has no {expected.path} yet"))
+            yield Undecided(facts.name, f"has no {expected.path} yet")

@@ -11,8 +11,6 @@ from collections import defaultdict
 from collections.abc import Sequence
 from itertools import combinations
 
-import msgspec
-
 from zkprov.checks.cluster.digest_comparison import (
     Agreement,
     Comparison,
@@ -24,23 +22,32 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_consistency import MAX_BEHIND, zxid_of
 from zkprov.checks.gates.leaders import number_in
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, gate_result, listed
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    OutOfReach,
+    Purpose,
+    Unanswered,
+    Undecided,
+    Unknown,
+    Verdict,
+    gate_result,
+    listed,
+)
 from zkprov.model.errors import Remedy
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import MISMATCHES, FactOutcome, ServerFacts, Survey
 from zkprov.model.survey.server_settings import makes_no_digests
 
-LOST = frozenset({FactOutcome.TIMEOUT, FactOutcome.TRUNCATED})
-"""Outcomes of a question that the next survey may answer."""
 UNREADABLE = frozenset(
     {FactOutcome.REFUSED, FactOutcome.CLOSED, FactOutcome.DENIED, FactOutcome.JUNK, FactOutcome.ANOTHERS}
 )
 """Outcomes of a question that stay until a setting changes."""
-BUSY = LOST | {FactOutcome.NOT_SERVING}
+BUSY = frozenset({FactOutcome.TIMEOUT, FactOutcome.TRUNCATED, FactOutcome.NOT_SERVING})
 """Outcomes of the measurement of new mismatches at a server that may still be catching up."""
 SETTLED_S = 10.0
 """A server that has followed its leader for less time may not have applied what it missed."""
-NOT_COMPARED = Evidence("", "not compared yet: servers make them every 128 writes")
+NOT_COMPARED = Undecided("", "not compared yet: servers make them every 128 writes")
 COMPARE_TREES = Suggestion("zkprov check --trees", "find the znodes that differ")
 TREES_INSTEAD = Suggestion("zkprov check --trees", "compare the znodes instead")
 NEXT_DIGEST = Suggestion("zkprov check", "repeat it after the next common digest, at most 128 transactions later")
@@ -48,17 +55,6 @@ ENABLE_DIGESTS = (manual_step("enable the AdminServer and digest.enabled on all 
 
 _Pairs = dict[tuple[str, str], Comparison]
 """The names of two servers → their newest common digests."""
-
-
-class _Finding(msgspec.Struct, frozen=True):
-    """Why the gate does not pass.
-
-    `is_temporary`: for an unknown result, whether a later survey can decide it
-    """
-
-    verdict: Verdict
-    evidence: Evidence
-    is_temporary: bool = True
 
 
 def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None = None) -> GateResult:
@@ -74,16 +70,16 @@ def digests_equal(topology: Topology, purpose: Purpose, earlier: Survey | None =
         if finding := _judge_server(facts, serving, pairs, topology.survey, earlier):
             findings.append(finding)
 
-    failed = [finding.evidence for finding in findings if finding.verdict is Verdict.FAIL]
-    unknown = [finding.evidence for finding in findings if finding.verdict is Verdict.UNKNOWN]
-    may_resolve = any(finding.is_temporary for finding in findings)
+    failed = [finding for finding in findings if not isinstance(finding, Unknown)]
+    unknown = [finding for finding in findings if isinstance(finding, Unknown)]
+    may_resolve = not all(isinstance(finding, OutOfReach) for finding in findings)
     required = bool(unknown) and (may_resolve or purpose is Purpose.CHANGE)
     if_unknown: Remedy = NEXT_DIGEST if may_resolve else ENABLE_DIGESTS
 
     is_single_server = len(topology.live_servers) == 1 and len(serving) == 1
     if not findings and not pairs and not is_single_server:
         why_never = _why_never_compared(serving)
-        unknown = [Evidence("", why_never) if why_never else NOT_COMPARED]
+        unknown = [OutOfReach("", why_never) if why_never else NOT_COMPARED]
         if_unknown = TREES_INSTEAD if why_never else ()
 
     noun = "pair" if len(pairs) == 1 else "pairs"
@@ -136,28 +132,28 @@ def awaits_digest(gates: Sequence[GateResult]) -> bool:
     return any(gate.gate == Gate.DIGESTS and gate.verdict is Verdict.UNKNOWN and gate.required for gate in gates)
 
 
-def _judge_pairs(pairs: _Pairs) -> list[_Finding]:
+def _judge_pairs(pairs: _Pairs) -> list[Evidence]:
     """One finding for each server and difference. Servers that differ from it in the same way share one."""
     others: dict[tuple[str, Comparison], list[str]] = defaultdict(list)
     for (name, other), comparison in pairs.items():
         if comparison.agreement is not Agreement.EQUAL:
             others[name, comparison].append(other)
 
-    findings = []
+    findings = list[Evidence]()
     for (name, comparison), names in others.items():
         difference = f"from {listed(names)} at zxid {comparison.zxid:#x}"
         if comparison.agreement is Agreement.DIFFERENT:
             what = f"its data differs {difference} (digests {comparison.digest:#x}, {comparison.other_digest:#x})"
-            findings.append(_Finding(Verdict.FAIL, Evidence(name, what)))
+            findings.append(Evidence(name, what))
         else:
             what = f"its digest differs {difference}, which may date from a sync"
-            findings.append(_Finding(Verdict.UNKNOWN, Evidence(name, what)))
+            findings.append(Undecided(name, what))
     return findings
 
 
 def _judge_server(
     facts: ServerFacts, serving: Sequence[ServerFacts], pairs: _Pairs, survey: Survey, earlier: Survey | None
-) -> _Finding | None:
+) -> Evidence | None:
     """What one server's count of mismatches says; None if it gives no reason for doubt."""
     count = _mismatches_of(facts)
     if not count:
@@ -165,7 +161,7 @@ def _judge_server(
 
     before = _with_lower_count(facts, earlier)
     if _count_grows(facts, before, survey, earlier):
-        return _Finding(Verdict.FAIL, Evidence(facts.name, f"{MISMATCHES} is {count}, and grows"))
+        return Evidence(facts.name, f"{MISMATCHES} is {count}, and grows")
     if facts.new_mismatches.value == 0 and _transactions_are_compared(serving):
         return None
     if _has_later_digest(facts, pairs, since=zxid_of(before) or 0):
@@ -173,22 +169,21 @@ def _judge_server(
     return _doubt_about_count(facts, count)
 
 
-def _judge_lost_digests(facts: ServerFacts) -> _Finding | None:
+def _judge_lost_digests(facts: ServerFacts) -> Evidence | None:
     """If the AdminServer answered other questions, its missing digests may hide a difference."""
-    if facts.hash.outcome in LOST and (facts.zabstate.value or facts.leader.value):
-        return _Finding(Verdict.UNKNOWN, Evidence(facts.name, f"its digests could not be read ({facts.hash})"))
+    if facts.hash in facts.lost_answers:
+        return Unanswered(facts.name, f"its digests could not be read ({facts.hash})")
     return None
 
 
-def _doubt_about_count(facts: ServerFacts, count: int) -> _Finding:
+def _doubt_about_count(facts: ServerFacts, count: int) -> Evidence:
     """For a server that has counted mismatches, if nothing shows whether its data is right now."""
     what = f"{MISMATCHES} is {count}"
     if facts.hash.value is not None:
-        return _Finding(Verdict.UNKNOWN, Evidence(facts.name, f"{what}, which may date from a sync"))
+        return Undecided(facts.name, f"{what}, which may date from a sync")
     if facts.new_mismatches.value == 0:
-        evidence = Evidence(facts.name, f"{what} and does not grow, but the leader may send no digests")
-        return _Finding(Verdict.UNKNOWN, evidence, is_temporary=False)
-    return _Finding(Verdict.UNKNOWN, Evidence(facts.name, f"{what}, and its digests could not be read ({facts.hash})"))
+        return OutOfReach(facts.name, f"{what} and does not grow, but the leader may send no digests")
+    return Undecided(facts.name, f"{what}, and its digests could not be read ({facts.hash})")
 
 
 def _with_lower_count(facts: ServerFacts, earlier: Survey | None) -> ServerFacts | None:

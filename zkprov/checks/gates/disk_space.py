@@ -20,7 +20,15 @@ from zkprov.checks.gates.members_to_check import (
     members_to_check,
     why_disk_unknown,
 )
-from zkprov.checks.verdict import REPEAT, Evidence, GateResult, Purpose, gate_result
+from zkprov.checks.verdict import (
+    REPEAT,
+    Evidence,
+    GateResult,
+    OutOfReach,
+    Purpose,
+    Undecided,
+    gate_result,
+)
 from zkprov.model.host.disk_facts import Disk, DiskSpace
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts
@@ -152,7 +160,7 @@ def stop_command(disk: Disk | None) -> str:
 
 
 def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
-    """The gate. A nearly full disk is a warning. Unknown disk space stops nothing.
+    """The gate. A nearly full disk is a warning. Disk space that is out of reach stops nothing.
 
     A server that stopped for lack of disk space, and has some now, may be started.
     """
@@ -166,14 +174,14 @@ def enough_disk_space(topology: Topology, purpose: Purpose, excused: Set[int] = 
             objections.unknown.append(why_disk_unknown(topology, server, facts))
         elif full := full_disks.get(facts.name):
             if full.doubtful:
-                objections.unknown += full.evidence
+                objections.unknown += [Undecided(line.server, line.what) for line in full.evidence]
             elif full.ended:
                 warnings += full.evidence
             else:
                 objections.failed += full.evidence
                 failing.append(full)
         elif not facts.disk.value.rooms:
-            objections.unknown.append(Evidence(facts.name, "its free disk space is unknown"))
+            objections.unknown.append(OutOfReach(facts.name, "its free disk space is unknown"))
         else:
             scarce = _one_for_each_disk(filter(nearly_full, facts.disk.value.rooms))
             warnings += [Evidence(facts.name, f"its disk is nearly full: {_describe([space])}") for space in scarce]

@@ -8,12 +8,13 @@ from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import (
-    Objection,
-    doubt,
-    failure,
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    Undecided,
+    Unknown,
+    Verdict,
 )
-from zkprov.checks.verdict import Evidence, GateResult, Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import format_ids, tolerated_failures
 from zkprov.model.survey.facts import FactOutcome, Mode, ServerFacts
@@ -26,11 +27,11 @@ def joiner_follows(topology: Topology, name: str, server_id: int) -> GateResult:
     facts = topology.survey.by_name(name)
     leaders = [member for member in topology.members if leads(member)]
     if facts is None:
-        return _stopped_by(_unknown(name, "was not asked"))
+        return _stopped_by(Undecided(name, "was not asked"))
     if not leaders:
-        return _stopped_by(_unknown(name, "there is no leader that it could follow"))
+        return _stopped_by(Undecided(name, "there is no leader that it could follow"))
     if len(leaders) > 1:
-        return _stopped_by(_unknown(name, "more than one member claims to lead"))
+        return _stopped_by(Undecided(name, "more than one member claims to lead"))
 
     (leader,) = leaders
     objection = (
@@ -46,75 +47,71 @@ def joiner_follows(topology: Topology, name: str, server_id: int) -> GateResult:
     return GateResult(Gate.JOINER, Verdict.PASS, f"follows {leader.name}, no vote yet", sources=SOURCES)
 
 
-def _stopped_by(objection: Objection) -> GateResult:
-    verdict = Verdict.FAIL if objection.is_certain else Verdict.UNKNOWN
-    return GateResult(Gate.JOINER, verdict, str(objection.evidence), evidence=(objection.evidence,), sources=SOURCES)
+def _stopped_by(objection: Evidence) -> GateResult:
+    verdict = Verdict.UNKNOWN if isinstance(objection, Unknown) else Verdict.FAIL
+    return GateResult(Gate.JOINER, verdict, str(objection), evidence=(objection,), sources=SOURCES)
 
 
-def _unknown(name: str, why: str) -> Objection:
-    return doubt(Evidence(name, why))
-
-
-def _check_serves(facts: ServerFacts, server_id: int) -> Objection | None:
+def _check_serves(facts: ServerFacts, server_id: int) -> Evidence | None:
     """The joiner must serve under a leader, report its role, and have the planned id."""
     if not facts.serving:
-        return failure(facts.name, f"does not serve ({facts.srvr})")
+        return Evidence(facts.name, f"does not serve ({facts.srvr})")
     if leads(facts):
-        return failure(facts.name, "leads instead of following")
+        return Evidence(facts.name, "leads instead of following")
     if facts.zabstate.outcome is FactOutcome.ANOTHERS:
-        return _unknown(facts.name, str(facts.zabstate))
+        return Undecided(facts.name, str(facts.zabstate))
     if facts.srvr.value is None and facts.zabstate.value is None:
-        return _unknown(facts.name, f"does not report its role ({facts.srvr})")
+        return Undecided(facts.name, f"does not report its role ({facts.srvr})")
     if facts.id not in (None, server_id):
-        return failure(facts.name, f"reports id {facts.id}, not {server_id}")
+        return Evidence(facts.name, f"reports id {facts.id}, not {server_id}")
     return None
 
 
-def _check_has_no_vote(topology: Topology, facts: ServerFacts, server_id: int) -> Objection | None:
+def _check_has_no_vote(topology: Topology, facts: ServerFacts, server_id: int) -> Evidence | None:
     """The joiner may vote only if the live configuration gives it a vote already."""
     zabstate = facts.zabstate.value
     if zabstate is None:
         srvr = facts.srvr.value
         if srvr is not None and srvr.mode not in (Mode.FOLLOWER, Mode.OBSERVER):
-            return failure(facts.name, f"reports mode {srvr.mode}")
+            return Evidence(facts.name, f"reports mode {srvr.mode}")
     elif zabstate.phase != "BROADCAST":
-        return failure(facts.name, f"is in phase {zabstate.phase}, not yet in BROADCAST")
+        return Evidence(facts.name, f"is in phase {zabstate.phase}, not yet in BROADCAST")
     elif zabstate.voting and server_id not in topology.live_voters:
-        return failure(facts.name, "votes already, but must not yet")
+        return Evidence(facts.name, "votes already, but must not yet")
     return None
 
 
-def _check_leader(topology: Topology, facts: ServerFacts, leader: ServerFacts) -> Objection | None:
+def _check_leader(topology: Topology, facts: ServerFacts, leader: ServerFacts) -> Evidence | None:
     followed = leader_followed(facts, topology.survey)
     if followed is not None and followed != topology.member_id(leader):
-        return failure(facts.name, f"follows {topology.name_of(followed)}, but the leader is {leader.name}")
+        return Evidence(facts.name, f"follows {topology.name_of(followed)}, but the leader is {leader.name}")
     return None
 
 
-def _check_config(topology: Topology, facts: ServerFacts) -> Objection | None:
+def _check_config(topology: Topology, facts: ServerFacts) -> Evidence | None:
     own = facts.config.value
     if own is None:
-        return _unknown(facts.name, f"its configuration cannot be read ({facts.config})")
+        return Undecided(facts.name, f"its configuration cannot be read ({facts.config})")
     if not own.same_config(topology.live):
         live_text = topology.live.config_text if topology.live else "none"
-        return failure(facts.name, f"has {own.config_text}; the ensemble has {live_text}")
+        return Evidence(facts.name, f"has {own.config_text}; the ensemble has {live_text}")
     return None
 
 
-def _check_history(topology: Topology, facts: ServerFacts, leader: ServerFacts) -> Objection | None:
+def _check_history(topology: Topology, facts: ServerFacts, leader: ServerFacts) -> Evidence | None:
     reference = _reference_for_history(topology, leader)
     for server in (facts, reference):
         if server.identity.value is None:
-            return _unknown(facts.name, f"its history cannot be compared ({server.name}: {server.identity})")
+            return Undecided(facts.name, f"its history cannot be compared ({server.name}: {server.identity})")
     if facts.identity.value != reference.identity.value:
-        return failure(facts.name, "its data is not of the leader's history")
+        return Evidence(facts.name, "its data is not of the leader's history")
     return None
 
 
-def _check_standing(topology: Topology, name: str) -> Objection | None:
+def _check_standing(topology: Topology, name: str) -> Evidence | None:
     if topology.standing[name] in (ServerStanding.JOINER, ServerStanding.MEMBER):
         return None
-    return failure(name, topology.why[name] or "does not follow this ensemble")
+    return Evidence(name, topology.why[name] or "does not follow this ensemble")
 
 
 def _reference_for_history(topology: Topology, leader: ServerFacts) -> ServerFacts:

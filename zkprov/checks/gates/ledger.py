@@ -7,13 +7,20 @@ from collections.abc import Sequence
 from zkprov.checks.cluster.newcomers import invalid_entries, members_ledgers
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    OutOfReach,
+    Purpose,
+    Unknown,
+    gate_result,
+)
 from zkprov.model.errors import Remedy
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.model.survey.ledger_entries import HOW_TO_CREATE_FIRST_ENTRY, LedgerEntries, how_to_clear, suggest_clearing
 
-UNREAD = Evidence("", "the ledger (/zkprov) could not be read on any member")
+UNREAD = OutOfReach("", "the ledger (/zkprov) could not be read on any member")
 TAKE_RIGHTS_BACK = manual_step(
     "another client has taken the rights to /zkprov; to take them back: ZKPROV_SUPER_PASSWORD=… zkprov unpause"
 )
@@ -27,8 +34,9 @@ def ledger_read(topology: Topology, purpose: Purpose) -> GateResult:
     zkprov does not guess which newcomers and retired ids it contains (R2, R5).
     """
     holders = [facts for facts in topology.members if facts.ledger.value is not None and facts.ledger.value.uuid]
+    unknown: list[Unknown]
     if holders:
-        unknown = [Evidence(facts.name, facts.ledger.detail) for facts in holders if facts.ledger.detail]
+        unknown = [OutOfReach(facts.name, facts.ledger.detail) for facts in holders if facts.ledger.detail]
     else:
         unknown = _doubts_about_absence(topology.members)
     return gate_result(
@@ -41,10 +49,12 @@ def ledger_read(topology: Topology, purpose: Purpose) -> GateResult:
     )
 
 
-def _doubts_about_absence(members: Sequence[ServerFacts]) -> list[Evidence]:
+def _doubts_about_absence(members: Sequence[ServerFacts]) -> list[Unknown]:
     """Why there may be a ledger, although no member has shown one."""
     able_to_answer = [facts for facts in members if facts.serving and not facts.accepts_no_clients]
-    doubts = [Evidence(facts.name, str(facts.ledger)) for facts in able_to_answer if not _is_empty(facts.ledger)]
+    doubts: list[Unknown] = [
+        OutOfReach(facts.name, str(facts.ledger)) for facts in able_to_answer if not _is_empty(facts.ledger)
+    ]
     if doubts or any(_is_empty(facts.ledger) for facts in members):
         return doubts
     return [UNREAD]
@@ -95,7 +105,7 @@ def ledger_rights(topology: Topology, credentials: bool | None = None) -> GateRe
         if not any(facts.ledger.outcome is FactOutcome.ABSENT for facts in topology.members):
             unknown.append(UNREAD)
     elif all(ledger.open is None for ledger in ledgers):
-        unknown.append(Evidence("", "the ACLs of /zkprov could not be read"))
+        unknown.append(OutOfReach("", "the ACLs of /zkprov could not be read"))
     elif open_paths:
         passed = f"any client can write {', '.join(open_paths)}"
         if credentials is False:

@@ -7,11 +7,11 @@ from typing import Any, NamedTuple
 
 from zkprov.checks.cluster.server_reports import is_at
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.verdict import Evidence
+from zkprov.checks.verdict import Evidence, OutOfReach, Undecided, Unknown, unknown_from
 from zkprov.model.cluster.server import Server
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 
-NO_CONFIG = Evidence("", "no configuration could be read from any server")
+NO_CONFIG = Undecided("", "no configuration could be read from any server")
 
 
 class CheckedMember(NamedTuple):
@@ -19,21 +19,6 @@ class CheckedMember(NamedTuple):
 
     server: Server
     facts: ServerFacts | None
-
-
-class Objection(NamedTuple):
-    """Why a gate does not pass. `is_certain`: whether the gate fails; otherwise its result is unknown."""
-
-    evidence: Evidence
-    is_certain: bool
-
-
-def failure(server: str, what: str) -> Objection:
-    return Objection(Evidence(server, what), is_certain=True)
-
-
-def doubt(evidence: Evidence) -> Objection:
-    return Objection(evidence, is_certain=False)
 
 
 class Objections:
@@ -44,17 +29,16 @@ class Objections:
 
     def __init__(self, topology: Topology) -> None:
         self.failed: list[Evidence] = []
-        self.unknown: list[Evidence] = [] if topology.live else [NO_CONFIG]
+        self.unknown: list[Unknown] = [] if topology.live else [NO_CONFIG]
 
-    def add(self, objection: Objection | None) -> None:
-        if objection is None:
-            return
-        if objection.is_certain:
-            self.failed.append(objection.evidence)
-        else:
-            self.unknown.append(objection.evidence)
+    def add(self, objection: Evidence | None) -> None:
+        """Evidence that is no `Unknown` makes the gate fail."""
+        if isinstance(objection, Unknown):
+            self.unknown.append(objection)
+        elif objection is not None:
+            self.failed.append(objection)
 
-    def extend(self, objections: Iterable[Objection]) -> None:
+    def extend(self, objections: Iterable[Evidence]) -> None:
         for objection in objections:
             self.add(objection)
 
@@ -68,22 +52,24 @@ def members_to_check(topology: Topology, excused: Set[int] = frozenset()) -> lis
     ]
 
 
-def not_asked(topology: Topology, server: Server) -> Evidence:
+def not_asked(topology: Topology, server: Server) -> OutOfReach:
     """The evidence for a member that the survey does not have. Another server may be at its address."""
     for facts in topology.survey.servers:
         if is_at(facts, server) and facts.id not in (None, server.id):
-            return Evidence(facts.name, f"has the id {facts.id}, but is at the address of server {server.id}")
-    return Evidence(f"server {server.id}", f"was not asked, or is not at {server.address}")
+            return OutOfReach(facts.name, f"has the id {facts.id}, but is at the address of server {server.id}")
+    return OutOfReach(f"server {server.id}", f"was not asked, or is not at {server.address}")
 
 
-def why_unknown(facts: ServerFacts, *wanted: Fact[Any]) -> Evidence:
+def why_unknown(facts: ServerFacts, *wanted: Fact[Any]) -> Unknown:
     """Why a fact about a member is unknown: the first of `wanted` without a value, if possible one that was asked for."""
     missing = [fact for fact in wanted if fact.value is None]
     asked_for = [fact for fact in missing if fact.outcome is not FactOutcome.NOT_ASKED]
-    reasons = asked_for or missing or [facts.srvr]
-    return Evidence(facts.name, str(reasons[0]))
+    reason = (asked_for or missing or [facts.srvr])[0]
+    return unknown_from(facts.name, str(reason), is_unanswered=reason in facts.lost_answers)
 
 
-def why_disk_unknown(topology: Topology, server: Server, facts: ServerFacts | None) -> Evidence:
+def why_disk_unknown(topology: Topology, server: Server, facts: ServerFacts | None) -> Unknown:
     """The evidence for a member whose disk was not read."""
-    return not_asked(topology, server) if facts is None else why_unknown(facts, facts.disk)
+    if facts is None:
+        return not_asked(topology, server)
+    return unknown_from(facts.name, str(facts.disk), is_unanswered=facts.is_disk_unanswered)

@@ -21,15 +21,22 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
     NO_CONFIG,
-    Objection,
     Objections,
-    doubt,
-    failure,
     members_to_check,
     not_asked,
     why_unknown,
 )
-from zkprov.checks.verdict import OPEN_SRVR, REPEAT, Evidence, GateResult, Purpose, gate_result, names_in
+from zkprov.checks.verdict import (
+    OPEN_SRVR,
+    REPEAT,
+    Evidence,
+    GateResult,
+    Purpose,
+    Undecided,
+    Unknown,
+    gate_result,
+    names_in,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures, tolerated_text
 from zkprov.model.cluster.server import Server
@@ -42,7 +49,7 @@ SERVED_IN_PART = "served during only a part of the survey"
 
 
 def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
-    """Whether every member serves."""
+    """Whether every member serves, and has answered each question."""
     members = members_to_check(topology, excused)
     unasked = {facts.name for facts in topology.unasked}
     objections = Objections(topology)
@@ -53,9 +60,9 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
         elif facts.serving and facts.why_ending:
             objections.failed.append(Evidence(facts.name, facts.why_ending))
         elif facts.contradiction:
-            objections.unknown.append(Evidence(facts.name, f"{SERVED_IN_PART}: {facts.contradiction}"))
+            objections.unknown.append(Undecided(facts.name, f"{SERVED_IN_PART}: {facts.contradiction}"))
         elif facts.serving:
-            continue
+            objections.unknown += [why_unknown(facts, lost) for lost in facts.lost_answers[:1]]
         elif facts.name in unasked:
             objections.unknown.append(why_unknown(facts, facts.srvr))
         elif port := _other_port_in_line(server, facts):
@@ -79,6 +86,7 @@ def members_answer(topology: Topology, purpose: Purpose, excused: Set[int] = fro
         sources=("srvr", "zabstate", "client session"),
         if_failed=remedy,
         if_unknown=remedy_for_doubt if topology.live else (),
+        if_unanswered=manual_step("try again; if the servers are only slow, give a longer --timeout"),
     )
 
 
@@ -106,12 +114,12 @@ def no_standalone(topology: Topology, purpose: Purpose) -> GateResult:
         if is_standalone(facts)
     ]
     unknown = [
-        Evidence(facts.name, f"may run standalone: it reports neither its mode nor a configuration ({facts.srvr})")
+        Undecided(facts.name, f"may run standalone: it reports neither its mode nor a configuration ({facts.srvr})")
         for facts in concerned
         if _may_run_standalone(facts)
     ]
     if not concerned:
-        unknown.append(Evidence("", "no server of this ensemble answers"))
+        unknown.append(Undecided("", "no server of this ensemble answers"))
 
     lone = lone_standalone(topology.survey)
     stop_it = manual_step("stop the standalone server: it accepts writes of its own")
@@ -167,27 +175,27 @@ def voting_as_planned(topology: Topology, purpose: Purpose, excused: Set[int] = 
     )
 
 
-def _check_vote_by_zabstate(server: Server, name: str, zabstate: ZabState) -> Objection | None:
+def _check_vote_by_zabstate(server: Server, name: str, zabstate: ZabState) -> Evidence | None:
     if zabstate.phase != "BROADCAST":
-        return failure(name, f"is in phase {zabstate.phase}, not yet in BROADCAST")
+        return Evidence(name, f"is in phase {zabstate.phase}, not yet in BROADCAST")
     if zabstate.voting != server.votes:
         votes = "votes" if zabstate.voting else "does not vote"
-        return failure(name, f"{votes}, but its role is {server.role}")
+        return Evidence(name, f"{votes}, but its role is {server.role}")
     return None
 
 
-def _check_vote_by_mode(server: Server, facts: ServerFacts) -> Objection | None:
+def _check_vote_by_mode(server: Server, facts: ServerFacts) -> Evidence | None:
     in_force = config_in_force(facts)
     if facts.srvr.value is None or in_force is None:
-        return doubt(why_unknown(facts, facts.zabstate, facts.srvr, facts.config))
+        return why_unknown(facts, facts.zabstate, facts.srvr, facts.config)
 
     own_line = in_force.get(server.id)
     if own_line is None or own_line.role is not server.role:
-        return failure(facts.name, f"is no {server.role} in its own configuration")
+        return Evidence(facts.name, f"is no {server.role} in its own configuration")
     mode = facts.srvr.value.mode
     has_mode_of_voter = mode is not Mode.OBSERVER
     if has_mode_of_voter != server.votes:
-        return failure(facts.name, f"reports mode {mode}, but its role is {server.role}")
+        return Evidence(facts.name, f"reports mode {mode}, but its role is {server.role}")
     return None
 
 
@@ -224,7 +232,7 @@ def tolerates_failures(
         if tolerated < 0:
             objections.extend(_objections_without_quorum(topology, live, serving_voters(topology) - elsewhere))
         elif tolerated < (with_all := tolerated_failures(live.quorums, live.voters - excused - elsewhere)):
-            objections.add(failure("", f"{tolerated_text(tolerated)}; with all voters up: {with_all}"))
+            objections.add(Evidence("", f"{tolerated_text(tolerated)}; with all voters up: {with_all}"))
     return gate_result(
         Gate.SPARE,
         objections.failed,
@@ -236,7 +244,7 @@ def tolerates_failures(
     )
 
 
-def _objections_without_quorum(topology: Topology, live: Members, serving: Set[int]) -> list[Objection]:
+def _objections_without_quorum(topology: Topology, live: Members, serving: Set[int]) -> list[Evidence]:
     """For an ensemble whose `serving` voters are no quorum."""
     # a server that does not trust our certificate, or whose certificate we do not trust, runs and
     # may serve others
@@ -244,7 +252,7 @@ def _objections_without_quorum(topology: Topology, live: Members, serving: Set[i
     may_serve = [*denied, *topology.unasked]
     possible_voters = serving | (set(map(topology.member_id, may_serve)) & live.voters)
     if tolerated_failures(live.quorums, possible_voters) >= 0:
-        return [doubt(Evidence(facts.name, str(facts.srvr))) for facts in may_serve]
+        return [Undecided(facts.name, str(facts.srvr)) for facts in may_serve]
 
     # a server that does not answer in time may still serve others (R9)
     timed_out = [facts for facts in topology.members if facts.srvr.outcome is FactOutcome.TIMEOUT]
@@ -258,7 +266,7 @@ def _objections_without_quorum(topology: Topology, live: Members, serving: Set[i
         what = f"no answer from {len(late_voters)} of {len(live.voters)} {noun} in {waited_s:.0f} s"
     else:
         what = f"no quorum seen: {in_sync} in sync"
-    return [failure("", f"{what}; {live.quorums.describe()}")]
+    return [Evidence("", f"{what}; {live.quorums.describe()}")]
 
 
 def serving_voters(topology: Topology) -> frozenset[int]:
@@ -287,7 +295,7 @@ def release_allowed(
         if planned is not None:
             objections.add(_check_planned_release(facts.name, release, planned.get(server.id)))
         elif purpose is Purpose.CHANGE and not release.allows_membership_changes:
-            objections.add(failure(facts.name, f"runs {release}; {release.least_advice}"))
+            objections.add(Evidence(facts.name, f"runs {release}; {release.least_advice}"))
 
     releases = ", ".join(names_by_release)
     if planned is None:
@@ -317,18 +325,18 @@ def _third_voter_first(topology: Topology) -> Suggestions:
     return (Suggestion(f"zkprov set-role {name} participant", "first, because none of two voters may restart"),)
 
 
-def _check_planned_release(name: str, release: Release, allowed: Set[str] | None) -> Objection | None:
+def _check_planned_release(name: str, release: Release, allowed: Set[str] | None) -> Evidence | None:
     if not allowed:
-        return failure(name, "was added since the plan was made")
+        return Evidence(name, "was added since the plan was made")
     if str(release) not in allowed:
-        return failure(name, f"runs {release}, not {' or '.join(sorted(allowed))} as planned")
+        return Evidence(name, f"runs {release}, not {' or '.join(sorted(allowed))} as planned")
     return None
 
 
-def _mixed_releases(names_by_release: Mapping[str, list[str]]) -> list[Objection]:
+def _mixed_releases(names_by_release: Mapping[str, list[str]]) -> list[Evidence]:
     if len(names_by_release) < 2:
         return []
-    return [failure(", ".join(names), f"runs {release}") for release, names in sorted(names_by_release.items())]
+    return [Evidence(", ".join(names), f"runs {release}") for release, names in sorted(names_by_release.items())]
 
 
 def _upgrade_target(running: Iterable[str]) -> Release:
@@ -341,7 +349,7 @@ def _upgrade_target(running: Iterable[str]) -> Release:
 def no_rogue(topology: Topology, purpose: Purpose) -> GateResult:
     """Whether no server outside the configuration has our identity, names our members, or shares an address with them."""
     rogues = [Evidence(facts.name, topology.why[facts.name]) for facts in topology.with_standing(ServerStanding.ROGUE)]
-    unclear = [Evidence(name, topology.why[name]) for name in sorted(topology.unclear)]
+    unclear: list[Unknown] = [Undecided(name, topology.why[name]) for name in sorted(topology.unclear)]
     mixed = other_ensembles_behind(topology)
     hidden = doubts_behind(topology.survey)
 
@@ -352,7 +360,7 @@ def no_rogue(topology: Topology, purpose: Purpose) -> GateResult:
     return gate_result(
         Gate.NO_ROGUE,
         failed=rogues or mixed,
-        unknown=hidden + (unclear if topology.live else [NO_CONFIG]),
+        unknown=[*hidden, *(unclear if topology.live else [NO_CONFIG])],
         passed=passed,
         sources=("all servers ever known",),
         unsafe=True,

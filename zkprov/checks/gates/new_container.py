@@ -11,8 +11,14 @@ from typing import NamedTuple
 from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import members_to_check
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, gate_result
+from zkprov.checks.gates.members_to_check import members_to_check, why_disk_unknown
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    OutOfReach,
+    Purpose,
+    gate_result,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.suggestion import manual_step
@@ -32,18 +38,21 @@ def recreation_of(topology: Topology, name: str) -> Recreation | None:
 
 
 def has_containers(topology: Topology) -> bool:
-    return any(recreation_of(topology, facts.name) for facts in topology.members)
+    return any(facts.has_container or recreation_of(topology, facts.name) for facts in topology.members)
 
 
 def new_container(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
     """For a change, only a container that a restart creates again fails the gate. The others are warnings."""
     failed = []
     unknown = []
+    unread = []
     warnings = []
     remedies = []
     recreations = []
     for server, facts in members_to_check(topology, excused):
         recreation = recreation_of(topology, facts.name) if facts else None
+        if facts is not None and facts.has_container and facts.disk.value is None:
+            unread.append(why_disk_unknown(topology, server, facts))
         if facts is None or recreation is None:
             continue
         recreations.append(recreation)
@@ -61,7 +70,8 @@ def new_container(topology: Topology, purpose: Purpose, excused: Set[int] = froz
     result = gate_result(
         Gate.NEW_CONTAINER,
         _merged(failed),
-        _merged(unknown),
+        [*(OutOfReach(line.server, line.what) for line in _merged(unknown)), *unread],
+        required=bool(unknown) or not unread,
         passed="a restart keeps the containers" if warnings else passed,
         sources=tuple(dict.fromkeys(recreation.source for recreation in recreations)),
         if_failed=tuple(map(manual_step, list(dict.fromkeys(remedies))[:1])),

@@ -16,8 +16,17 @@ from zkprov.checks.gates.members_to_check import (
     why_disk_unknown,
 )
 from zkprov.checks.gates.start_obstacles import StartVerdict
-from zkprov.checks.verdict import Evidence, GateResult, gate_result, names_in
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    OutOfReach,
+    Unanswered,
+    Unknown,
+    gate_result,
+    names_in,
+)
 from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.start_facts import StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import ServerFacts
@@ -31,29 +40,30 @@ def next_start(
     """Fails if ZooKeeper would refuse a member's files, or if `starts` says that it would not start on its host.
 
     `starts`: host → the verdict on its next start; None if only the files were read. A change reads the rest before each stop.
-    Files that were not read are unknown here, and stop a change by the gate `same config`.
     """
     members = members_to_check(topology, excused)
     failed = list[Evidence]()
     warnings = list[Evidence]()
     suggestions = list[Suggestion]()
-    unknown = [] if topology.live else [NO_CONFIG]
+    unknown: list[Unknown] = [] if topology.live else [NO_CONFIG]
     for server, facts in members:
         if facts is None or facts.disk.value is None:
             unknown.append(why_disk_unknown(topology, server, facts))
         elif elsewhere := facts.disk.value.server_elsewhere:
-            unknown.append(Evidence(facts.name, elsewhere))
+            unknown.append(OutOfReach(facts.name, elsewhere))
         else:
             in_files = why_next_start_fails(topology, facts.name)
             failed += [Evidence(facts.name, f"would not start again: {why}") for why in in_files]
             suggestions += [CORRECT_LINES] if in_files else []
 
             on_host = (starts or {}).get(facts.name, StartVerdict())
+            unknown += [Unanswered(facts.name, line) for line in on_host.only(StartPart.UNANSWERED).lines]
+            suggestions += on_host.next
+            on_host = on_host.without(StartPart.UNANSWERED)
             fatal = on_host.fatal
             failed += [Evidence(facts.name, line) for line in fatal.lines]
             warnings += [Evidence(facts.name, line) for line in on_host.lines if line not in fatal.lines]
-            unknown += [Evidence(facts.name, why) for why in on_host.unknown]
-            suggestions += on_host.next
+            unknown += [OutOfReach(facts.name, why) for why in on_host.unknown]
 
     result = _result(members, failed, unknown, are_hosts_read=starts is not None).with_warnings(warnings)
     if warnings and not failed:
@@ -62,7 +72,7 @@ def next_start(
 
 
 def _result(
-    members: Sequence[CheckedMember], failed: Sequence[Evidence], unknown: Sequence[Evidence], *, are_hosts_read: bool
+    members: Sequence[CheckedMember], failed: Sequence[Evidence], unknown: Sequence[Unknown], *, are_hosts_read: bool
 ) -> GateResult:
     """`are_hosts_read`: whether zkprov has seen what starts each server, and not only its files."""
     count = f"{len(members)} of {len(members)} members"

@@ -14,7 +14,15 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.rendered_config import joiner_config
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, gate_result, listed
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    Purpose,
+    Undecided,
+    Verdict,
+    gate_result,
+    listed,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
@@ -73,7 +81,7 @@ def _result_of_safe_proof(topology: Topology, proof: prove.Proof) -> GateResult:
     return gate_result(
         Gate.ONE_QUORUM,
         failed=[],
-        unknown=[Evidence(name, "runs without a leader, and its configuration is unknown") for name in names],
+        unknown=[Undecided(name, "runs without a leader, and its configuration is unknown") for name in names],
         passed=f"proved for {proof.servers} servers and {proof.lists} {noun}",
         sources=SOURCES,
         if_unknown=manual_step(f"give zkprov read access to the disk of {listed(names)}, or stop the server"),

@@ -5,7 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import Evidence, GateResult, gate_result
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    gate_result,
+    unknown_from,
+)
 from zkprov.model.cluster.server import loopback
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Reach
@@ -19,20 +24,20 @@ REACHED = ("open", "refused")
 """The outcomes of a connection that show a network path. Before a server runs, its ports refuse."""
 
 
-def preflight(seen: Sequence[Reach], joiner: str) -> GateResult:
+def preflight(seen: Sequence[Reach]) -> GateResult:
     """Checks how the joiner and the members see each other.
 
-    A member that cannot be asked is reported as unknown. ZooKeeper listens at the address to which
-    its own name resolves on its host. If that is a loopback address, no other server can connect.
+    ZooKeeper listens at the address to which its own name resolves on its host. If that is a loopback
+    address, no other server can connect.
     """
     unreached = [reach for reach in seen if reach.problem]
     return gate_result(
         Gate.PREFLIGHT,
         failed=[*_unresolved_names(seen), *_unusable_addresses(seen), *_blocked_ports(seen), *_clocks_apart(seen)],
-        unknown=[Evidence(reach.host, reach.problem) for reach in unreached],
+        unknown=[unknown_from(reach.host, reach.problem, is_unanswered=reach.was_asked) for reach in unreached],
         passed=f"names, ports and clocks agree on {len(seen) - len(unreached)} hosts",
         sources=("name resolution and connections on each host, over SSH",),
-        required=any(reach.host == joiner for reach in unreached),
+        required=False,
         if_failed=manual_step("correct names, firewall or clocks, then repeat the command"),
         if_unknown=manual_step("check the SSH access to these hosts"),
     )

@@ -48,7 +48,7 @@ ADOPT = NarrowSuggestion("zkprov adopt", "writes its drop-in for the unit again"
 class StartVerdict(msgspec.Struct, frozen=True):
     """Whether a server would start as expected.
 
-    `unknown`: what could not be determined, each with its reason
+    `unknown`: what is out of reach, each with its reason. A check that gave no result is an obstacle
     `starting`, `expected`: the releases that may start, and those that should; empty if unknown
     `for_history`: what to do about an obstacle of `StartPart.HISTORY`, in order
     """
@@ -73,6 +73,11 @@ class StartVerdict(msgspec.Struct, frozen=True):
         return self.without(StartPart.RELEASE, StartPart.STARTER)
 
     @property
+    def is_only_unanswered(self) -> bool:
+        """Whether a check gave no result, and no other has found an obstacle."""
+        return {obstacle.part for obstacle in self.obstacles} == {StartPart.UNANSWERED}
+
+    @property
     def lines(self) -> tuple[str, ...]:
         """A sentence for each obstacle, to follow the server's name."""
         return tuple(map(sentence_of, self.obstacles))
@@ -87,6 +92,13 @@ class StartVerdict(msgspec.Struct, frozen=True):
         if self.outdated_drop_in and not REPAIRED_BY_ADOPT.isdisjoint(parts):
             return (ADOPT, *suggestions)
         return suggestions
+
+
+def unread_start(why: str, *, is_unanswered: bool) -> StartVerdict:
+    """The verdict for a host that was not read."""
+    if is_unanswered:
+        return StartVerdict(obstacles=(Obstacle(StartPart.UNANSWERED, why),))
+    return StartVerdict(unknown=(why,))
 
 
 def sentence_of(obstacle: Obstacle) -> str:
@@ -119,7 +131,7 @@ def judge_start(
     """
     on_host = start.value
     if on_host is None:
-        return StartVerdict(unknown=(start.detail or str(start),))
+        return unread_start(start.detail or str(start), is_unanswered=start.is_unanswered)
 
     facts = topology.survey.by_name(name)
     running = reported_release(facts) if facts else None

@@ -7,12 +7,17 @@ from collections.abc import Iterable
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.readiness.risks import Readiness, Risk, risks_of_stop, unmeasured
-from zkprov.checks.verdict import Evidence, GateResult, gate_result
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    gate_result,
+)
 from zkprov.model.suggestion import Suggestions
 
 
 def readiness_gates(topology: Topology, readiness: Readiness) -> list[GateResult]:
     risks = [risk for server in topology.live_servers for risk in risks_of_stop(topology, readiness, {server.id})]
+    risks = [risk for risk in risks if not risk.is_unanswered]
     unknown = unmeasured(topology, readiness)
     of_links = [risk for risk in risks if risk.gate is Gate.LINKS]
     of_pace = [risk for risk in risks if risk.gate is Gate.PACE]
@@ -20,7 +25,7 @@ def readiness_gates(topology: Topology, readiness: Readiness) -> list[GateResult
     links = gate_result(
         Gate.LINKS,
         failed=_evidence(line for risk in of_links for line in risk.evidence),
-        unknown=_evidence(unknown[Gate.LINKS]),
+        unknown=unknown[Gate.LINKS],
         passed=f"{len(readiness.links)} connections to election and quorum ports work",
         sources=("connections from each host to the election and quorum ports",),
         required=False,
@@ -29,7 +34,7 @@ def readiness_gates(topology: Topology, readiness: Readiness) -> list[GateResult
     pace = gate_result(
         Gate.PACE,
         failed=_evidence(line for risk in of_pace for line in risk.evidence),
-        unknown=_evidence(unknown[Gate.PACE]),
+        unknown=unknown[Gate.PACE],
         passed="after any stop, a quorum logs as fast as now",
         sources=("mntr, before and after a transaction that changes nothing",),
         required=False,

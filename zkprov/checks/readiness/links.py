@@ -14,7 +14,12 @@ from itertools import permutations
 from typing import NamedTuple
 
 from zkprov.checks.cluster.observer_masters import has_observer_masters
-from zkprov.checks.verdict import Verdict
+from zkprov.checks.verdict import (
+    Unanswered,
+    Unknown,
+    Verdict,
+    unknown_from,
+)
 from zkprov.model.cluster.server import WILDCARDS, HostPort, Server, loopback
 from zkprov.model.host.certificates import LOCATIONS, of_stores, quorum_tls, store_settings, tls_settings
 from zkprov.model.host.disk_facts import Disk
@@ -40,6 +45,7 @@ class Peer(NamedTuple):
 
     `server`: its line, with the role that it has or will get
     `host`: None if zkprov cannot run programs in the server's network; `why_untried` then says why
+    `is_unanswered`: whether that is so because its host has not answered
     `former`: its present line, if `server` has other addresses
     `gets_files`: whether it gets the inventory's files before its next start
     """
@@ -48,6 +54,7 @@ class Peer(NamedTuple):
     server: Server
     host: InventoryHost | None = None
     why_untried: str = ""
+    is_unanswered: bool = False
     disk: Disk | None = None
     runs: bool = True
     leads: bool = False
@@ -73,6 +80,7 @@ class Link(NamedTuple):
     `is_about_files`: whether only the files with which `source` would start cause the failure
     `is_about_address`: whether `target` would not listen at its address, which also concerns its next start
     `outcome`: for a failure that `is_about_files`, which one it is
+    `is_unanswered`: for an unknown result, whether the test was tried. Otherwise the link is out of reach
     """
 
     source: int
@@ -83,6 +91,7 @@ class Link(NamedTuple):
     is_about_files: bool = False
     is_about_address: bool = False
     outcome: Outcome | None = None
+    is_unanswered: bool = False
 
 
 def needed_links(peers: Sequence[Peer]) -> Iterator[tuple[Peer, Peer, PortKind]]:
@@ -184,8 +193,10 @@ def judge_links(
     links = []
     for source, target, port in needed_links(peers):
         untried = Link(source.server.id, target.server.id, port, Verdict.UNKNOWN)
-        if why := _why_untried(source, reports) or _why_untried(target, reports):
-            links.append(untried._replace(why=why))
+        if reasons := [*_why_untried(source, reports), *_why_untried(target, reports)]:
+            # a link that is out of reach at one end would not have been tried anyway
+            reason = min(reasons, key=lambda reason: isinstance(reason, Unanswered))
+            links.append(untried._replace(why=str(reason), is_unanswered=isinstance(reason, Unanswered)))
             continue
         results = [
             _judge_attempt(untried, source, target, attempt.at, outcome, reports[target.name])
@@ -196,11 +207,18 @@ def judge_links(
     return tuple(links)
 
 
-def _why_untried(peer: Peer, reports: Mapping[str, LinkReport]) -> str:
+def _why_untried(peer: Peer, reports: Mapping[str, LinkReport]) -> Iterator[Unknown]:
+    report = reports.get(peer.name, LinkReport())
     if peer.host is None:
-        return peer.why_untried
-    problem = reports.get(peer.name, LinkReport()).problem
-    return f"{peer.name}: {problem}" if problem else ""
+        yield unknown_from("", peer.why_untried, is_unanswered=peer.is_unanswered)
+    elif report.problem:
+        yield unknown_from(peer.name, report.problem, is_unanswered=not report.has_own_network)
+
+
+def better_result(first: Link, second: Link) -> Link:
+    """Of two tests of one link: a connection that was made counts most, and a measured failure more than no result."""
+    order = (Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN)
+    return min(first, second, key=lambda link: order.index(link.verdict))
 
 
 def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has seen
@@ -213,14 +231,17 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
     if outcome == Outcome.OPEN:
         return link._replace(verdict=Verdict.PASS)
     if outcome in UNDECIDED:
-        return link._replace(why=UNDECIDED[Outcome(outcome)].format(source=source.name, target=target.name))
+        why = UNDECIDED[Outcome(outcome)].format(source=source.name, target=target.name)
+        return link._replace(why=why, is_unanswered=outcome == Outcome.RESET)
     if outcome in ABOUT_FILES:
         why = ABOUT_FILES[Outcome(outcome)].format(source=source.name, target=target.name)
         return link._replace(verdict=Verdict.FAIL, why=why, is_about_files=True, outcome=Outcome(outcome))
 
     server_listens = target.has_election_port if link.port is PortKind.ELECTION else target.leads and target.keeps_line
     if outcome == Outcome.REFUSED and not server_listens and listener.state is not ListenerState.LISTENED:
-        return link._replace(why=f"zkprov could not listen on {target.name} ({listener.detail or listener.state})")
+        cause = "its listener ended too early" if listener.state is ListenerState.GIVEN_UP else listener.detail
+        why = f"zkprov could not listen on {target.name} ({cause or listener.state})"
+        return link._replace(why=why, is_unanswered=True)
 
     is_at_loopback = listener.state is ListenerState.LISTENED and loopback(listener.detail) and not loopback(at.host)
     if is_at_loopback:

@@ -29,10 +29,11 @@ class LogCounters(NamedTuple):
 
 
 class Pace(NamedTuple):
-    """`slow`: id → the evidence, in words. `unknown`: id → why that voter was not measured."""
+    """Each is id → a reason, in words. `unknown`: the voter is out of reach. `unanswered`: it was measured in vain."""
 
     slow: Mapping[int, str] = {}
     unknown: Mapping[int, str] = {}
+    unanswered: Mapping[int, str] = {}
 
 
 def log_counters(mntr: Mapping[str, str] | None) -> LogCounters | None:
@@ -79,12 +80,12 @@ def pace_of(
     times = logging_times(first, last)
     quorum_ms = f"{1000 * _quorum_time_s(live, times):.0f} ms"
     slow = {}
-    unknown = {}
+    unanswered = {}
     for server_id in suspects:
         if server_id in times:
             slow[server_id] = f"needs {1000 * times[server_id]:.0f} ms to log a write; the quorum needs {quorum_ms}"
         elif server_id in last and last[server_id].queued > first[server_id].queued:
             slow[server_id] = f"has logged no write for {seconds:.0f} s; the quorum needs {quorum_ms}"
         else:
-            unknown[server_id] = "no transaction has reached it"
-    return Pace(slow, unknown)
+            unanswered[server_id] = "its mntr has shown no new transaction"
+    return Pace(slow, unanswered=unanswered)

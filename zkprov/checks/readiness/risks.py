@@ -18,7 +18,15 @@ from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.links import Link
 from zkprov.checks.readiness.pace import Pace
 from zkprov.checks.security.stores import CERTIFICATES_FIRST, CORRECT_STORE, TRUST_FIRST, store_obstacles
-from zkprov.checks.verdict import Verdict, listed
+from zkprov.checks.verdict import (
+    WHY_NO_ANSWER,
+    OutOfReach,
+    Unanswered,
+    Unknown,
+    Verdict,
+    listed,
+    unknown_from,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.links import Outcome, PortKind
 from zkprov.model.host.start_facts import StartPart
@@ -67,6 +75,7 @@ class Risk(NamedTuple):
 
     `rule`: R4 or R15 if the ensemble might not carry on; R8 if the server itself would not serve
     `gate`: the gate of `zkprov check` that shows the fault
+    `is_unanswered`: whether no fault was seen, but the check for it gave no result. Its rule is R8
     """
 
     rule: Rule
@@ -74,12 +83,22 @@ class Risk(NamedTuple):
     what: str
     evidence: tuple[str, ...]
     next: Suggestions
+    is_unanswered: bool = False
 
     def is_waived(self, accepted: Iterable[str], overrides: Iterable[str]) -> bool:
         if self.rule is Rule.SPARE_VOTER and Rule.SPARE_VOTER in overrides:
             return True
         is_about_start = self.rule is Rule.ASK_EVERY_SERVER or self.gate is Gate.NEXT_START
         return is_about_start and NEXT_START in accepted
+
+
+def unanswered_risk(gate: Gate, what: str, evidence: Iterable[str]) -> Risk:
+    return Risk(Rule.ASK_EVERY_SERVER, gate, what, tuple(evidence), (WHY_NO_ANSWER,), is_unanswered=True)
+
+
+def measured_first(risks: Iterable[Risk]) -> list[Risk]:
+    """In the order in which to show them, so that a missing answer never hides a fault."""
+    return sorted(risks, key=lambda risk: risk.is_unanswered)
 
 
 def risks_of_stop(
@@ -110,11 +129,18 @@ def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], af
     staying = (serving_voters(topology) | joined) & (after.voters - ids)
     risks = []
 
-    slow = {server_id: why for server_id, why in readiness.pace.slow.items() if server_id in staying}
-    if after.quorums.contains_quorum(staying) and not after.quorums.contains_quorum(staying - slow.keys()):
+    pace = readiness.pace
+    slow = {server_id: why for server_id, why in pace.slow.items() if server_id in staying}
+    unanswered = {server_id: why for server_id, why in pace.unanswered.items() if server_id in staying}
+    has_quorum = after.quorums.contains_quorum
+    if has_quorum(staying) and not has_quorum(staying - slow.keys()):
         what = f"without {names}, each write would wait for {topology.names_of(slow)}"
         evidence = tuple(f"{topology.name_of(server_id)} {why}" for server_id, why in sorted(slow.items()))
         risks.append(Risk(Rule.SPARE_VOTER, Gate.PACE, what, evidence, (CHECK_DISK,)))
+    elif has_quorum(staying) and not has_quorum(staying - slow.keys() - unanswered.keys()):
+        what = f"cannot determine whether the others keep pace without {names}"
+        evidence = tuple(f"{topology.name_of(server_id)}: {why}" for server_id, why in sorted(unanswered.items()))
+        risks.append(unanswered_risk(Gate.PACE, what, evidence))
 
     if _leader_of(topology) in ids:
         # ZooKeeper chooses the next leader, so each voter must be able to lead
@@ -153,8 +179,12 @@ def _risks_of_leading(
     yield from _link_risks(Rule.SPARE_VOTER, what, readiness, is_needed)
     name = topology.name_of(server_id)
     start = readiness.starts.get(name, StartVerdict()).only(*IN_ELECTIONS)
-    if start.obstacles:
-        evidence = tuple(f"{name}: {obstacle.text}" for obstacle in start.obstacles)
+    evidence = tuple(f"{name}: {obstacle.text}" for obstacle in start.obstacles)
+    if start.is_only_unanswered:
+        yield unanswered_risk(
+            Gate.NEXT_START, f"cannot determine whether the others can lead after {without}", evidence
+        )
+    elif start.obstacles:
         yield Risk(Rule.SPARE_VOTER, Gate.NEXT_START, what, evidence, start.next)
     if name not in readiness.renewed and (why := _why_no_commit_as_leader(topology, server_id)):
         yield Risk(
@@ -197,8 +227,12 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
 
     risks = _link_risks(Rule.ASK_EVERY_SERVER, f"{name} could not join the others again", readiness, is_needed)
     start = readiness.starts.get(name, StartVerdict()).fatal
-    if start.obstacles:
-        evidence = tuple(obstacle.text for obstacle in start.obstacles)
+    evidence = tuple(obstacle.text for obstacle in start.obstacles)
+    if start.is_only_unanswered:
+        risks.insert(
+            0, unanswered_risk(Gate.NEXT_START, f"cannot determine whether {name} would start again", evidence)
+        )
+    elif start.obstacles:
         risks.insert(
             0, Risk(Rule.ASK_EVERY_SERVER, Gate.NEXT_START, f"{name} would not start again", evidence, start.next)
         )
@@ -210,8 +244,12 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
 
 
 def _link_risks(rule: Rule, what: str, readiness: Readiness, is_needed: Callable[[Link], bool]) -> list[Risk]:
-    failed = [link for link in readiness.links if link.verdict is Verdict.FAIL and is_needed(link)]
-    return _merged([Risk(rule, Gate.LINKS, what, (link.why,), _remedy_for(link)) for link in failed])
+    needed = list(filter(is_needed, readiness.links))
+    failed = [link for link in needed if link.verdict is Verdict.FAIL]
+    risks = [Risk(rule, Gate.LINKS, what, (link.why,), _remedy_for(link)) for link in failed]
+    unknown = "cannot determine whether the servers reach each other"
+    risks += [unanswered_risk(Gate.LINKS, unknown, (link.why,)) for link in needed if link.is_unanswered]
+    return _merged(risks)
 
 
 def _remedy_for(link: Link) -> Suggestions:
@@ -238,18 +276,24 @@ def _leader_of(topology: Topology) -> int | None:
     return next((topology.member_id(facts) for facts in topology.members if leads(facts)), None)
 
 
-def unmeasured(topology: Topology, readiness: Readiness) -> dict[Gate, list[str]]:
-    """What could not be measured, in words: a line for each reason."""
+def unmeasured(topology: Topology, readiness: Readiness) -> dict[Gate, list[Unknown]]:
+    """What could not be measured: a line for each reason."""
     if readiness.why_unmeasured:
-        return {gate: [f"not measured: {readiness.why_unmeasured}"] for gate in (Gate.LINKS, Gate.PACE)}
-    untried = dict.fromkeys(link.why for link in readiness.links if link.verdict is Verdict.UNKNOWN)
+        return {gate: [OutOfReach("", f"not measured: {readiness.why_unmeasured}")] for gate in (Gate.LINKS, Gate.PACE)}
+    untried = [link for link in readiness.links if link.verdict is Verdict.UNKNOWN]
+    of_links = (
+        unknown_from("", f"not all were tried: {link.why}", is_unanswered=link.is_unanswered) for link in untried
+    )
+    of_pace: list[Unknown] = [Unanswered("", line) for line in _lines_by_reason(topology, readiness.pace.unanswered)]
+    of_pace += [OutOfReach("", line) for line in _lines_by_reason(topology, readiness.pace.unknown)]
+    return {Gate.LINKS: list(dict.fromkeys(of_links)), Gate.PACE: of_pace}
+
+
+def _lines_by_reason(topology: Topology, reasons: Mapping[int, str]) -> list[str]:
     voters_by_reason: dict[str, list[str]] = {}
-    for server_id, why in sorted(readiness.pace.unknown.items()):
+    for server_id, why in sorted(reasons.items()):
         voters_by_reason.setdefault(why, []).append(topology.name_of(server_id))
-    return {
-        Gate.LINKS: [f"not all were tried: {why}" for why in untried],
-        Gate.PACE: [f"not measured on {listed(names)}: {why}" for why, names in voters_by_reason.items()],
-    }
+    return [f"not measured on {listed(names)}: {why}" for why, names in voters_by_reason.items()]
 
 
 def unmeasured_lines(topology: Topology, readiness: Readiness) -> list[str]:

@@ -36,7 +36,12 @@ from zkprov.checks.security.stores import (
     has_unseen_password,
     why_not_loaded,
 )
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, listed
+from zkprov.checks.verdict import (
+    GateResult,
+    Purpose,
+    Unknown,
+    listed,
+)
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.host.certificates import (
@@ -120,7 +125,7 @@ def _planned_server(host: InventoryHost, server: Server | None, stores: Stores) 
 
 
 def _gate_result(
-    servers: Sequence[ServerSecurity], unread: Sequence[Evidence], now_s: float, *, required: bool = True
+    servers: Sequence[ServerSecurity], unread: Sequence[Unknown], now_s: float, *, required: bool = True
 ) -> GateResult:
     ignored_flags = list(_ignored_flags(servers))
     if not any(server.quorum or server.clients for server in servers):

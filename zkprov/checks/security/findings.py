@@ -18,7 +18,16 @@ from zkprov.checks.gates.members_to_check import (
     members_to_check,
     why_disk_unknown,
 )
-from zkprov.checks.verdict import Evidence, GateResult, Verdict, gate_result, in_short, listed
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    OutOfReach,
+    Unknown,
+    Verdict,
+    gate_result,
+    in_short,
+    listed,
+)
 from zkprov.model.cluster.server import WILDCARDS, Server
 from zkprov.model.host.certificates import ACCESS_SETTING_DEFAULTS, Stores, client_tls, quorum_tls
 from zkprov.model.host.disk_facts import Disk
@@ -121,7 +130,7 @@ class SecurityGate(NamedTuple):
     how_to_read: Suggestion
 
     def result(
-        self, findings: Sequence[Finding], unread: Sequence[Evidence], *, passed: str, required: bool
+        self, findings: Sequence[Finding], unread: Sequence[Unknown], *, passed: str, required: bool
     ) -> GateResult:
         """Like `gate_result`, by findings. The summary of a pass also has the warnings."""
         failures = [finding for finding in findings if finding.fails]
@@ -130,7 +139,7 @@ class SecurityGate(NamedTuple):
         result = gate_result(
             self.gate,
             failed=[finding.evidence for finding in failures],
-            unknown=[*(finding.evidence for finding in doubts), *unread],
+            unknown=[*(OutOfReach(finding.server, finding.what) for finding in doubts), *unread],
             passed=f"{passed}; {in_short(warnings)}" if warnings else passed,
             sources=self.sources,
             required=required,
@@ -163,7 +172,7 @@ def connections_text(*, quorum: bool, clients: bool) -> str:
 
 def secured_members(
     topology: Topology, excused: Set[int] = frozenset(), without: int | None = None
-) -> tuple[list[ServerSecurity], list[Evidence]]:
+) -> tuple[list[ServerSecurity], list[Unknown]]:
     """The members by their disks and flags, and evidence for each member whose disk was not read."""
     servers = []
     unread = []

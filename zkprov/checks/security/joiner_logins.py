@@ -11,9 +11,18 @@ from typing import NamedTuple, TypeVar
 
 from zkprov.checks.cluster.learners import why_learner_is_refused
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import Objection, doubt, failure
 from zkprov.checks.security.certificates import KINDS
-from zkprov.checks.verdict import Evidence, GateResult, Verdict, gate_result, listed
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    OutOfReach,
+    Unanswered,
+    Unknown,
+    Verdict,
+    gate_result,
+    listed,
+    unknown_from,
+)
 from zkprov.model.cluster.members import Members
 from zkprov.model.config import jaas
 from zkprov.model.disclosure import public_value
@@ -114,6 +123,7 @@ def planned_logins(  # noqa: PLR0913 - what the joiner has, and what the members
     trial = trial or LoginTrial()
     problems = list(_lacking_settings(host, lacking))
     unknown = list(trial.unknown)
+    unanswered = [Unanswered(host.name, what) for what in trial.unanswered]
     if has_own_start:
         unknown += [f"its own start command must set -D{name}, like the members" for name in lacking.properties]
     else:
@@ -127,7 +137,7 @@ def planned_logins(  # noqa: PLR0913 - what the joiner has, and what the members
     return gate_result(
         Gate.LOGINS,
         failed=[Evidence(host.name, problem.what) for problem in problems],
-        unknown=[Evidence(host.name, what) for what in unknown],
+        unknown=[*unanswered, *(OutOfReach(host.name, what) for what in unknown)],
         passed=f"{host.name} has the flags and files for the members' logins",
         sources=("the members' command lines and zoo.cfg", "the JAAS file and kinit on the new host"),
         required=False,
@@ -188,8 +198,8 @@ def served_logins(name: str, joiner: Served, members: Mapping[str, Served]) -> G
     findings = [*_compare_logins(name, joiner, members), *_compare_ports(name, joiner, members)]
     return gate_result(
         Gate.LOGINS,
-        failed=[finding.evidence for finding in findings if finding.is_certain],
-        unknown=[finding.evidence for finding in findings if not finding.is_certain],
+        failed=[finding for finding in findings if not isinstance(finding, Unknown)],
+        unknown=[finding for finding in findings if isinstance(finding, Unknown)],
         passed=f"{name} accepts the same logins and connections as the members",
         sources=("SASL requests and connections to the client ports",),
         required=False,
@@ -197,28 +207,33 @@ def served_logins(name: str, joiner: Served, members: Mapping[str, Served]) -> G
     )
 
 
-def _compare_logins(name: str, joiner: Served, members: Mapping[str, Served]) -> Iterator[Objection]:
+def _compare_logins(name: str, joiner: Served, members: Mapping[str, Served]) -> Iterator[Evidence]:
     answers = {member: served.logins.value for member, served in members.items() if served.logins.value}
     mechanisms = {answer.mechanism for answer in answers.values()}
     own = joiner.logins.value
     if not answers:
-        yield doubt(Evidence(name, "its logins are not compared, because no member has answered a login"))
+        what = "its logins are not compared, because no member has answered a login"
+        yield unknown_from(name, what, is_unanswered=any(served.logins.is_lost for served in members.values()))
     elif own is None:
-        yield failure(name, f"does not answer a login as {listed(answers)} do: {joiner.logins.detail or joiner.logins}")
+        yield Evidence(
+            name, f"does not answer a login as {listed(answers)} do: {joiner.logins.detail or joiner.logins}"
+        )
     elif own.mechanism not in mechanisms and Mechanism.NONE not in mechanisms:
-        yield failure(name, f"offers clients {own.mechanism}, but {listed(answers)} offer {listed(sorted(mechanisms))}")
+        yield Evidence(
+            name, f"offers clients {own.mechanism}, but {listed(answers)} offer {listed(sorted(mechanisms))}"
+        )
     elif all(answer.accepts_zkprov for answer in answers.values()):
         if not own.accepts_zkprov:
-            yield failure(name, f"does not accept zkprov's login, but {listed(answers)} do")
+            yield Evidence(name, f"does not accept zkprov's login, but {listed(answers)} do")
     elif Mechanism.NONE not in mechanisms:
-        yield doubt(Evidence(name, f"offers {own.mechanism} like the members, but zkprov has no login to try"))
+        yield OutOfReach(name, f"offers {own.mechanism} like the members, but zkprov has no login to try")
     elif any(served.allows_failed_logins for served in members.values()):
-        yield doubt(Evidence(name, "its logins are not compared, because allowSaslFailedClients hides Kerberos"))
+        yield OutOfReach(name, "its logins are not compared, because allowSaslFailedClients hides Kerberos")
 
 
-def _compare_ports(name: str, joiner: Served, members: Mapping[str, Served]) -> Iterator[Objection]:
+def _compare_ports(name: str, joiner: Served, members: Mapping[str, Served]) -> Iterator[Evidence]:
     for kind in _in_all([served.ports for served in members.values()]):
         if not all(served.ports[kind] for served in members.values()):
-            yield doubt(Evidence(name, f"its {kind} port is not compared, because zkprov does not reach the members'"))
+            yield OutOfReach(name, f"its {kind} port is not compared, because zkprov does not reach the members'")
         elif not joiner.ports.get(kind):
-            yield failure(name, f"accepts no connection at a {kind} port, but {listed(members)} do")
+            yield Evidence(name, f"accepts no connection at a {kind} port, but {listed(members)} do")

@@ -25,7 +25,11 @@ from zkprov.checks.security.findings import (
     most_common,
     secured_members,
 )
-from zkprov.checks.verdict import Evidence, GateResult, Purpose
+from zkprov.checks.verdict import (
+    GateResult,
+    Purpose,
+    Unknown,
+)
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.host.certificates import Stores
@@ -108,7 +112,7 @@ def _digest_among_kerberos(host: InventoryHost, members: Sequence[ServerSecurity
 
 def _gate_result(
     servers: Sequence[ServerSecurity],
-    unread: Sequence[Evidence],
+    unread: Sequence[Unknown],
     about_ids: Sequence[Finding],
     *,
     own_jaas: bool,
@@ -118,7 +122,8 @@ def _gate_result(
     quorum = any(quorum_sasl(server.settings) for server in servers)
     clients = any(client_sasl(server.settings) for server in servers)
     if not quorum and not clients:
-        # the gate `certificates` reports disks that were not read
+        if unread:
+            return _GATE.result([], unread, passed=NO_SASL, required=required)
         return _GATE.not_applicable(NO_SASL, required=required)
 
     # FIPS mode comes first: if it is on, no other check matters

@@ -10,7 +10,13 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import Evidence, GateResult, gate_result, listed
+from zkprov.checks.verdict import (
+    Evidence,
+    GateResult,
+    Unanswered,
+    gate_result,
+    listed,
+)
 from zkprov.model.config.jaas import NAME, QUORUM_LEARNER, QUORUM_SERVER, SERVER, USER, sections_of
 from zkprov.model.errors import BadInput
 from zkprov.model.host.installed import Installed
@@ -24,17 +30,20 @@ Options = Mapping[str, Mapping[str, str]]
 def sasl_passwords(joiner: str, to_come: str, there: Mapping[str, Fact[Installed]]) -> GateResult:
     """Compare the joiner's file, `to_come`, with those on each member's host, `there`.
 
-    All have the same seal. A member whose file was not written by zkprov, or cannot be read, only
+    All have the same seal. A member whose file was not written by zkprov only
     causes a warning: it may have its own way to use SASL.
     """
     ours = _options(to_come) or {}
     hosts_by_difference: dict[str, list[str]] = defaultdict(list)
     warnings = []
+    unanswered = []
     alike = 0
     for host, fact in there.items():
         text = fact.value.files.get(NAME) if fact.value else None
         theirs = _options(text) if text is not None else None
-        if theirs is None or QUORUM_SERVER not in theirs:
+        if fact.is_unanswered:
+            unanswered.append(Unanswered(host, str(fact)))
+        elif theirs is None or QUORUM_SERVER not in theirs:
             warnings.append(Evidence(host, f"unknown whether it has the same passwords: {_why_unread(fact)}"))
         elif differences := list(_login_differences(ours, theirs)):
             for what in differences:
@@ -45,7 +54,7 @@ def sasl_passwords(joiner: str, to_come: str, there: Mapping[str, Fact[Installed
     result = gate_result(
         Gate.SASL_PASSWORDS,
         failed=[Evidence(joiner, f"{what} {', '.join(hosts)}") for what, hosts in hosts_by_difference.items()],
-        unknown=[],
+        unknown=unanswered,
         passed=f"{joiner} and {alike} members accept each other's passwords",
         sources=(f"{NAME} on each host",),
         if_failed=manual_step(

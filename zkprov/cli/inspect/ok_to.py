@@ -14,7 +14,6 @@ from zkprov.cli.options.general import output_option, with_options
 from zkprov.cli.options.selected_ensemble import ensemble_of
 from zkprov.cli.options.steps import accept_option
 from zkprov.cli.options.target import TargetOptions, target_options
-from zkprov.model.exit_codes import ExitCode
 from zkprov.terminal.line import working
 
 if TYPE_CHECKING:
@@ -43,7 +42,9 @@ def ok_to_stop(args: OkToStopArguments) -> None:
     """Check whether servers can be stopped together. Nothing is changed.
 
     SERVER is a host name or an id. The other servers must be a quorum that is in sync, keeps pace and can elect a
-    leader. Each server that is stopped must be able to start and to join them again. Exit codes: 0 yes, 3 no, with the reason.
+    leader. Each server that is stopped must be able to start and to join them again.
+
+    Exit codes: 0 yes, 3 no, 4 no because a check gave no result.
     """
     from zkprov.checks.changes import stop_or_remove
     from zkprov.checks.changes.ok_to import complete_stop
@@ -71,7 +72,9 @@ def ok_to_remove(args: OkToRemoveArguments) -> None:
     """Check whether servers can be removed, one after the other. Nothing is changed.
 
     SERVER is a host name or an id. Each removal must leave a single quorum. Afterwards the ensemble must tolerate as many
-    failures as before, or at least one. Exit codes: 0 yes, 3 no, with the reason.
+    failures as before, or at least one.
+
+    Exit codes: 0 yes, 3 no, 4 no because a check gave no result.
     """
     from zkprov.checks.changes import stop_or_remove
     from zkprov.checks.changes.ok_to import complete_removal
@@ -96,4 +99,4 @@ def _print_and_exit(health: Health, verb: str, answer: Leave, output: str) -> No
         print_json(leave_document(name, verb, answer))
     else:
         lines(leave_lines(name, verb, answer, complete=completed))
-    exit_with(ExitCode.DONE if answer.ok else ExitCode.UNSAFE)
+    exit_with(answer.exit_code)

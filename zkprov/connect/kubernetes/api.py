@@ -18,9 +18,10 @@ from zkprov.connect.kubernetes.wire import Answer, Query, Wire
 from zkprov.debug_log import Exchange, Shown, exit_text
 from zkprov.model.disclosure import public_text
 from zkprov.model.kubernetes.statefulset import DryRun
-from zkprov.model.limits import KUBERNETES_ANSWER, POD_LOG
+from zkprov.model.limits import KUBERNETES_ANSWER, POD_LOG, SLOW_HOST_S
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.waiting import Deadline
+from zkprov.terminal.line import waiting_for
 
 if TYPE_CHECKING:
     from websocket import WebSocket
@@ -90,10 +91,10 @@ class KubernetesApi:
         self, pod: str, container: str, command: Sequence[str], *, limit: int = KUBERNETES_ANSWER.most
     ) -> Executed:
         """Run a program in a container, without input. The audit log of the cluster gets all words of `command`."""
-        deadline = Deadline(self._timeout_s)
+        deadline = Deadline(self._timeout_s + SLOW_HOST_S)
         query = [("container", container), ("stdout", "true"), ("stderr", "true")]
         query += [("command", word) for word in command]
-        with Exchange(pod, f"exec {command[0]} in {container}", Shown.IF_CHANGED) as logged:
+        with Exchange(pod, f"exec {command[0]} in {container}", Shown.IF_CHANGED) as logged, waiting_for(pod):
             websocket = self._open(pod, "exec", query, self._timeout_s)
             try:
                 executed = channels.await_program(websocket, command[0], deadline, limit)

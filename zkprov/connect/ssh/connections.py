@@ -33,9 +33,11 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import Obstacle, UnreachableError
 from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.inventory.hosts import Access, InventoryHost
+from zkprov.model.limits import SLOW_HOST_S
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.resources import program_name
 from zkprov.system.waiting import Deadline
+from zkprov.terminal.line import waiting_for
 
 if TYPE_CHECKING:
     import paramiko
@@ -45,14 +47,21 @@ class Connections:
     """The SSH connections of a command. Use it with `with`.
 
     Threads may share it: one of them opens a host's connection, and all use it. `timeout_s`: for each question,
-    including the time to connect, which ConnectTimeout may shorten. `config`: a file in place of `~/.ssh/config` (`ssh
-    -F`). `sudo_password`: finds the password for a host whose sudo asks for one.
+    including the time to connect, which ConnectTimeout may shorten. `patience_s`: is added once the host has opened a
+    session. `config`: a file in place of `~/.ssh/config` (`ssh -F`). `sudo_password`: finds the password for a host whose
+    sudo asks for one.
     """
 
     def __init__(
-        self, *, timeout_s: float = 10.0, config: str | None = None, sudo_password: FindPassword | None = None
+        self,
+        *,
+        timeout_s: float = 10.0,
+        patience_s: float = SLOW_HOST_S,
+        config: str | None = None,
+        sudo_password: FindPassword | None = None,
     ) -> None:
         self.timeout_s = timeout_s
+        self.patience_s = patience_s
         self._config = config
         self._lock = threading.Lock()
         self._slots: dict[SshTarget, _Slot] = {}
@@ -154,8 +163,11 @@ class Connections:
     ) -> CommandOutput:
         command = command_of(host, search=host.access in self._without_python3, with_password=password is not None)
         connection, channel = self._session(self._target(host), deadline)
+        # The host is alive, because it has opened a session. Its login shell, its sudo or its disks may be slow.
+        deadline = Deadline.at(deadline.instant + self.patience_s)
         try:
-            return CommandOutput(channel, host.name, deadline, ready).collect(command, script, password)
+            with waiting_for(host.name):
+                return CommandOutput(channel, host.name, deadline, ready).collect(command, script, password)
         except UnreachableError as problem:
             if problem.outcome != FactOutcome.DENIED:
                 # either the host or the network may be slow, so the next question uses a new connection

@@ -10,7 +10,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Health
 from zkprov.checks.readiness.pace import Pace
 from zkprov.checks.readiness.risks import Readiness, unmeasured
-from zkprov.checks.verdict import Evidence, GateResult, failed_gate
+from zkprov.checks.verdict import Evidence, GateResult, failed_gate, unknown_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.readiness import judge_starts, measure_pace, try_links
@@ -62,9 +62,10 @@ class ReadinessGate:
         for risk in not_waived(risks_of_step(topology, readiness, run.whole_plan, self._step), run.plan):
             evidence = [Evidence("", line) for line in risk.evidence]
             summary = f"{risk.what}: {risk.evidence[0]}"
-            return failed_gate(risk.gate, summary, rule=risk.rule, evidence=evidence, remedy=risk.next)
+            result = unknown_gate if risk.is_unanswered else failed_gate
+            return result(risk.gate, summary, rule=risk.rule, evidence=evidence, remedy=risk.next)
         for gate, lines in unmeasured(topology, readiness).items():
             if lines:
-                run.gates.unchecked[gate] = f"{gate}: {'; '.join(lines)}"
+                run.gates.unchecked[gate] = f"{gate}: {'; '.join(map(str, lines))}"
         self._passed_under = [leader_in(health)]
         return None

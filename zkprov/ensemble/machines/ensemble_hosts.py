@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from zkprov.ensemble.machines.protocol import Machines, PlaySettings, is_accessible
 from zkprov.hosts.host import Host
@@ -72,7 +73,9 @@ class EnsembleHosts:
 
     def read_next_start(self, name: str, change: StartChange = UNCHANGED) -> Fact[StartFacts]:
         """What would start on a host after `change`. Never raises for what the host does."""
-        return self._machines.next_start(self.named(name), self._play_settings().playbooks, change)
+        read = partial(self._machines.next_start, self.named(name), self._play_settings().playbooks, change)
+        first = read()
+        return read() if first.is_worth_repeating else first
 
     def has_hook(self, hook: str) -> bool:
         return self._machines.has_hook(self._play_settings().playbooks, hook)

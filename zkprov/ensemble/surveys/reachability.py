@@ -33,10 +33,13 @@ def check_reachability(ensemble: Ensemble, name: str, live: Members, server: Ser
     ports_to_try += [(host, _peer_ports([server])) for host, _ in over_ssh_members]
     names = dict.fromkeys(address.host for address in _addresses([*live.servers, server]))
     answers = ensemble.machines.reachability(ports_to_try, list(names))
+    if any(reach.problem for reach in answers):
+        again = ensemble.machines.reachability(ports_to_try, list(names))
+        answers = tuple(second if first.problem else first for first, second in zip(answers, again, strict=True))
 
     unasked_ids = {member.id for member in others} - {member.id for _, member in over_ssh_members}
     why = "not asked: it is not an inventory host with an SSH connection"
-    return (*answers, *(Reach(str(server_id), problem=why) for server_id in sorted(unasked_ids)))
+    return (*answers, *(Reach(str(server_id), problem=why, was_asked=False) for server_id in sorted(unasked_ids)))
 
 
 def members_on_hosts(

@@ -7,8 +7,8 @@ from collections.abc import Collection, Mapping, Sequence
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
-from zkprov.checks.readiness.links import Link, Peer, judge_links, link_tests
+from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start, unread_start
+from zkprov.checks.readiness.links import Link, Peer, better_result, judge_links, link_tests
 from zkprov.checks.readiness.pace import LogCounters, Pace, keeping_pace, log_counters, logging_times, pace_of
 from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.ensemble import Ensemble
@@ -21,6 +21,7 @@ from zkprov.system.tasks import at_once
 
 AGAIN_S = 0.5
 """A link that fails is tried again after this time, because a server listens again after an election or a reconfig."""
+NEEDS_METRICS = "that needs mntr with the metrics of 3.6 or later, in less than 64 kB"
 PACE_PAUSES_S = (0.0, 0.05, 0.1, 0.2, 0.4, 0.8, 1.5)
 """A voter is slow only if it is so after each of these pauses. A busy disk or a pause of Java passes within that time."""
 
@@ -29,8 +30,11 @@ def judge_starts(ensemble: Ensemble, topology: Topology, names: Collection[str])
     """Host → whether its server would start as it is now."""
 
     def judge(name: str) -> StartVerdict:
+        facts = topology.survey.by_name(name)
+        if facts is not None and facts.is_disk_unanswered:
+            return unread_start(str(facts.disk), is_unanswered=True)
         if ensemble.inventory.host(name) is None or topology.survey.disk(name) is None:
-            return StartVerdict(unknown=("its host was not read",))
+            return unread_start("its host was not read", is_unanswered=False)
         return judge_start(topology, name, ensemble.hosts.read_next_start(name))
 
     return dict(zip(names, at_once(ensemble.tasks, judge, list(names)), strict=True))
@@ -57,10 +61,9 @@ def try_links(
         if server is not None
     ]
     links = _try_once(ensemble, peers)
-    if any(link.verdict is Verdict.FAIL for link in links):
+    if any(link.verdict is Verdict.FAIL or link.is_unanswered for link in links):
         sleep(ensemble.clock, AGAIN_S)
-        attempts = zip(links, _try_once(ensemble, peers), strict=True)
-        links = tuple(second if second.verdict is Verdict.PASS else first for first, second in attempts)
+        links = tuple(map(better_result, links, _try_once(ensemble, peers)))
     return links
 
 
@@ -74,6 +77,8 @@ def _peer(ensemble: Ensemble, topology: Topology, name: str, server: Server) -> 
     host = ensemble.inventory.host(name)
     if host is not None and host.has_image:
         return peer._replace(why_untried="zkprov runs no test inside containers")
+    if runs and facts is not None and facts.is_disk_unanswered:
+        return peer._replace(why_untried=f"{name}: {facts.disk}", is_unanswered=True)
     if host is None or not is_accessible(host) or (runs and peer.disk is None):
         return peer._replace(why_untried="zkprov needs access to the hosts for that")
     return peer._replace(host=with_kept_settings(ensemble, host, peer.disk if runs else None))
@@ -90,27 +95,30 @@ def measure_pace(ensemble: Ensemble, topology: Topology) -> Pace:
     live = topology.live
     voters = {topology.member_id(facts): facts for facts in topology.members if facts.serving}
     voters = {server_id: facts for server_id, facts in voters.items() if server_id in topology.live_voters}
-    at = next((facts.client for facts in voters.values() if not facts.accepts_no_clients), None)
+    open_to_clients = [facts for facts in voters.values() if not facts.accepts_no_clients]
+    at = next((facts.client for facts in open_to_clients if facts.config.value), None)
     if live is None or len(voters) < 2:
         return Pace()
     if at is None:
-        return Pace(unknown=dict.fromkeys(voters, "no voter accepts a client"))
+        return Pace(unknown=dict.fromkeys(voters, "no voter accepts a session of zkprov"))
 
     reporting = {server_id: facts for server_id, facts in voters.items() if log_counters(facts.mntr.value)}
     began = ensemble.clock.monotonic()
     first = last = _read_counters(ensemble, reporting)
-    suspects = set(first)
+    suspects = set(reporting)
     for pause_s in PACE_PAUSES_S:
         if not suspects or ensemble.stop.is_set():
             break
         ensemble.probes.opens_session(at)
         sleep(ensemble.clock, pause_s)
-        before, last = last, _read_counters(ensemble, reporting)
+        before = last
+        # a reading that is lost leaves the one before it
+        last = before | _read_counters(ensemble, reporting)
+        first = last | first
         suspects -= keeping_pace(live, logging_times(before, last))
 
     pace = pace_of(live, suspects, first, last, ensemble.clock.monotonic() - began)
-    silent = dict.fromkeys(voters.keys() - first.keys(), "that needs mntr with the metrics of 3.6 or later")
-    return pace._replace(unknown={**silent, **pace.unknown})
+    return pace._replace(unknown=dict.fromkeys(voters.keys() - reporting.keys(), NEEDS_METRICS))
 
 
 def _read_counters(ensemble: Ensemble, voters: Mapping[int, ServerFacts]) -> dict[int, LogCounters]:

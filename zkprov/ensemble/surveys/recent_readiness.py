@@ -39,9 +39,15 @@ class RecentReadiness:
         state = (why_not, topology.live, roles, [process.id if process else "" for process in processes])
         if self._kept is None or self._kept.state != state or clock.monotonic() >= self._kept.until:
             readiness = self._measure(topology, why_not)
-            max_age_s = MAX_AGE_OF_FAULT_S if _has_fault(readiness) else MAX_AGE_S
-            self._kept = _Kept(state, clock.monotonic() + max_age_s, readiness)
+            self._kept = _Kept(state, clock.monotonic() + self._max_age_s(readiness), readiness)
         return self._kept.readiness
+
+    def _max_age_s(self, readiness: Readiness) -> float:
+        """A watch must not show one missing answer twice, because it would take that for a lasting state."""
+        was_unanswered = self._kept is not None and _has_unanswered(self._kept.readiness)
+        if _has_unanswered(readiness):
+            return MAX_AGE_OF_FAULT_S if was_unanswered else 0.0
+        return MAX_AGE_OF_FAULT_S if _has_fault(readiness) else MAX_AGE_S
 
     def _measure(self, topology: Topology, why_not: str) -> Readiness:
         ensemble = self._ensemble
@@ -55,6 +61,11 @@ class RecentReadiness:
 
 def _why_not_now(topology: Topology) -> str:
     return why_not_during_run(topology) if sum(map(leads, topology.members)) == 1 else "that needs one leader"
+
+
+def _has_unanswered(readiness: Readiness) -> bool:
+    of_start = any(start.is_only_unanswered for start in readiness.starts.values())
+    return of_start or bool(readiness.pace.unanswered) or any(link.is_unanswered for link in readiness.links)
 
 
 def _has_fault(readiness: Readiness) -> bool:

@@ -83,8 +83,12 @@ class ListenerReport(msgspec.Struct, frozen=True):
 
 
 class LinkReport(msgspec.Struct, frozen=True):
-    """What one host found. `outcomes`: one for each of its attempts, unless there is a `problem`."""
+    """What one host found. `outcomes`: one for each of its attempts, unless there is a `problem`.
+
+    `has_own_network`: whether the problem is that zkprov runs no test in the server's network
+    """
 
     outcomes: tuple[str, ...] = ()
     problem: str = ""
     listener: ListenerReport = ListenerReport()
+    has_own_network: bool = False

@@ -13,6 +13,7 @@ class LoginTrial(msgspec.Struct, frozen=True):
     `files`: those that its logins need
     `unreadable`, `failures`, `unknown`: a sentence for each such file that its user cannot read, for each login that
         would fail, and for each that was not tried
+    `unanswered`: a sentence for each trial that gave no result
     `has_user`: whether the host has the server's user
     `learner`: the Kerberos principal with which it logs in to the other servers; empty if it has none
     """
@@ -21,6 +22,7 @@ class LoginTrial(msgspec.Struct, frozen=True):
     unreadable: tuple[str, ...] = ()
     failures: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
+    unanswered: tuple[str, ...] = ()
     has_user: bool = True
     learner: str = ""
 

@@ -79,6 +79,7 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
     seconds since the survey began.
 
     `has_forbidden_part`: whether `detail` names a znode that was left out, because its ACL forbids reading it
+    `has_no_route`: whether the network has refused the connection, and not the host
     """
 
     source: str
@@ -88,6 +89,7 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
     detail: str = ""
     asked: float = 0.0
     has_forbidden_part: bool = False
+    has_no_route: bool = False
 
     def __post_init__(self) -> None:
         if (self.outcome is FactOutcome.OK) != (self.value is not None):
@@ -103,6 +105,11 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
         """For a question to a host: whether zkprov has tried it, and got no result."""
         failures = (FactOutcome.REFUSED, FactOutcome.DENIED, FactOutcome.JUNK, FactOutcome.TOO_LARGE)
         return self.is_lost or self.outcome in failures
+
+    @property
+    def is_worth_repeating(self) -> bool:
+        """For a question to a host. One that has refused a login is not asked again, because it may lock the account."""
+        return self.is_unanswered and self.outcome is not FactOutcome.DENIED
 
     @property
     def question(self) -> str:
@@ -297,6 +304,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         identifies a member of a static ensemble
     `new_mismatches`: by how much a new transaction has raised `MISMATCHES`; asked only if that is not 0
     `is_recreated`: whether its container may be created again at any time. Only its disk tells what it then starts with
+    `has_container`: whether the inventory says that it runs in a container or a pod
     `has_local_line`: whether its static configuration names it by an address that others cannot use, such as 0.0.0.0
     `how_to_reach`: what to do if zkprov cannot ask it; empty if it is asked at an address that the operator can name
     """
@@ -326,6 +334,7 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
     is_recreated: bool = False
     has_local_line: bool = False
     how_to_reach: str = ""
+    has_container: bool = False
 
     @property
     def why_ending(self) -> str:
@@ -435,6 +444,29 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         answered = {FactOutcome.OK, FactOutcome.NOT_SERVING, FactOutcome.CLOSED}
         return self.serving or self.srvr.outcome in answered or self.zabstate.value is not None
 
+    @cached_property
+    def lost_answers(self) -> tuple[Fact[Any], ...]:
+        """The questions to a serving server that got no answer, although others to the same port did.
+
+        A port that answers nothing at all is behind a firewall, or has reached `maxClientCnxns`.
+        """
+        at_client_port = (self.srvr, self.mntr, self.conf, self.config, self.identity, self.ledger, self.dependents)
+        at_admin_server = (self.zabstate, self.leader, self.hash)
+        asked: list[Fact[Any]] = []
+        if self.serving and not self.srvr.source.startswith(BY_ADMIN_SERVER):
+            asked += at_client_port
+        if self.serving and any(fact.value is not None for fact in at_admin_server):
+            asked += at_admin_server
+        return tuple(fact for fact in asked if fact.is_lost)
+
+    @property
+    def is_disk_unanswered(self) -> bool:
+        """Whether zkprov has tried in vain to read a host that is alive."""
+        has_refused_itself = self.is_port_closed and not self.srvr.has_no_route
+        # a host that is shutting down or booting refuses SSH too
+        is_alive = self.up or (has_refused_itself and self.disk.outcome is not FactOutcome.REFUSED)
+        return is_alive and self.disk.is_unanswered
+
 
 class Reach(msgspec.Struct, frozen=True):
     """How one host sees the others.
@@ -444,7 +476,8 @@ class Reach(msgspec.Struct, frozen=True):
     `ports`: (host, port) → `open`, `refused` (nothing listens, but the network path is free), or
         why no answer came
     `ahead_s`: how far its clock is ahead of this machine's, in seconds
-    `problem`: why the host was not asked
+    `problem`: why there is no answer
+    `was_asked`: False if zkprov has no way to ask it
     """
 
     host: str
@@ -453,6 +486,7 @@ class Reach(msgspec.Struct, frozen=True):
     ports: dict[tuple[str, int], str] = {}
     ahead_s: float = 0.0
     problem: str = ""
+    was_asked: bool = True
 
 
 class SharedAddress(msgspec.Struct, frozen=True):

@@ -12,21 +12,29 @@ from typing import Any
 import msgspec
 
 from zkprov.model.errors import ZkprovError
-from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerReport, ListenerState
+from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerReport, ListenerState, Outcome
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.programs import Call
 from zkprov.observe.host.reader import CONNECT_S, MARGIN_S, HostReader
 from zkprov.remote.links.names import HOSTS_FILE_FLAG
 
 LISTEN_S = 4.0
-"""A listener ends after this time at the latest."""
+"""On quick hosts, a listener ends after this time at the latest."""
 
 
 def run_link_tests(
     tests: Sequence[LinkTest], reader_of: Callable[[InventoryHost], HostReader]
 ) -> dict[str, LinkReport]:
-    """Host → what it found. Never raises for what a host does."""
-    return _LinkRun(tests, reader_of).reports()
+    """Host → what it found. Never raises for what a host does.
+
+    A listener has a port that its server may need, so it stays longer only if the hosts have proved too slow.
+    """
+    first = _LinkRun(tests, reader_of, LISTEN_S)
+    reports = first.reports()
+    are_all_open = all(outcome == Outcome.OPEN for report in reports.values() for outcome in report.outcomes)
+    if are_all_open or first.needed_s < LISTEN_S or any(report.problem for report in reports.values()):
+        return reports
+    return _LinkRun(tests, reader_of, first.needed_s + LISTEN_S).reports()
 
 
 def _flags_for_names(test: LinkTest) -> list[str]:
@@ -34,7 +42,12 @@ def _flags_for_names(test: LinkTest) -> list[str]:
 
 
 class _LinkRun:
-    def __init__(self, tests: Sequence[LinkTest], reader_of: Callable[[InventoryHost], HostReader]) -> None:
+    def __init__(
+        self, tests: Sequence[LinkTest], reader_of: Callable[[InventoryHost], HostReader], listen_s: float
+    ) -> None:
+        self.needed_s = 0.0
+        """The time from the start of the listeners to the end of the last attempt."""
+        self._listen_s = listen_s
         self._tests = {test.host.name: test for test in tests}
         self._reader_of = reader_of
         self._id = secrets.token_hex(8)
@@ -47,12 +60,12 @@ class _LinkRun:
             listeners = self._start_listeners(pool)
             listening = {name for name, listener in listeners.items() if not listener.done()}
             reports = list(pool.map(lambda test: self._connect(test, listening), tests.values()))
-            was_in_time = time.monotonic() - began < LISTEN_S
+            self.needed_s = time.monotonic() - began
 
         result = {}
         for name, report in zip(tests, reports, strict=True):
             listener = listeners[name].result() if name in listeners else ListenerReport()
-            if listener.state is ListenerState.LISTENED and not was_in_time:
+            if listener.state is ListenerState.LISTENED and self.needed_s >= self._listen_s:
                 listener = ListenerReport(ListenerState.GIVEN_UP, listener.detail)
             result[name] = msgspec.structs.replace(report, listener=listener)
         return result
@@ -78,11 +91,11 @@ class _LinkRun:
             "test": self._id,
             "reply": name,
             "expected": sum(attempt.target == name and self._is_for_listener(attempt) for attempt in attempts),
-            "seconds": LISTEN_S,
+            "seconds": self._listen_s,
             "pid": test.pid,
             "planned_flags": _flags_for_names(test),
         }
-        call = Call("listen", arguments, LISTEN_S + MARGIN_S, ready)
+        call = Call("listen", arguments, self._listen_s + MARGIN_S, ready)
         try:
             return self._reader_of(test.host).ask(call, ListenerReport)
         except ZkprovError as error:

@@ -192,7 +192,7 @@ class HostReader:
         try:
             return self.ask(Call("logins", login_arguments(self.host), LOGINS_S), LoginTrial)
         except UnreachableError as error:
-            return LoginTrial(unknown=(f"its logins are not tried: {error.problem}",))
+            return LoginTrial(unanswered=(f"the trial of its logins gave no result: {error.problem}",))
 
     def setup(self, wanted: Wanted) -> HostSetup:
         """How the wanted servers are set up. Without `sudo` on the host, only what its login user may read."""

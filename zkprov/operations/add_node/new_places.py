@@ -148,5 +148,5 @@ class _Checker:
         stores = [(host, read_stores(ensemble, host.name)) for host in ensemble.inventory.present_hosts]
         gates = [founders_certificates(stores, self._topology.survey.began)]
         if reachability := check_reachability(ensemble, name, live, server):
-            gates.append(preflight(reachability, name))
+            gates.append(preflight(reachability))
         return tuple(gates)

@@ -13,6 +13,7 @@ from zkprov.checks.readiness.risks import (
     NEXT_START,
     Readiness,
     Risk,
+    measured_first,
     risks_of_joining,
     risks_of_leaving,
     risks_of_stop,
@@ -67,7 +68,7 @@ def risks_of_step(topology: Topology, readiness: Readiness, plan: Plan, step: St
 
 
 def not_waived(risks: Iterable[Risk], plan: Plan) -> list[Risk]:
-    return [risk for risk in risks if not risk.is_waived(plan.options.accepted, plan.options.overrides)]
+    return measured_first(risk for risk in risks if not risk.is_waived(plan.options.accepted, plan.options.overrides))
 
 
 def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command: str) -> Plan | Refusal:

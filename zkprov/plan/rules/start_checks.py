@@ -186,6 +186,8 @@ def _unknown_notes(verdicts: Mapping[PlannedStart, StartVerdict]) -> Iterator[st
 
 
 def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> Refusal:
+    # a missing answer must not hide a fault
+    failed = {start: verdict for start, verdict in failed.items() if not verdict.is_only_unanswered} or failed
     names = ", ".join(dict.fromkeys(start.host for start in failed))
     suggestions = list(dict.fromkeys(suggestion for verdict in failed.values() for suggestion in verdict.next))
 
@@ -207,9 +209,14 @@ def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> R
     if not parts.isdisjoint(READ_FROM_HOST):
         suggestions.append(manual_step(f"if you know that it would start, add --accept {NEXT_START}"))
 
+    headline = f"{names} would not start again."
+    if only_release:
+        headline = f"{names} would start another release."
+    elif parts == {StartPart.UNANSWERED}:
+        headline = f"cannot determine whether {names} would start again."
     return Refusal(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"{names} would start another release." if only_release else f"{names} would not start again.",
+        headline=headline,
         evidence=_obstacle_lines(failed),
         next=tuple(suggestions),
         exit_code=ExitCode.NOT_HEALTHY,

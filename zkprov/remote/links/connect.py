@@ -65,7 +65,7 @@ def try_links(request: "dict[str, Any]", as_server_user: bool = False) -> "dict[
     `as_server_user`: see `become_user_of`
     """
     if has_own_network(request["pid"]):
-        return {"problem": "its server has a network of its own"}
+        return {"problem": "its server has a network of its own", "has_own_network": True}
     contexts = None
     if any(wanted["protocol"] == "tls" for wanted in request["attempts"]):
         # the server's user may be unable to read Python's library

@@ -76,9 +76,33 @@ def test_a_voter_that_was_lost_is_noticed() -> None:
     assert what_changed(before.health(Purpose.CHANGE), now.health(Purpose.CHANGE)) == "no longer in sync: zk2"
 
 
-@pytest.mark.parametrize(("answered", "cut"), [(0.1, False), (2.0, True)], ids=["a firewall", "a busy machine"])
-def test_a_survey_that_ended_before_slow_servers_answered(answered: float, cut: bool) -> None:
-    made = healthy(3).having(1, disk=Fact("disk@zk1", FactOutcome.TIMEOUT, at=3.0))
-    survey = msgspec.structs.replace(answering_after(answered, made), took=3.0)
-    assert cut_short(survey) is cut
-    assert not cut_short(msgspec.structs.replace(answering_after(answered), took=3.0))
+@pytest.mark.parametrize(
+    ("made", "is_repeated"),
+    [
+        pytest.param(healthy(3), False, id="complete"),
+        pytest.param(healthy(3).having(1, disk=FactOutcome.TIMEOUT), True, id="a late disk"),
+        pytest.param(healthy(3).having(1, disk=FactOutcome.JUNK), True, id="a failed program"),
+        pytest.param(healthy(3).having(1, disk=FactOutcome.DENIED), False, id="a refused login"),
+        pytest.param(healthy(3).having(1, mntr=FactOutcome.TRUNCATED), True, id="a lost mntr"),
+        pytest.param(healthy(3).having(1, mntr=FactOutcome.CLOSED), False, id="mntr is not enabled"),
+        pytest.param(healthy(3).having(1, hash=FactOutcome.TIMEOUT), True, id="late digests"),
+        pytest.param(
+            healthy(3).having(1, **dict.fromkeys(("zabstate", "leader", "hash"), FactOutcome.TIMEOUT)),
+            False,
+            id="an AdminServer behind a firewall",
+        ),
+        pytest.param(healthy(3).down(1).having(1, disk=FactOutcome.TIMEOUT), True, id="a slow host without a server"),
+        pytest.param(
+            healthy(3).down(1).having(1, srvr=FactOutcome.TIMEOUT, disk=FactOutcome.TIMEOUT), False, id="a dead host"
+        ),
+        pytest.param(
+            healthy(3)
+            .down(1)
+            .having(1, srvr=Fact("srvr", FactOutcome.REFUSED, has_no_route=True), disk=FactOutcome.TIMEOUT),
+            False,
+            id="a host without a route",
+        ),
+    ],
+)
+def test_a_survey_is_repeated_only_for_a_host_that_is_alive(made, is_repeated) -> None:
+    assert cut_short(made.health().topology.survey) is is_repeated

@@ -112,13 +112,11 @@ class TestSameConfig:
         old = made.having(2, disk=disk_of(2, made.live, self.other))
         assert of(configuration_gates.same_config, old).verdict is PASS
 
-    def test_an_unread_disk_stops_only_a_change(self) -> None:
+    def test_a_disk_that_is_out_of_reach_stops_only_a_change(self) -> None:
         made = healthy(3).having(2, disk=FactOutcome.NOT_ASKED)
         look = of(configuration_gates.same_config, made, LOOK)
-        assert (look.verdict, look.summary) == (
-            PASS,
-            "3 members agree on config 700000012, in memory; 1 of 3 disks were not read",
-        )
+        assert (look.verdict, look.summary, look.stops) == (UNKNOWN, "zk2: disk: not read", False)
+        assert of(configuration_gates.same_config, healthy(3).having(2, disk=FactOutcome.TIMEOUT), LOOK).stops
         change = of(configuration_gates.same_config, made, CHANGE)
         assert (change.verdict, change.stops) == (UNKNOWN, True)
 

@@ -68,9 +68,10 @@ def test_no_upgrade_to_a_release_that_refuses_the_files(problems: tuple[StartPro
         assert plan.evidence == ("zk2: 3.9.5: zoo.cfg:7: syncEnabled must be true or false, not 'no'",)
 
 
-def test_files_that_were_not_read_are_unknown() -> None:
-    gate = healthy(3).having(2, disk=FactOutcome.DENIED).health().gate("next start")
-    assert gate.verdict is Verdict.UNKNOWN and "zk2" in gate.summary and not gate.stops
+@pytest.mark.parametrize(("outcome", "stops"), [(FactOutcome.NOT_ASKED, False), (FactOutcome.DENIED, True)])
+def test_files_that_were_not_read_are_unknown(outcome, stops) -> None:
+    gate = healthy(3).having(2, disk=outcome).health().gate("next start")
+    assert gate.verdict is Verdict.UNKNOWN and "zk2" in gate.summary and gate.stops is stops
 
 
 def test_the_history_of_a_leader_that_accepts_no_clients_needs_a_witness() -> None:

@@ -35,7 +35,7 @@ def seen(**changed: Reach) -> list[Reach]:
 
 
 def of(**changed: Reach) -> GateResult:
-    return preflight(seen(**changed), "zk4")
+    return preflight(seen(**changed))
 
 
 def test_hosts_that_agree_pass() -> None:
@@ -71,15 +71,17 @@ def test_clocks_that_are_far_apart_stop_the_change(ahead: float, stops: bool) ->
     assert gate.stops is stops and ("s ahead of" in gate.summary) is stops
 
 
-def test_a_member_that_cannot_be_asked_is_told_and_a_joiner_stops_it() -> None:
+def test_a_host_that_gives_no_answer_stops_the_change() -> None:
     member = of(zk1=Reach("zk1", problem="zk1: no answer in 10 s"))
-    assert (member.verdict, member.stops) == (Verdict.UNKNOWN, False) and "no answer in 10 s" in member.summary
+    assert (member.verdict, member.stops) == (Verdict.UNKNOWN, True) and "no answer in 10 s" in member.summary
     assert of(zk4=Reach("zk4", problem="zk4: invalid answer")).stops
 
 
 def test_members_that_nobody_can_ask_are_told() -> None:
     """Such as one that the inventory does not have: what is not known of it does not pass for well."""
-    gate = of(zk2=Reach("2", problem="not asked: it is no host of the inventory that is reached over SSH"))
+    gate = of(
+        zk2=Reach("2", problem="not asked: it is no host of the inventory that is reached over SSH", was_asked=False)
+    )
     assert (gate.verdict, gate.stops) == (Verdict.UNKNOWN, False) and gate.summary.startswith("2: not asked")
 
 

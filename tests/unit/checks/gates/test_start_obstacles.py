@@ -69,13 +69,22 @@ def test_only_hosts_that_were_read_can_start_again() -> None:
         ensemble(unknown=("no Java is named",)),
         ensemble(listeners=()),
         ensemble(jars=(ServerJar("/zookeeper.jar"),)),
-        ensemble().starting(2, FactOutcome.TIMEOUT),
+        ensemble().starting(2, FactOutcome.NOT_ASKED),
     ],
 )
 def test_what_is_unknown_is_said_and_stops_nothing(made: FakeSurvey) -> None:
     gate = made.health().gate("next start")
     assert gate.verdict is Verdict.UNKNOWN and not gate.stops and made.health().condition is Condition.SAFE
     assert checked(made, restart(made, 2)).notes[-1].startswith("cannot determine whether zk2 would start again")
+
+
+@pytest.mark.parametrize("outcome", [FactOutcome.TIMEOUT, FactOutcome.TRUNCATED, FactOutcome.JUNK, FactOutcome.DENIED])
+def test_a_start_that_was_read_in_vain_forbids_the_stop(outcome: FactOutcome) -> None:
+    made = ensemble().starting(2, outcome)
+    assert made.health().gate("next start").verdict is Verdict.UNKNOWN
+    assert made.health().condition is Condition.UNKNOWN
+    refusal = checked(made, restart(made, 2))
+    assert (refusal.headline, refusal.exit_code) == ("cannot determine whether zk2 would start again.", 4)
 
 
 def test_an_obstacle_blocks_only_the_stop_of_its_server() -> None:

@@ -33,7 +33,7 @@ def test_a_slow_a_stuck_and_an_idle_voter_are_told_apart():
         5: "needs 800 ms to log a write; the quorum needs 3 ms",
         6: "has logged no write for 3 s; the quorum needs 3 ms",
     }
-    assert set(pace.unknown) == {7}
+    assert set(pace.unanswered) == {7}
 
 
 def test_counters_are_read_as_each_provider_writes_them():

@@ -81,9 +81,55 @@ def test_the_link_of_an_observer_does_not_endanger_the_quorum():
     assert risk.rule == "R8"
 
 
-def test_a_host_that_alone_cannot_be_read_is_not_stopped():
-    health = healthy(3).having(1, disk=FactOutcome.TIMEOUT).health()
-    assert [complete_stop(ok_to_stop(health, [name]), health).ok for name in ("zk1", "zk2")] == [False, True]
+def untested(source, target, port):
+    return Readiness(links=(Link(source, target, PortKind(port), Verdict.UNKNOWN, "late", is_unanswered=True),))
+
+
+def exit_codes(health, accepted=()):
+    return [complete_stop(ok_to_stop(health, [f"zk{number}"]), health, accepted).exit_code for number in (1, 2, 3)]
+
+
+@pytest.mark.parametrize(
+    ("readiness", "codes"),
+    [
+        (untested(1, 2, "quorum"), [0, 0, 4]),
+        (untested(1, 3, "election"), [4, 0, 0]),
+        (unstartable(StartPart.UNANSWERED), [4, 0, 4]),
+        (Readiness(pace=Pace(unanswered={1: "late"})), [0, 4, 4]),
+    ],
+)
+def test_a_check_without_a_result_forbids_the_stops_that_its_fault_would(readiness, codes):
+    health = healthy(3).health(readiness=readiness)
+    assert (health.condition, exit_codes(health)) == ("unknown", codes)
+    assert exit_codes(health, ["next-start"]) == [0, 0, 0]
+
+
+def test_a_link_that_is_out_of_reach_forbids_nothing():
+    link = Link(1, 2, PortKind.QUORUM, Verdict.UNKNOWN, "no access")
+    health = healthy(3).health(readiness=Readiness(links=(link,)))
+    assert (health.condition, exit_codes(health)) == ("safe", [0, 0, 0])
+
+
+@pytest.mark.parametrize("question", ["disk", "mntr", "identity", "hash"])
+def test_no_member_may_stop_while_a_question_of_the_survey_is_unanswered(question):
+    assert exit_codes(healthy(3).having(1, **{question: FactOutcome.TIMEOUT}).health()) == [4, 4, 4]
+
+
+def test_a_member_whose_host_hangs_may_be_removed():
+    health = healthy(5).having(1, disk=FactOutcome.TIMEOUT).health()
+    assert [complete_removal(ok_to_remove(health, [name]), health).exit_code for name in ("zk1", "zk2")] == [0, 4]
+
+
+def test_a_member_without_its_files_is_not_stopped():
+    assert exit_codes(healthy(3).having(1, disk=FactOutcome.ABSENT).health()) == [3, 0, 0]
+
+
+def test_a_measured_fault_comes_before_a_check_without_a_result():
+    readiness = closed(1, 2, "quorum")._replace(starts=unstartable(StartPart.UNANSWERED).starts)
+    health = healthy(3).health(readiness=readiness)
+    answer = complete_stop(ok_to_stop(health, ["zk3"]), health)
+    assert (answer.exit_code, answer.reasons[0].rule) == (3, "R4")
+    assert health.headline.startswith("links: closed")
 
 
 def test_accepting_a_failed_start_does_not_risk_the_quorum():

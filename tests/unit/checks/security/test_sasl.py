@@ -131,7 +131,7 @@ def test_passwords_that_others_do_not_know() -> None:
     closed = sasl_passwords(
         "zk4", seal.text(NAME, theirs), {"zk1": Fact("installed", FactOutcome.TIMEOUT, detail="slow")}
     )
-    assert closed.verdict is Verdict.PASS and "same passwords: installed: slow" in str(closed.warnings[0])
+    assert closed.verdict is Verdict.UNKNOWN and closed.stops and closed.summary == "zk1: installed: slow"
 
 
 def test_the_release_in_which_an_observer_would_not_come_back() -> None:

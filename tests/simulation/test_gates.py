@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from functools import partial
+from types import SimpleNamespace
+
 import pytest
 from msgspec.structs import replace
 
 from tests.simulation.parts import Parts, evidence_of
 from tests.simulation.scene import Scene
+from tests.support.plans import plan
 from tests.support.surveys import ZXID, healthy
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.events import Events
 from zkprov.engine.run.gates import KEPT_SURVEY_MAX_AGE_S, GateFailed, GateWaiter, leader_fields
+from zkprov.engine.run.time_limit import time_limit
 from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.survey.facts import Survey
@@ -19,7 +24,9 @@ from zkprov.plan.plan import Options
 
 def gates_of(parts: Parts, **options: float) -> GateWaiter:
     events = Events("4f1c00", parts.clock.now, [parts.events.append])
-    return GateWaiter(parts.ensemble, Options(**options), events, parts.clock, parts.process.stop)
+    chosen = Options(**options)
+    run = SimpleNamespace(plan=plan(options=chosen), clock=parts.clock, ensemble=parts.ensemble)
+    return GateWaiter(parts.ensemble, chosen, events, parts.process.stop, partial(time_limit, run))
 
 
 def under_load() -> Survey:

@@ -7,6 +7,7 @@ import pytest
 from tests.simulation.edges import host_traces
 from tests.simulation.scene import Scene
 from tests.simulation.statefulset import Deployed
+from zkprov.model.errors import StaleError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.plan.step_kinds import StepKind
 
@@ -118,3 +119,13 @@ def test_a_statefulset_loses_only_the_ledger():
     assert outcome.exit_code == ExitCode.DONE, outcome.text
     assert [step.kind for step in outcome.plan.steps] == [StepKind.FORGET]
     assert not has_ledger(scene)
+
+
+def test_resume_does_not_report_success_if_the_ledger_exists_again():
+    scene = Scene("healthy 3", "restart zk1", LEAVE, "at before erase zk1: kill", "wait 30s")
+    assert scene.play("elsewhere zkprov abort " + scene.recorded_runs[0].id).exit_code == ExitCode.DONE
+    scene.play("elsewhere restart zk2")
+    outcome = scene.play("resume")
+    assert outcome.exit_code == StaleError.exit_code, outcome
+    scene.play("follow", LEAVE)
+    assert_left(scene)

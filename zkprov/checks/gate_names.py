@@ -42,6 +42,7 @@ class Gate(StrEnum):
     # Only the steps of a run ask these. A result may also name a rule: `R2 newcomers`.
     DATA = "data"
     DISK = "disk"
+    EFFECT = "effect"
     FENCED = "fenced"
     FILES = "files"
     FRESH_SURVEY = "fresh look"

@@ -29,9 +29,8 @@ from zkprov.engine.abort import Abort, with_missing_members
 from zkprov.engine.admission.write_access import WriteAccess
 from zkprov.engine.handler import Handler, UndoCause
 from zkprov.engine.journal.event_kinds import HookDone, LedgerMissed, PlayTaskEnded, RunAborting, RunStopped
-from zkprov.engine.journal.events import rfc3339
 from zkprov.engine.journal.result import Outcome, Result
-from zkprov.engine.journal.store import Journal, NotRecorded
+from zkprov.engine.journal.store import NotRecorded
 from zkprov.engine.run.active_run import ActiveRun, Phase, RunContext, StepReport
 from zkprov.engine.run.canary import emit_write_pauses, with_canary_stats, writing
 from zkprov.engine.run.ending import End, Ending, Stop, carry_out, report_failure
@@ -39,7 +38,6 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.signals import signal_error
 from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for, suggestions_then
-from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.dependents import DependentChecks
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovError
@@ -51,32 +49,12 @@ from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import has_restarted_others, owning_step
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import LEAVING, PASSIVE, StepKind
-from zkprov.plan.time_window import too_late
-from zkprov.system.clock import Clock
+from zkprov.plan.step_kinds import LEAVING, StepKind
 from zkprov.system.tasks import at_once
 
 UNKNOWN_STATE = "unknown: see zkprov status"
 NO_LEADER_S = 0.5
 """Time limit for a write to the ledger while the ensemble is known to have no leader."""
-
-
-class TimeShortage(NamedTuple):
-    """Why a step must not begin before the run has to pause."""
-
-    finish_by: str
-    """When the run must pause, in RFC 3339."""
-    reason: str
-
-
-def find_time_shortage(
-    plan: Plan, number: int, finish_by: float | None, clock: Clock, journal: Journal
-) -> TimeShortage | None:
-    """Why step `number` must not begin now; None if it may. `finish_by`: when the run must pause, in seconds since 1970."""
-    if finish_by is None:
-        return None
-    reason = too_late(plan, number, now=clock.now(), until=finish_by, measured=journal.longest_steps(plan.ensemble))
-    return TimeShortage(rfc3339(finish_by), reason) if reason else None
 
 
 class _Failure(NamedTuple):
@@ -122,8 +100,6 @@ class Executor(ActiveRun):
     ) -> None:
         super().__init__(plan, context, client=access.client, ledger=access.ledger, attempt=attempt)
         self._whole_handler = handler
-        self.finish_by: float | None = None
-        """When the run must pause, in seconds since 1970."""
         self.dependents = DependentChecks(self)
         """Checks between the steps that what depends on the ensemble, such as its clients, is still there."""
         self.complete: Callable[[Result], Result] | None = None
@@ -153,6 +129,8 @@ class Executor(ActiveRun):
             self.announce()
             self.dependents.begin()
         self.enter_part(self.first)
+        if self.complete is not None:
+            self.rest_if_late(self.current_step, resumes=self.is_retry)
         self.dependents.before(self.current_step)
         self.take_steps(self.first, self.whole_plan.last_number)
         self.dependents.after_last_step()
@@ -170,17 +148,15 @@ class Executor(ActiveRun):
 
     # One step: `PlanRun.take_steps` calls `before_next_step`, `prepare` and `act`, in this order
 
+    def before_rest(self) -> None:
+        # `resume` takes the clients that it finds as its baseline, so a lost client must be reported now
+        self.dependents.clients.confirm(stops_next=False)
+
     def before_next_step(self, step: Step) -> None:
-        """Checks the time and the dependents. If there is no time for `step`, moves to it and raises `InterruptedRun`."""
-        if shortage := find_time_shortage(self.whole_plan, step.number, self.finish_by, self.clock, self.journal):
-            # `resume` takes the clients that it finds as its baseline, so a lost client must be reported now
-            self.dependents.clients.confirm(stops_next=False)
-            self.move_to(step)
-            raise InterruptedRun(f"too little time before {shortage.finish_by}: {shortage.reason}", remedy=RESUME)
+        super().before_next_step(step)
         self.dependents.before(step)
 
     def prepare(self, step: Step) -> Step:
-        self._check_login(step)
         self.dependents.check_joiner(step)
         self.gates.always_excused = excused_ids(self.plan, step.number)
         step = self.handler.prepare(self, step)
@@ -195,15 +171,6 @@ class Executor(ActiveRun):
         self._run_hook("after", step)
         self.dependents.after(step)
         return StepReport(summary, longest_pause_s=emit_write_pauses(self))
-
-    def _check_login(self, step: Step) -> None:
-        """No step begins that zkprov might have to leave half done. One that has stopped its server must continue."""
-        if step.kind in PASSIVE or step.begun:
-            return
-        limit_s = time_limit(self).seconds
-        reboot_s = self.plan.options.reboot_timeout_s if step.reboots else 0.0
-        # the wait for the gates has a time limit, and so has the step itself
-        self.ensemble.credentials.check_valid_for(2 * limit_s + reboot_s)
 
     def _move_sessions(self, step: Step) -> None:
         """Connects zkprov's sessions to members that stay during this step."""

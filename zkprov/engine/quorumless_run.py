@@ -16,6 +16,7 @@ from zkprov.engine.journal.store import Run
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.ending import Ending, Stop, carry_out
 from zkprov.engine.run.signals import early_signal_error
+from zkprov.engine.run.step_admission import check_time
 from zkprov.engine.run.suggestions import RunError
 from zkprov.engine.runner import Runner
 from zkprov.model.errors import BusyError, ZkprovError
@@ -45,6 +46,7 @@ class QuorumlessRun(PlanRun):
 
         if nothing_to_do := self.check_may_begin():
             return nothing_to_do
+        check_time(self.runner, self.whole_plan, 1)
         self.attempt = 0 if earlier is None else earlier.attempt + 1
         return self._run_from(1)
 
@@ -54,6 +56,7 @@ class QuorumlessRun(PlanRun):
             raise self.unfinished_error(record)
         self.runner.take_process_lock(record.id, record.attempt)
         check_same_sources(self.ensemble, self.plan, "or end the run: zkprov abort")
+        check_time(self.runner, self.whole_plan, record.head, resumes=True)
         self.check_may_resume()
         self.attempt = record.attempt + 1
         return self._run_from(record.head)

@@ -16,7 +16,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.engine.admission.left_fences import check_no_other_fence
+from zkprov.engine.admission.left_fences import check_no_other_fence, fenced_members
 from zkprov.engine.admission.open_run import (
     find_quorumless_run,
     names_another_run,
@@ -30,7 +30,7 @@ from zkprov.engine.admission.staleness import (
     check_unchanged,
 )
 from zkprov.engine.admission.write_access import WriteAccess, check_not_paused, locked, open_write_access
-from zkprov.engine.executor import Executor, find_time_shortage
+from zkprov.engine.executor import Executor
 from zkprov.engine.handler import Handler, QuorumlessLifeCycle, handler_of, traits_in
 from zkprov.engine.journal.event_kinds import RunResumed
 from zkprov.engine.journal.events import Event
@@ -40,6 +40,7 @@ from zkprov.engine.resume.ledger_run import Acceptance, unfinished_run_error
 from zkprov.engine.resume.reconcile import reconcile_with_ledger
 from zkprov.engine.resume.repair import repair_leftovers
 from zkprov.engine.run.signals import early_signal_error
+from zkprov.engine.run.step_admission import check_time
 from zkprov.engine.run.suggestions import suggestions_then
 from zkprov.engine.run.time_limit import NewLimits
 from zkprov.ensemble.ensemble import Ensemble
@@ -49,7 +50,7 @@ from zkprov.ensemble.surveys.moved_members import locate_moved_members, survey_a
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
-from zkprov.model.errors import BusyError, NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
+from zkprov.model.errors import NoAnswerError, NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.suggestion import RESUME, STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
@@ -57,7 +58,6 @@ from zkprov.plan.options import check_options
 from zkprov.plan.parts import part_at
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import OPEN_STATES, State
-from zkprov.plan.time_window import leaves_server_unfinished
 from zkprov.plan.traits import Traits
 from zkprov.system.clock import Clock
 
@@ -208,9 +208,11 @@ class Runner:
             raise unfinished_run_error(last_run)
         if nothing_to_do := already_applied(self.ensemble, plan, survey, last_run):
             return nothing_to_do
+        # the ledger does not know a `leave` or a repair, whose fences may be on other hosts than those of the plan
+        check_no_other_fence(self, plan, fenced_members(survey))
         check_unchanged(self.ensemble, plan, self.traits_of(plan), survey, waited=self._waits_for_lock)
         check_not_paused(access.ledger)
-        self._check_time(plan, head=1)
+        check_time(self, plan, 1)
 
         attempt = self._next_attempt(plan, last_run)
         self.begin(plan, head=1, attempt=attempt)
@@ -248,7 +250,7 @@ class Runner:
 
     def check_hosts_unfenced(self, plan: Plan) -> None:
         """Raises `BusyError` if another run has a host of the plan. The fence of a run that has ended is removed."""
-        check_no_other_fence(self, plan)
+        check_no_other_fence(self, plan, plan.hosts)
 
     # Resume
 
@@ -295,9 +297,7 @@ class Runner:
         trusted = self.acceptance.without_forgeries(accepted, access.survey)
 
         head = trusted.head
-        was_begun = self.journal.was_begun(trusted.run, head)
-        if not leaves_server_unfinished(trusted.plan, head, begun=was_begun):
-            self._check_time(trusted.plan, head)
+        check_time(self, trusted.plan, head, resumes=True)
 
         attempt = trusted.attempt + 1
         plan = self._take_over(trusted, access.ledger, attempt)
@@ -447,13 +447,6 @@ class Runner:
             self._inherited_attempt = _Attempt(run_id, attempt)
         self._current_run_id = run_id
 
-    def _check_time(self, plan: Plan, head: int) -> None:
-        """Raises `BusyError` if step `head` would not end in time. Then nothing is begun."""
-        if shortage := find_time_shortage(plan, head, self.finish_by, self.clock, self.journal):
-            remedy = "start earlier, or give a later --until"
-            problem = f"not started, because it must pause by {shortage.finish_by}: {shortage.reason}"
-            raise BusyError(problem, remedy=remedy)
-
     def _take_over(self, ledger_run: RunDocument, ledger: Ledger, attempt: int) -> Plan:
         """Records another attempt at a run here, before anything is done. Returns its plan, with the new time limits."""
         plan = self.limits.applied_to(ledger_run.plan)
@@ -465,7 +458,6 @@ class Runner:
         """Records in the ledger that the run is in progress. Returns the executor of this attempt."""
         access.ledger.claim(self._document(plan, State.RUNNING, head, attempt))
         executor = Executor(plan, self, handler_of(plan, self.handlers), access, attempt)
-        executor.finish_by = self.finish_by
         self._executor = executor
         return executor
 

@@ -3,7 +3,7 @@
 At a rest, every server is fully in or fully out: no joiner runs outside the configuration, no
 removed server still runs, and none is stopped. An adoption has no rest after the first line that it
 writes, because after an election a member that was not restarted yet could not follow a leader that
-was.
+was. Nor has a repair, or a start without a quorum, because the ensemble is not whole before their end.
 """
 
 from __future__ import annotations
@@ -14,10 +14,12 @@ from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.model.text.durations import duration_text
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import PASSIVE, WAITS, StepKind
+from zkprov.plan.step_kinds import PASSIVE, WAITS, WITHOUT_QUORUM, StepKind
 
-HARMLESS = PASSIVE | {StepKind.LAY_OUT}
+HARMLESS = PASSIVE | {StepKind.LAY_OUT, StepKind.FREEZE, StepKind.DETACH}
 """The steps that may be interrupted halfway."""
+NO_REST_AFTER = WITHOUT_QUORUM | {StepKind.FLAG, StepKind.REVIVE, StepKind.FORGET}
+"""After such a step, a run continues to its end."""
 
 
 def may_rest_before(plan: Plan, number: int) -> bool:
@@ -26,7 +28,10 @@ def may_rest_before(plan: Plan, number: int) -> bool:
         return True
     previous = plan.step_numbered(number - 1)
     step = plan.step_numbered(number)
-    if any(earlier.kind is StepKind.FLAG for earlier in plan.steps_before(number)):
+    is_repair = plan.steps[-1].kind is StepKind.VERIFY
+    if is_repair or step.kind is StepKind.ADOPT:
+        return False
+    if any(earlier.kind in NO_REST_AFTER for earlier in plan.steps_before(number)):
         return False
     return step.server != previous.server or step.kind in WAITS
 
@@ -74,13 +79,18 @@ def too_late(plan: Plan, number: int, *, now: float, until: float, measured: Map
     """
     if not may_rest_before(plan, number):
         return ""
-    needed_s = takes_s(plan, number, measured)
-    left_s = until - now
+    steps = until_rest(plan, number)
+    is_measured = all(step.kind in WAITS or step.kind_label in measured for step in steps)
+    what = f"step {number} ({steps[0].title})"
+    if any(step.server != steps[0].server for step in steps):
+        what = f"steps {number} to {steps[-1].number}, which cannot be paused,"
+    return lack_of_time(what, takes_s(plan, number, measured), until - now, is_measured=is_measured)
+
+
+def lack_of_time(what: str, needed_s: float, left_s: float, *, is_measured: bool = False) -> str:
+    """Why `what` must not begin; empty if it may. `is_measured`: whether `needed_s` is from earlier runs."""
     if needed_s <= left_s:
         return ""
-
-    is_measured = all(step.kind in WAITS or step.kind_label in measured for step in until_rest(plan, number))
     needed = duration_text(needed_s)
     estimate = f"can take {needed}, as before" if is_measured else f"may take {needed}"
-    title = plan.step_numbered(number).title
-    return f"step {number} ({title}) {estimate}, but only {duration_text(max(0.0, left_s))} remain"
+    return f"{what} {estimate}, but only {duration_text(max(0.0, left_s))} remain"

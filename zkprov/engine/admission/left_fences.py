@@ -1,13 +1,14 @@
-"""Refuses a plan while another run has the fence of one of its hosts, unless that run has ended and left its fence."""
+"""Refuses a plan while another run has the fence of one of its hosts or of a member, unless that run has ended and left its fence."""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from functools import cache, partial
 from typing import Protocol
 
 from zkprov.checks.cluster.newcomers import ledger_of
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.admission.open_run import begins_without_quorum, find_open_run, open_run_error
 from zkprov.engine.handler import Handler
 from zkprov.engine.journal.store import Journal
@@ -29,11 +30,16 @@ class _Runner(RunContext, Protocol):
     handlers: Mapping[str, Handler]
 
 
-def check_no_other_fence(runner: _Runner, plan: Plan) -> None:
-    """Raises `BusyError` if another run has a host of the plan. The fence of a run that has ended is removed."""
+def fenced_members(survey: Survey) -> list[str]:
+    """The members whose hosts have the fence of any run."""
+    return [facts.name for facts in topology_of(survey).members if facts.disk.value and facts.disk.value.fence]
+
+
+def check_no_other_fence(runner: _Runner, plan: Plan, hosts: Sequence[str]) -> None:
+    """Raises `BusyError` if another run than `plan` has one of the hosts. The fence of a run that has ended is removed."""
     survey = cache(partial(runner.ensemble.survey, clients=False))
-    holders = at_once(runner.ensemble.tasks, partial(_read_fence_holder, runner, plan), plan.hosts)
-    for name, holder in zip(plan.hosts, holders, strict=True):
+    holders = at_once(runner.ensemble.tasks, partial(_read_fence_holder, runner, plan), hosts)
+    for name, holder in zip(hosts, holders, strict=True):
         if holder is None:
             continue
         remaining = holder_after_release(runner.ensemble.host(name), survey, runner.journal, runner.handlers)

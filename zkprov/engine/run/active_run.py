@@ -19,6 +19,7 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterator
 from enum import Enum, auto
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 import msgspec
@@ -31,6 +32,7 @@ from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.gates import GateWaiter
 from zkprov.engine.run.leader_watch import LeaderWatch
 from zkprov.engine.run.signals import signal_error
+from zkprov.engine.run.step_admission import OutOfTime, check_login, check_time
 from zkprov.engine.run.texts import paused_text
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.ensemble.ensemble import Ensemble
@@ -45,6 +47,7 @@ from zkprov.plan.parts import part_at, with_part
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import PASSIVE
 from zkprov.plan.traits import Traits
 from zkprov.system import waiting
 from zkprov.system.clock import Clock
@@ -69,6 +72,8 @@ class RunContext(Protocol):
     """They get each event of a run. The journal is one of them."""
     display_readers: list[Callable[[Event], None]]
     """The `readers` without the journal, for events that belong to no run in the journal."""
+    finish_by: float | None
+    """When the run must pause, in seconds since 1970."""
 
     def traits_of(self, plan: Plan) -> Traits: ...
 
@@ -234,6 +239,9 @@ class PlanRun(BaseRun):
 
     def _run_step(self, step: Step) -> None:
         self.move_to(step)
+        if step.kind not in PASSIVE and not step.begun:  # a step that has stopped its server must continue
+            reboot_s = self.plan.options.reboot_timeout_s if step.reboots else 0.0
+            check_login(self._context, time_limit(self).seconds, self.again, reboot_s=reboot_s)
         step = self.prepare(step)
         self.raise_if_interrupted()
 
@@ -261,6 +269,20 @@ class PlanRun(BaseRun):
 
     def before_next_step(self, step: Step) -> None:
         """Called between two steps. Raises `InterruptedRun` if `step` must not begin now."""
+        self.rest_if_late(step)
+
+    def rest_if_late(self, step: Step, *, resumes: bool = False) -> None:
+        """If there is no time for `step`, moves to it, so that `resume` begins there, and raises `InterruptedRun`."""
+        try:
+            check_time(self._context, self.whole_plan, step.number, resumes=resumes)
+        except OutOfTime as late:
+            self.before_rest()
+            self.move_to(step)
+            self.journal.advance(self.plan.id, step.number, self.whole_plan)
+            raise late.as_interruption(self.again) from None
+
+    def before_rest(self) -> None:
+        """Called before the run stops for lack of time."""
 
     def prepare(self, step: Step) -> Step:
         """Called before a step begins. Returns the step to run, because the order may change."""
@@ -320,7 +342,7 @@ class ActiveRun(PlanRun):
         super().__init__(plan, context, attempt)
         self.client = client
         self.ledger = ledger
-        self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop)
+        self.gates = GateWaiter(self.ensemble, plan.options, self.events, self.stop, partial(time_limit, self))
         self.gates.unneeded = self.traits.unneeded_gates(self.plan)
         self.gates.before_pause = self.leader_watch.check
         ledger.call_while_waiting(self.leader_watch.check_during_request)

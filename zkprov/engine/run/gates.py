@@ -68,13 +68,19 @@ class GateWaiter:
     """Takes and judges the surveys of one run. Each one is compared with the one before."""
 
     def __init__(
-        self, ensemble: Ensemble, options: Options, events: Events, clock: Clock, stop: threading.Event
+        self,
+        ensemble: Ensemble,
+        options: Options,
+        events: Events,
+        stop: threading.Event,
+        new_limit: Callable[[], TimeLimit],
     ) -> None:
         self._ensemble = ensemble
         self._options = options
         self._events = events
-        self._clock = clock
+        self._clock = ensemble.clock
         self._stop = stop
+        self._new_limit = new_limit
 
         # What the run sets
         self.unneeded: Set[Gate] = frozenset()
@@ -253,7 +259,7 @@ class GateWaiter:
 
         Raises `GateFailed` when time runs out, or at once if the ensemble is unsafe.
         """
-        limit = TimeLimit(self._clock, self._options.step_timeout_s, self._ensemble.surveys.data_size())
+        limit = self._new_limit()
         failures = _FailureWatch(self._events, self._clock, limit)
         self.failure = None
         self.failing_s = 0.0

@@ -17,7 +17,7 @@ from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHost
 from zkprov.model.security.acls import Identity
 from zkprov.model.security.sasl import Sasl
-from zkprov.model.suggestion import RESUME
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.system.tasks import Tasks
@@ -68,14 +68,14 @@ class OwnCredentials:
         """zkprov's identities in the ensemble, including the super user's; empty without credentials."""
         return known_identities(self._inventory) if self.has_identity else frozenset()
 
-    def check_valid_for(self, needed_s: float) -> None:
-        """Raises `InterruptedRun` if a Kerberos ticket would expire within that time."""
+    def check_valid_for(self, needed_s: float, again: Suggestion) -> None:
+        """Raises `InterruptedRun` if a Kerberos ticket would expire within that time. `again`: what continues the run."""
         if not isinstance(self._sasl, Kerberos) or (left_s := self._sasl.left_s()) >= needed_s:
             return
         problem = "the Kerberos ticket has expired"
         if left_s:
             problem = f"the Kerberos ticket expires in {short_duration(left_s)}, and the step may take longer"
-        raise InterruptedRun(problem, remedy=(*GET_TICKET, RESUME))
+        raise InterruptedRun(problem, remedy=(*GET_TICKET, again))
 
     def read_ahead(self, tasks: Tasks) -> None:
         """Read the credential for changes in the background: Ansible needs 0.7 s for a password, as long as a survey."""

@@ -9,6 +9,7 @@ from typing import NamedTuple
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.engine.run.active_run import BaseRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.step_admission import OutOfTime
 from zkprov.engine.run.suggestions import mentions, suggestions_for
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.runner import Runner
@@ -90,9 +91,11 @@ class FirstServerRun(BaseRun):
 
 @contextlib.contextmanager
 def resumable(again: Suggestion) -> Iterator[None]:
-    """Raises InterruptedRun instead of NotHealthyError, because hosts may have changed. `again`: what continues."""
+    """Raises InterruptedRun instead of NotHealthyError or OutOfTime, because hosts may have changed. `again`: what continues."""
     try:
         yield
+    except OutOfTime as late:
+        raise late.as_interruption(again) from None
     except NotHealthyError as error:
         suggestions = suggestions_for(error)
         if not mentions(suggestions, again.command):

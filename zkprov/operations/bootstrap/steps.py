@@ -14,6 +14,7 @@ from zkprov.checks.cluster.newcomers import disks_of
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.health import check_health
 from zkprov.engine.journal.result import Result
+from zkprov.engine.run.step_admission import check_before_first_server
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.ensemble.write.write_session import ledger_writer
@@ -138,6 +139,9 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
             return _continued_by_bootstrap(result)
         missing = non_member_hosts(ensemble)
         plan = msgspec.structs.replace(plan, others=tuple(name for name in plan.others if name in missing))
+
+    if plan.stage is not Stage.FOUNDED:
+        check_before_first_server(runner, options.step_timeout_s, 1, CONTINUE)
 
     with resumable(CONTINUE):
         BootstrapRun(runner, plan, say).create_first_server(options)

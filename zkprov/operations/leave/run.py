@@ -8,13 +8,16 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Sequence
+from functools import partial
 
 import msgspec
 
+from zkprov.checks.cluster.newcomers import is_ledger_known, ledger_in, ledger_of
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import Evidence, failed_gate
+from zkprov.checks.health import Health
+from zkprov.checks.verdict import Evidence, GateResult, failed_gate, unknown_gate
 from zkprov.engine.admission.staleness import check_unchanged
 from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.journal.result import Outcome, Result, nothing_to_do
@@ -23,16 +26,18 @@ from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.ending import End, Stop, aborted, fences_left, report_failure
-from zkprov.engine.run.gates import GateFailed, GateWaiter
+from zkprov.engine.run.gates import ExtraGate, GateFailed, GateWaiter
 from zkprov.engine.run.suggestions import RunError, suggestions_then
 from zkprov.engine.run.texts import paused_text
+from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.surveys.other_runs import wait_for_others
 from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, Unsafe
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, StartChange
-from zkprov.model.suggestion import ABORT, RESUME, Suggestion
+from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.leave.plan import COMMAND, NO_SERVER, why_start_unproved
 from zkprov.operations.leave.request import judge_next_start, request_leave
 from zkprov.operations.restart.releases import accept_running
@@ -53,7 +58,7 @@ class LeaveRun(QuorumlessRun):
     def __init__(self, plan: Plan, runner: Runner) -> None:
         super().__init__(plan, runner)
         self._session = contextlib.ExitStack()
-        self._gates = GateWaiter(self.ensemble, plan.options, self.events, self.clock, self.stop)
+        self._gates = GateWaiter(self.ensemble, plan.options, self.events, self.stop, partial(time_limit, self))
         self._gates.unneeded = self.traits.never_needs
         self._unchecked: list[str] = []
 
@@ -82,22 +87,34 @@ class LeaveRun(QuorumlessRun):
             raise StaleError(problem, place=f"plan {plan.id}", remedy="make a new plan: zkprov plan leave")
 
         self.runner.check_hosts_unfenced(plan)
-        self._take_lock()
-        check_unchanged(self.ensemble, plan, self.traits, self.ensemble.survey(clients=False))
+        self._take_lock(self.ensemble.survey())
+        survey = self.ensemble.survey(clients=False)
+        self._gates.keep(survey)
+        check_unchanged(self.ensemble, plan, self.traits, survey)
         return None
 
     def check_may_resume(self) -> None:
-        """Takes the lock, unless the ledger is deleted already."""
+        """Takes the lock, unless the ledger is deleted already. Raises `StaleError` if the ensemble was changed meanwhile."""
         super().check_may_resume()
         record = self.journal.get_run(self.plan.id)
-        if record is None or self.plan.step_numbered(record.head).kind is not StepKind.ERASE:
-            self._take_lock()
+        survey = self.ensemble.survey()
+        live = topology_of(survey).live
+        is_ledger_deleted = record is not None and self.plan.step_numbered(record.head).kind is StepKind.ERASE
+        if live is not None and not live.same_list(self.plan.base):
+            raise self._outdated(f"the members are {live}, but the plan was made for {self.plan.base}")
+        if is_ledger_deleted and ledger_of(survey) is not None:
+            raise self._outdated("another change has created the ledger again")
+        self._gates.keep(survey)
+        if not is_ledger_deleted:
+            self._take_lock(survey)
 
-    def _take_lock(self) -> None:
+    def _outdated(self, problem: str) -> StaleError:
+        return StaleError(problem, place=f"run {self.plan.id}", remedy=(ABORT, Suggestion(COMMAND, "begins again")))
+
+    def _take_lock(self, survey: Survey) -> None:
         """Raises `BusyError` if changes are paused, or if another run is unfinished."""
-        access = self._session.enter_context(open_write_access(self.runner, self.ensemble.survey()))
+        access = self._session.enter_context(open_write_access(self.runner, survey))
         self._ledger = access.ledger
-        self._gates.keep(access.survey)
         self._session.enter_context(locked(self.runner, access, self.plan.id, begins=True))
         check_not_paused(self._ledger)
         last_run = self._ledger.read_run()
@@ -114,6 +131,7 @@ class LeaveRun(QuorumlessRun):
 
     def act(self, step: Step) -> StepReport:
         if step.kind is StepKind.ERASE:
+            self._pass_gates(also=_why_ledger_remains)
             for name in step.hosts:
                 self.ensemble.host(name).traces.erase_records(self.holder)
             return StepReport("marks, records and fences removed")
@@ -128,8 +146,11 @@ class LeaveRun(QuorumlessRun):
         """Raises `InterruptedRun` while changes are paused."""
         if (reason := self._ledger.paused()) is not None:
             raise InterruptedRun(paused_text(reason), remedy=Suggestion("zkprov unpause"))
+        return self._pass_gates()
+
+    def _pass_gates(self, also: ExtraGate | None = None) -> Topology:
         self._gates.releases = accept_running(running_releases(topology_of(self._gates.judged_survey)))
-        return self._gates.wait_until_passed(expect=self.plan.base).topology
+        return self._gates.wait_until_passed(expect=self.plan.base, also=also).topology
 
     def _detach(self, step: Step, topology: Topology) -> str:
         traces = self.ensemble.host(step.host).traces
@@ -176,6 +197,14 @@ class LeaveRun(QuorumlessRun):
     def with_findings(self, result: Result) -> Result:
         unchecked = (*self._gates.unchecked.values(), *self._unchecked)
         return msgspec.structs.replace(super().with_findings(result), unchecked=unchecked)
+
+
+def _why_ledger_remains(health: Health) -> GateResult | None:
+    if ledger_in(health.topology) is not None:
+        return failed_gate(Gate.EFFECT, "the ledger (/zkprov) was deleted, but exists", remedy=STATUS)
+    if not is_ledger_known(health.topology):
+        return unknown_gate(Gate.EFFECT, "no quorum has reported that the ledger (/zkprov) is deleted", remedy=STATUS)
+    return None
 
 
 def _work_of(plan: Plan) -> list[tuple[StepKind, str, tuple[str, ...]]]:

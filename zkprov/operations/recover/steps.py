@@ -17,6 +17,8 @@ from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.engine.journal.result import Result
 from zkprov.engine.journal.store import Journal
+from zkprov.engine.run.step_admission import OutOfTime, check_before_first_server
+from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.runner import Runner
 from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.hosts import backups
@@ -338,11 +340,21 @@ def recover(
 
     Raises BusyError, BadInput, StaleError, and InterruptedRun for all else that stops it after the hosts are fenced.
     """
+    check_may_rebuild(runner, recovery, options, CONTINUE)
     begun = _begin(runner, recovery, options) if isinstance(recovery, Recovery) else recovery
     with recorded(runner, begun, options, say) as announce, resumable(CONTINUE):
         RecoverRun(runner, begun, announce).recover()
     joins = joins_of(begun.recovery, runner.ensemble.inventory, wait=options.wait)
     return add_others(runner, joins, options)
+
+
+def check_may_rebuild(
+    runner: Runner, recovery: Recovery | UnfinishedRecovery, options: Options, again: Suggestion
+) -> None:
+    """Raises `OutOfTime`, or `InterruptedRun` for a ticket that ends too soon. What has begun continues whatever the time."""
+    hosts = len(recovery.hosts) if isinstance(recovery, Recovery) else 0
+    limit = TimeLimit(runner.clock, options.step_timeout_s, runner.ensemble.surveys.data_size())
+    check_before_first_server(runner, limit.seconds, hosts, again)
 
 
 def _begin(runner: Runner, recovery: Recovery, options: Options) -> UnfinishedRecovery:
@@ -358,12 +370,23 @@ def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
         missing = non_member_hosts(runner.ensemble) if names else ()
         if wanted := [name for name in names if name in missing]:
             plan = _plan_to_add(runner, wanted, msgspec.structs.replace(options, role=role))
-            result = runner.apply(plan)
+            try:
+                result = runner.apply(plan)
+            except OutOfTime as late:
+                raise late.as_interruption(*_suggest_adding(runner, joins)) from None
             if result.exit_code:
                 return result
     if plan is not None and result is not None and joins.later:
         return _with_later_voters(runner, plan, result, joins.later)
     return result
+
+
+def _suggest_adding(runner: Runner, joins: Joins) -> Iterator[Suggestion]:
+    """The commands for the servers that a rebuilt ensemble still lacks."""
+    missing = non_member_hosts(runner.ensemble)
+    for names, option in (((*joins.voters, *joins.later), "--wait"), (joins.observers, "--role observer")):
+        if wanted := [name for name in names if name in missing]:
+            yield Suggestion(f"zkprov add-node {' '.join(wanted)} {option}")
 
 
 def _with_later_voters(runner: Runner, plan: Plan, result: Result, later: Sequence[str]) -> Result:

@@ -226,7 +226,7 @@ def retire(run: ActiveRun, step: Step) -> str:
 
 def _wait_for_disk(run: ActiveRun, host: Host) -> ServerFacts:
     """Surveys the host until its disk is read in time, or the step's limit ends. The gates wait only for members."""
-    for _ in run.polls(timeout_s=run.plan.options.step_timeout_s, every_s=DISK_POLL_S):
+    for _ in run.polls(timeout_s=time_limit(run).seconds, every_s=DISK_POLL_S):
         facts = run.ensemble.survey([host.name], clients=False).servers[0]
         if facts.disk.outcome is not FactOutcome.TIMEOUT:
             break

@@ -35,7 +35,7 @@ from zkprov.operations.bootstrap.first_server import resumable
 from zkprov.operations.recover.plan import joins_of
 from zkprov.operations.recover.record import recorded
 from zkprov.operations.recover.release import keeping_release
-from zkprov.operations.recover.steps import RecoverRun, add_others, unfinished_recovery
+from zkprov.operations.recover.steps import RecoverRun, add_others, check_may_rebuild, unfinished_recovery
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.operations.restore.arguments import OTHER_HISTORY
 from zkprov.operations.restore.data_holders import REACH_CLIENT_PORT, may_serve_unseen, serves
@@ -297,6 +297,8 @@ def restore(
 
     Raises BusyError, BadInput, StaleError, and InterruptedRun for all else that stops it.
     """
+    rebuilt = recovery if isinstance(recovery, Recovery) else recovery.recovery
+    check_may_rebuild(runner, recovery, options, continuation(rebuilt))
     begun = _begin(runner, recovery, options) if isinstance(recovery, Recovery) else recovery
     with recorded(runner, begun, options, say) as announce, resumable(continuation(begun.recovery)):
         run = RestoreRun(runner, begun, announce)

@@ -10,9 +10,6 @@ if TYPE_CHECKING:
     from typing import Any, Dict, List, Optional, Set
 
 
-MOST_LISTENERS = 5000
-
-
 def open_by(pid: int) -> "Optional[Set[str]]":
     """The paths and the sockets (`socket:[INODE]`) that a process has open; None if we may not see them."""
     targets = set()
@@ -44,7 +41,7 @@ def listeners_beside(pid: int, opened: "Optional[Set[str]]") -> "List[Dict[str, 
         own = {row[INODE] for row in rows if "socket:[%s]" % row[INODE] in opened}
 
     listeners = []
-    for row in rows[:MOST_LISTENERS]:
+    for row in rows:
         address, port = split_endpoint(row[LOCAL])
         listeners.append({"address": readable(address), "port": port, "own": row[INODE] in own})
     return listeners

@@ -11,8 +11,9 @@ from kazoo.security import make_digest_acl
 from tests.pace import patient
 from tests.real.driver import Zkprov, client, edited_inventory, events_in, live_config, mode, wait_for
 from tests.real.test_connect_string import held
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveys.dependents import look_at_clients, systems_to_watch
+from zkprov.ensemble.surveys.dependents import systems_to_watch
 from zkprov.hosts.local.host import LocalHost
 from zkprov.inventory.read import read_inventory
 from zkprov.observe.znode_patterns import Most
@@ -162,9 +163,10 @@ def test_known_systems_are_found_however_large_or_closed_they_are(make_lab, monk
         entries = [{"preset": "flink", "watch": False}]
         inventory = edited_inventory(lab, tmp_path / "off.yml", everywhere={"zkprov_dependents": entries})
         with Ensemble(read_inventory(str(inventory)), timeout_s=patient(3)) as ensemble:
-            ensemble.survey()
-            found = systems_to_watch(ensemble)
-            states = {str(system): state for system, state in look_at_clients(ensemble, found.systems).systems}
+            topology = topology_of(ensemble.survey())
+            found = systems_to_watch(ensemble, topology)
+            clients = ensemble.servers.look_at_clients(ensemble, topology, found.systems)
+            states = {str(system): state for system, state in clients.systems}
 
         assert found.gaps == ("flink: switched off in zkprov_dependents",)
         assert set(states) == {

@@ -13,7 +13,6 @@ from tests.simulation.scene import Scene
 from tests.support.plans import plan
 from tests.support.surveys import FakeSurvey, disk_of, healthy, inventory, members, outage
 from tests.unit.plan.rules.test_already_done import added, adding, known
-from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.engine.admission.staleness import already_applied, check_same_sources, check_unchanged
 from zkprov.ensemble import surveyor
 from zkprov.ensemble.ledger.members import ensure_ledger
@@ -28,18 +27,6 @@ from zkprov.plan.plan import Options, Restarted
 from zkprov.plan.run_state import State
 
 # -- surveys
-
-
-def test_a_plan_uses_the_last_survey_only_if_that_is_recent_and_complete():
-    parts = Parts()
-    ensemble = parts.ensemble
-    taken = parts.servers.taken
-    assert ensemble.survey(clients=False) is ensemble.surveys.recent(clients=False)
-    assert ensemble.surveys.recent() is taken[1] is ensemble.surveys.recent(), "the first one lacked the clients"
-    ensemble.surveys.forget_recent()
-    assert ensemble.surveys.recent() is taken[2]
-    parts.world.advance(QUICK_S + 0.1)
-    assert ensemble.surveys.recent() is taken[3]
 
 
 @pytest.mark.parametrize(("late", "taken"), [(0, 1), (1, 2), (20, surveyor.MOST_SURVEYS)])

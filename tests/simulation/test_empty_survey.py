@@ -9,7 +9,6 @@ from msgspec.structs import asdict, replace
 
 from tests.simulation.edges.servers import SimulatedServers
 from tests.simulation.scene import Scene
-from zkprov.ensemble import surveyor
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 
@@ -39,7 +38,6 @@ def without_answers(facts: ServerFacts) -> ServerFacts:
 
 
 def empty_first_survey(monkeypatch) -> None:
-    """The hosts are so slow that no survey is recent enough to be used again."""
     take = SimulatedServers.survey
     numbers = itertools.count()
 
@@ -48,7 +46,6 @@ def empty_first_survey(monkeypatch) -> None:
         return taken if next(numbers) else replace(taken, servers=tuple(map(without_answers, taken.servers)))
 
     monkeypatch.setattr(SimulatedServers, "survey", survey)
-    monkeypatch.setattr(surveyor, "QUICK_S", -1.0)
 
 
 @pytest.mark.parametrize("command", CASES)

@@ -70,9 +70,7 @@ class FakeMachines:
 
 def fake_ensemble(inventory: Inventory, survey: Survey | None = None, **machines: Any) -> Ensemble:
     """`machines`: the fields of `FakeMachines`."""
-    ensemble = Ensemble(inventory, servers=FixedServers(survey), machines=FakeMachines(**machines))
-    ensemble.surveys.last = survey
-    return ensemble
+    return Ensemble(inventory, servers=FixedServers(survey), machines=FakeMachines(**machines))
 
 
 def inventory_of(*hosts: InventoryHost) -> Inventory:

@@ -96,11 +96,11 @@ class Ensemble:
             self.tunnels = Tunnels(inventory.hosts, lambda: self.machines.connections)
             self.hosts = EnsembleHosts(inventory, self.machines, self.play_settings)
 
-        self.credentials: OwnCredentials = OwnCredentials(self.hosts, tls, sasl, last_survey=lambda: self.surveys.last)
+        self.surveys: Surveys = self._new_surveys()
+        self.credentials: OwnCredentials = OwnCredentials(self.hosts, tls, sasl, self.surveys.saw_running)
         self.servers: Servers = servers or self._network_servers(loop)
         self.clients: ChangeClients = ChangeClients(self.servers, self.credentials)
         self.probes = ServerProbes(self.hosts, self.servers, self.tasks, timeout_s)
-        self.surveys: Surveys = self._new_surveys()
 
     def _use_pods(self, inventory: Inventory, statefulset: StatefulSetName) -> None:
         from zkprov.ensemble.kubernetes.pod_machines import PodMachines
@@ -131,8 +131,7 @@ class Ensemble:
         surveys = Surveys(
             targets=SurveyTargets(self.hosts, self.machines, self.tunnels),
             ask=lambda questions: self.servers.survey(questions, self.timeout_s),
-            own_session_ids=self.clients.own_session_ids,
-            clock=self.clock,
+            own_session_ids=lambda: self.clients.own_session_ids(),  # noqa: PLW0108 - `clients` is made later
         )
         surveys.dependents = self.inventory.dependents
         return surveys

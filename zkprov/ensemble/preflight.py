@@ -38,7 +38,7 @@ def run_preflight(  # noqa: PLR0913, PLR0917 - a move and a join get these value
     `excused`: members that may have no files at present.
     """
     host = ensemble.inventory_host(name)
-    certificates = joiner_certificates(topology, host, server, read_stores(ensemble, name), excused)
+    certificates = joiner_certificates(topology, host, server, read_stores(ensemble, topology.survey, name), excused)
     gates = [joiner_sasl(topology, host, server, excused), certificates]
     if host.quorum_sasl:
         gates.append(_compare_passwords(ensemble, name, live))

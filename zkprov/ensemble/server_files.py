@@ -18,6 +18,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import Release
+from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.kept_settings import kept_settings
 
 if TYPE_CHECKING:
@@ -33,33 +34,37 @@ class _Wanted(NamedTuple):
     is_joiner: bool = False
 
 
-def render_joiner(ensemble: Ensemble, name: str, server: Server, live: Members, release: str) -> dict[str, str]:
+def render_joiner(  # noqa: PLR0913 - each comes from another place
+    ensemble: Ensemble, name: str, server: Server, live: Members, release: str, *, survey: Survey
+) -> dict[str, str]:
     """The joiner's files (R1, R5, R10). Raises `BadInput` if a template breaks a rule."""
-    return _render(ensemble, name, _Wanted(server, joiner_config(live, server), release, is_joiner=True))
+    return _render(ensemble, survey, name, _Wanted(server, joiner_config(live, server), release, is_joiner=True))
 
 
-def render_first_server(ensemble: Ensemble, name: str, server: Server, release: str) -> dict[str, str]:
+def render_first_server(ensemble: Ensemble, name: str, server: Server, release: str, survey: Survey) -> dict[str, str]:
     """The files of a server that is the only member. `initialize` lets the server vote without data."""
-    files = _render(ensemble, name, _Wanted(server, Members.of(server), release))
+    files = _render(ensemble, survey, name, _Wanted(server, Members.of(server), release))
     return {**files, "initialize": ""}
 
 
-def render_member(ensemble: Ensemble, name: str, server: Server, live: Members, release: str) -> dict[str, str]:
+def render_member(  # noqa: PLR0913 - the arguments of `render_joiner`
+    ensemble: Ensemble, name: str, server: Server, live: Members, release: str, *, survey: Survey
+) -> dict[str, str]:
     """The files of a member with a new disk.
 
     They have the live configuration as version 0, so that the server adopts the ensemble's own (R10). A static
     configuration is written into zoo.cfg, as on the other members. With `reconfigEnabled`, the server would give it a
     version once it leads, and members without that setting could not rejoin after a restart.
     """
-    files = _render(ensemble, name, _Wanted(server, live.at_version(0), release))
+    files = _render(ensemble, survey, name, _Wanted(server, live.at_version(0), release))
     return files if live.version else as_static(files, live, ensemble.inventory_host(name))
 
 
-def _render(ensemble: Ensemble, name: str, wanted: _Wanted) -> dict[str, str]:
+def _render(ensemble: Ensemble, survey: Survey, name: str, wanted: _Wanted) -> dict[str, str]:
     release = Release.parse(wanted.release, place=f"{ensemble.inventory.path}: zkprov_release")
     host = ensemble.inventory_host(name)
     files, violations = render_checked(
-        ensemble, host, wanted.server.id, wanted.configuration, release, joiner=wanted.is_joiner
+        ensemble, host, wanted.server.id, wanted.configuration, release, survey=survey, joiner=wanted.is_joiner
     )
     if violations:
         raise BadInput(
@@ -78,14 +83,15 @@ def render_checked(  # noqa: PLR0913 - the arguments of `check_rendered_files`
     wish: Members,
     release: Release,
     *,
+    survey: Survey,
     joiner: bool,
     live: Disk | None = None,
 ) -> tuple[dict[str, str], tuple[Violation, ...]]:
-    """The files of a server, and the rules that they break. See `check_rendered_files`."""
+    """The files of a server, and the rules that they break. See `check_rendered_files`. `survey` has the kept settings."""
     from zkprov.hosts.templates import render_host
 
     host = with_super_user(ensemble.inventory, host).able_to_read(wish)
-    host = with_kept_settings(ensemble, host, live)
+    host = with_kept_settings(host, survey, live)
     files = render_host(host, wish, templates=ensemble.templates, release=release, live=live, server_id=server_id)
     if passwords := jaas_of(ensemble.inventory, host):
         files[NAME] = passwords  # no template makes this file
@@ -95,11 +101,10 @@ def render_checked(  # noqa: PLR0913 - the arguments of `check_rendered_files`
     return files, violations
 
 
-def with_kept_settings(ensemble: Ensemble, host: InventoryHost, own: Disk | None = None) -> InventoryHost:
+def with_kept_settings(host: InventoryHost, survey: Survey, own: Disk | None = None) -> InventoryHost:
     """The host with the values of its kept settings. See `kept_settings`."""
     if not host.kept_settings:
         return host
-    survey = ensemble.surveys.last or ensemble.survey(clients=False)
     members = {facts.name for facts in topology_of(survey).members}
     kept = kept_settings(host, own, survey, members)
     return msgspec.structs.replace(host, settings={**kept, **host.settings})

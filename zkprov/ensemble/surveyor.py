@@ -1,20 +1,19 @@
-"""Takes the surveys of an ensemble, and remembers the last one."""
+"""Takes the surveys of an ensemble. A decision gets its survey as an argument, never from here."""
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Sequence
 
 from zkprov.checks.changes.data_size import DataSize, data_size
-from zkprov.checks.cluster.time_limits import QUICK_S, cut_short
+from zkprov.checks.cluster.time_limits import cut_short
 from zkprov.ensemble.servers.protocol import Questions
 from zkprov.ensemble.targets import SurveyTargets
+from zkprov.model.disclosure import Withheld
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.dependents import Dependent
 from zkprov.model.survey.facts import KEEPER, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.questions import WORDS
-from zkprov.system.clock import Clock
 
 MOST_SURVEYS = 3
 """How often a full survey is taken at most, while answers are late."""
@@ -29,21 +28,19 @@ class Surveys:
         targets: SurveyTargets,
         ask: Callable[[Questions], Survey],
         own_session_ids: Callable[[], frozenset[str]],
-        clock: Clock,
     ) -> None:
         self.targets = targets
         self.dependents: tuple[Dependent, ...] = ()
         """The systems whose znodes every survey reads."""
-        self.retired: tuple[Retired, ...] = ()
+        self._retired: tuple[Retired, ...] = ()
         """The removed servers, whose addresses every full survey asks (R7)."""
-        self.last: Survey | None = None
-        """The last full survey."""
-        self._last_ended_at = -math.inf
-        self._last_has_clients = False
-        self._last_with_serving: Survey | None = None
+        self.for_canary: Survey | None = None
+        """The newest full survey, by which the canary follows the members. Nothing else may read it."""
+        self._running_hosts: frozenset[str] = frozenset()
+        self._size: DataSize | None = None
+        self._secrets: dict[str, Withheld] = {}
         self._ask = ask
         self._own_session_ids = own_session_ids
-        self._clock = clock
 
     def take(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Survey:
         """Survey the hosts in `names`, or all. A full survey is repeated while it ends before late answers have come."""
@@ -67,30 +64,14 @@ class Surveys:
         _refuse_keeper(survey)
         if not self.accept(survey):
             return self.take_once(clients=clients)
-        self._last_has_clients = clients
         return survey
-
-    def recent(self, *, clients: bool = True) -> Survey:
-        """The last full survey if it ended within `QUICK_S`, otherwise a new one. For plans, which a run checks again."""
-        is_recent = self._clock.monotonic() - self._last_ended_at <= QUICK_S
-        lacks_clients = clients and not self._last_has_clients
-        if self.last is not None and is_recent and not lacks_clients:
-            return self.last
-        return self.take(clients=clients)
-
-    def forget_recent(self) -> None:
-        """Make `recent` take a new survey, because a run has changed something since the last one."""
-        self._last_ended_at = -math.inf
-
-    def take_patiently(self) -> Survey:
-        return self.take()
 
     def questions(self, names: Sequence[str] | None = None, *, clients: bool = True) -> Questions:
         """What `take` asks with these arguments."""
         is_full = names is None
         targets = self.targets.of_hosts(names)
         if is_full:
-            targets += self.targets.of_retired(self.retired)
+            targets += self.targets.of_retired(self._retired)
         return Questions(
             targets,
             self.targets.ensemble_name,
@@ -101,24 +82,34 @@ class Surveys:
         )
 
     def accept(self, survey: Survey) -> bool:
-        """Make a full survey the `last` one.
+        """Take note of a full survey.
 
         Returns False instead if its ledger names retired servers that were not asked. The next survey asks them.
         """
-        retired = _retired_in(survey)
-        if not retired.issubset(self.retired):
-            self.retired = tuple(sorted(retired, key=lambda server: server.id))
+        retired = retired_in(survey)
+        if not set(retired).issubset(self._retired):
+            self._retired = retired
             return False
 
-        self.last = survey
-        self._last_ended_at = self._clock.monotonic()
         if any(facts.srvr.value for facts in survey.servers):
-            self._last_with_serving = survey
+            self._size = data_size(survey)
+        disks = {facts.name: facts.disk.value for facts in survey.servers if facts.disk.value}
+        self._secrets |= {name: disk.withheld for name, disk in disks.items()}
+        self._running_hosts = frozenset(name for name, disk in disks.items() if disk.active)
+        self.for_canary = survey
         return True
 
     def data_size(self) -> DataSize | None:
-        """The size of the data in the last full survey in which a server served."""
-        return data_size(self._last_with_serving) if self._last_with_serving else None
+        """For time limits: the size of the data in the last full survey in which a server served."""
+        return self._size
+
+    def saw_running(self, name: str) -> bool:
+        """For credentials: whether the last full survey found the server's process on this host."""
+        return name in self._running_hosts
+
+    def secrets_seen(self) -> tuple[Withheld, ...]:
+        """For messages: the secrets on the servers' disks."""
+        return tuple(self._secrets.values())
 
 
 def should_ask_again(survey: Survey, taken: int) -> bool:
@@ -133,6 +124,8 @@ def _refuse_keeper(survey: Survey) -> None:
         raise BadInput(KEEPER, place=", ".join(keepers), remedy="name the servers of an Apache ZooKeeper ensemble")
 
 
-def _retired_in(survey: Survey) -> set[Retired]:
+def retired_in(survey: Survey) -> tuple[Retired, ...]:
+    """The removed servers in the ledger of any server, by id."""
     ledgers = [facts.ledger.value for facts in survey.servers if facts.ledger.value]
-    return {server for ledger in ledgers for server in ledger.retired}
+    retired = {server for ledger in ledgers for server in ledger.retired}
+    return tuple(sorted(retired, key=lambda server: server.id))

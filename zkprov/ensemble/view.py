@@ -16,9 +16,9 @@ if TYPE_CHECKING:
 
 
 class SurveysView(Protocol):
-    last: Survey | None
+    for_canary: Survey | None
 
-    def recent(self, *, clients: bool = True) -> Survey: ...
+    def take_once(self, *, clients: bool = True) -> Survey: ...
 
 
 class ClientsView(Protocol):

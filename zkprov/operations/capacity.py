@@ -8,9 +8,10 @@ from functools import partial
 import msgspec
 
 from zkprov.checks.changes.data_size import DataSize, data_size
-from zkprov.checks.health import Health, check_health
+from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import read_capacities
+from zkprov.ensemble.surveys.observation import Observation
 from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.configure.plan import Drift
 from zkprov.operations.configure.request import render_files
@@ -24,23 +25,23 @@ GROWN = 1.1
 """A saved plan is judged again if the data has grown by this factor."""
 
 
-def check_capacity(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+def check_capacity(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Refusal:
     """The plan with the size of the data, or why it is refused. A repair of a split is never refused for the size."""
     is_new_ensemble = not plan.base.servers
     if plan.split is not None or is_new_ensemble:
         return plan
-    health = check_health(ensemble.surveys.last or ensemble.survey())
+    health = observation.status()
     size = data_size(health.topology.survey)
     hosts = started_hosts(plan) if size is not None and not is_small(size) else {}
     resources = _read_resources(ensemble, health, hosts, configure=plan.options.configure)
     return with_capacity(plan, size, health.topology, resources, traits_of(plan).command(plan))
 
 
-def refuse_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
+def refuse_outgrown(ensemble: Ensemble, observation: Observation, plan: Plan) -> Refusal | None:
     """Why a saved plan is refused after all, because the data has grown since it was made."""
     if plan.data is None:
         return None
-    health = check_health(ensemble.survey(clients=False))
+    health = observation.status()
     size = data_size(health.topology.survey)
     live = health.topology.live
     if size is None or size.heap_bytes < GROWN * plan.data.heap_bytes:
@@ -55,15 +56,14 @@ def refuse_outgrown(ensemble: Ensemble, plan: Plan) -> Refusal | None:
     if plan.options.inherits_settings:
         for name in empty_hosts:
             inherit_settings_from_members(ensemble, name, health.topology, partial(_files_of, ensemble, health, name))
-    judged = check_capacity(ensemble, plan)
+    judged = check_capacity(ensemble, observation, plan)
     if not isinstance(judged, Refusal):
         return None
     return msgspec.structs.replace(judged, evidence=(f"the plan was made for {plan.data}", *judged.evidence))
 
 
-def size_for_drift(ensemble: Ensemble, drift: Drift) -> tuple[DataSize | None, list[str]]:
+def size_for_drift(ensemble: Ensemble, health: Health, drift: Drift) -> tuple[DataSize | None, list[str]]:
     """The size of the data, and warnings about the heaps and disks that `restart --config` would start servers with."""
-    health = check_health(ensemble.surveys.last or ensemble.survey())
     size = data_size(health.topology.survey)
     if size is None or is_small(size):
         return size, []

@@ -6,22 +6,22 @@ ensemble. A sync passes through both. So do runbooks and fleets, because they ca
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
 import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_of
-from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.digests import NOT_COMPARED
-from zkprov.checks.health import check_health
 from zkprov.checks.readiness.risks import Readiness
-from zkprov.checks.verdict import Purpose
 from zkprov.engine.steps.readiness import measure_for_steps
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.brokers import check_brokers
-from zkprov.ensemble.surveys.dependents import look_at_clients, systems_to_watch
+from zkprov.ensemble.surveys.dependents import systems_to_watch
 from zkprov.ensemble.surveys.host_files import read_jvms
+from zkprov.ensemble.surveys.observation import Observation
 from zkprov.ensemble.surveys.readiness import why_not_during_run
 from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Survey
@@ -51,48 +51,47 @@ from zkprov.plan.summary.implied_differences import Present
 from zkprov.plan.summary.watching import stops_servers, unchecked_gates, with_watching
 
 
-def check_plan(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Refusal:
     """Passes a plan through each check in turn. A check may add to the plan, and the first refusal ends the checks."""
     if not plan.steps:
         return plan
-    for check in (
-        _check_kept_config,
-        _check_removable,
-        check_archives,
-        check_brokers,
-        check_capacity,
-        check_starts,
-        _check_readiness,
-        _check_server_settings,
-        check_clients,
-    ):
-        checked = check(ensemble, plan)
+    topology = observation.topology
+    checks: tuple[Callable[[Plan], Plan | Refusal], ...] = (
+        partial(_check_kept_config, topology),
+        partial(_check_removable, topology),
+        partial(check_archives, ensemble),
+        partial(check_brokers, ensemble, topology),
+        partial(check_capacity, ensemble, observation),
+        partial(check_starts, ensemble, topology),
+        partial(_check_readiness, ensemble, topology),
+        partial(_check_server_settings, topology),
+        partial(_check_clients, ensemble, observation),
+    )
+    for check in checks:
+        checked = check(plan)
         if isinstance(checked, Refusal):
             return checked
         plan = checked
     return plan
 
 
-def _check_kept_config(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+def _check_kept_config(topology: Topology, plan: Plan) -> Plan | Refusal:
     """The planners refuse most such plans earlier, before they advise anything else."""
     changes_members = any(step.kind in RECONFIGURING for step in plan.steps)
     if not changes_members and plan.kind not in (PlanKind.ADOPT, PlanKind.CONVERT, PlanKind.REPAIR):
         return plan
-    topology = topology_of(ensemble.surveys.last or ensemble.survey())
     leavers = [step.host for step in plan.steps if step.kind is StepKind.REMOVE]
     return refuse_forgetful_members(topology, traits_of(plan).command(plan), leavers) or plan
 
 
-def _check_removable(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
-    survey = ensemble.surveys.last or ensemble.survey()
-    return refuse_unremovable(plan, survey, traits_of(plan).command(plan)) or plan
+def _check_removable(topology: Topology, plan: Plan) -> Plan | Refusal:
+    return refuse_unremovable(plan, topology.survey, traits_of(plan).command(plan)) or plan
 
 
-def _check_readiness(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+def _check_readiness(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | Refusal:
     """A plan that begins without a quorum is a repair, which no latent fault may prevent."""
     if HANDLERS[plan.kind].create_quorumless_run is not None:
         return plan
-    topology = topology_of(ensemble.surveys.last or ensemble.survey())
     why_not = why_not_during_run(topology)
     readiness = (
         Readiness(why_unmeasured=why_not) if why_not else measure_for_steps(ensemble, topology, plan, plan.steps)
@@ -100,13 +99,16 @@ def _check_readiness(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     return plan if readiness is None else with_readiness(plan, topology, readiness, traits_of(plan).command(plan))
 
 
-def _check_server_settings(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
-    survey = ensemble.surveys.last or ensemble.survey()
-    return with_server_settings(plan, topology_of(survey), traits_of(plan).command(plan))
+def _check_server_settings(topology: Topology, plan: Plan) -> Plan | Refusal:
+    return with_server_settings(plan, topology, traits_of(plan).command(plan))
 
 
 def annotate_plan(
-    ensemble: Ensemble, plan: Plan, playbooks: Path | None, measured: Mapping[str, float] | None = None
+    ensemble: Ensemble,
+    observation: Observation,
+    plan: Plan,
+    playbooks: Path | None,
+    measured: Mapping[str, float] | None = None,
 ) -> Plan:
     """The plan with what it changes on the hosts, the notes about its releases, its summary, and the operator's hooks.
 
@@ -114,16 +116,17 @@ def annotate_plan(
     `measured`: see `Journal.usual_steps`
     """
     without_unit = _joiners_without_unit(ensemble, plan)
-    plan = with_host_changes(plan, ensemble.inventory, ensemble.surveys.last, without_unit)
+    plan = with_host_changes(plan, ensemble.inventory, observation.survey, without_unit)
     plan = with_release_notes(plan)
-    plan = msgspec.structs.replace(plan, differences=(*plan.differences, *_differences_of_joiners(ensemble, plan)))
+    of_joiners = _differences_of_joiners(ensemble, observation, plan)
+    plan = msgspec.structs.replace(plan, differences=(*plan.differences, *of_joiners))
     plan = with_setting_warnings(plan, ensemble.inventory)
     over_ssh = not all(host.is_local for host in ensemble.inventory.hosts)
-    plan = with_summary(plan, _present_in(ensemble.surveys.last, plan), Experience(measured or {}, over_ssh=over_ssh))
+    plan = with_summary(plan, _present_in(observation.survey, plan), Experience(measured or {}, over_ssh=over_ssh))
     return check_hooks(playbooks, plan) if playbooks else plan
 
 
-def _differences_of_joiners(ensemble: Ensemble, plan: Plan) -> Sequence[Difference]:
+def _differences_of_joiners(ensemble: Ensemble, observation: Observation, plan: Plan) -> Sequence[Difference]:
     """What the new servers get that the members do not have. In a new ensemble, that is all that the inventory sets."""
     if not plan.base.servers:
         return differences_of_new(host for host in ensemble.inventory.hosts if host.name in plan.hosts)
@@ -131,7 +134,7 @@ def _differences_of_joiners(ensemble: Ensemble, plan: Plan) -> Sequence[Differen
     if not new_hosts or plan.split is not None:
         return ()
 
-    health = check_health(ensemble.surveys.last or ensemble.survey())
+    health = observation.status()
     members = health.topology.members
     settings = [facts.disk.value.real_settings for facts in members if facts.disk.value and facts.disk.value.settings]
     sets_flags = any(host.heap or host.jvm_flags for host in new_hosts)
@@ -144,9 +147,9 @@ def _differences_of_joiners(ensemble: Ensemble, plan: Plan) -> Sequence[Differen
     return differences
 
 
-def _present_in(survey: Survey | None, plan: Plan) -> Present:
+def _present_in(survey: Survey, plan: Plan) -> Present:
     """In a split, a member that serves may do so on another side. So only the plan counts there."""
-    if survey is None or plan.split is not None:
+    if plan.split is not None:
         return Present()
     settings = {}
     serving = set()
@@ -169,18 +172,19 @@ def _joiners_without_unit(ensemble: Ensemble, plan: Plan) -> set[str]:
     return {name for name, jvm in jvms.items() if jvm.was_read and not jvm.has_operator_unit}
 
 
-def check_clients(ensemble: Ensemble, plan: Plan) -> Plan:
+def _check_clients(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan:
     """The plan with `watched`, `waits` and `unchecked`."""
-    if _begins_without_quorum(plan) or ensemble.surveys.last is None:
+    if _begins_without_quorum(plan):
         return plan
 
-    health = check_health(ensemble.surveys.last, Purpose.CHANGE, excused=excused_ids(plan, 1))
+    health = observation.judge(excused_ids(plan, 1))
     # the run's own writes may bring a first digest; its result says if they did not
     gates = [gate for gate in health.gates if gate.evidence != (NOT_COMPARED,)]
 
-    to_watch = systems_to_watch(ensemble)
-    clients_matter = bool(to_watch.systems) or stops_servers(plan)
-    clients = look_at_clients(ensemble, to_watch.systems) if clients_matter else ClientSurvey()
+    to_watch = systems_to_watch(ensemble, health.topology)
+    clients = ClientSurvey()
+    if to_watch.systems or stops_servers(plan):
+        clients = ensemble.servers.look_at_clients(ensemble, health.topology, to_watch.systems)
     return with_watching(plan, clients, (*unchecked_gates(gates).values(), *to_watch.gaps))
 
 

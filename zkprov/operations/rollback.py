@@ -80,7 +80,7 @@ def _downgrade(runner: Runner, plan: Plan, release: Release, result: Result) -> 
     reason = plan.options.reason or f"run {plan.id} was aborted"
     options = msgspec.structs.replace(plan.options, soak_s=0.0, backup=False, configure=False, reason=reason)
     try:
-        rollback = request_downgrade(runner.ensemble, str(release), options, runner.who)
+        rollback = request_downgrade(runner.ensemble, str(release), options, runner.who).outcome
         if rollback is None:
             return result
         if isinstance(rollback, Plan):
@@ -95,7 +95,7 @@ def _revert_adoption(runner: Runner, plan: Plan, result: Result) -> Result:
     # members that an earlier run has adopted stay adopted
     adopted = {step.host for step in plan.steps if step.layout == CURRENT}
     try:
-        rollback = request_revert(runner.ensemble, options, runner.who, only=adopted)
+        rollback = request_revert(runner.ensemble, options, runner.who, only=adopted).outcome
         if rollback is None:
             return result
         if isinstance(rollback, Plan):

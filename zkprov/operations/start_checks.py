@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import GateBlocking
@@ -16,12 +16,11 @@ from zkprov.plan.rules.start_checks import PlannedStart, judge_planned, not_acce
 from zkprov.system.tasks import at_once
 
 
-def check_starts(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+def check_starts(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | Refusal:
     """The plan, unless a server that it stops would not start again, or would start another release."""
     starts = planned_starts(plan)
     if not starts:
         return plan
-    topology = topology_of(ensemble.surveys.last or ensemble.survey())
     readings = at_once(ensemble.tasks, lambda start: ensemble.hosts.read_next_start(start.host, start.change), starts)
     verdicts = {start: judge_planned(topology, start, facts) for start, facts in zip(starts, readings, strict=True)}
     return with_start_checks(plan, verdicts)

@@ -43,8 +43,10 @@ def _sends_unconditionally(client: Any, *arguments: Any, _send: Function = recon
     return _send(_Unconditional(client), *arguments)
 
 
-def _lets_empty_servers_vote(*arguments: Any, _render: Function = server_files.render_joiner) -> dict[str, str]:
-    files = _render(*arguments)
+def _lets_empty_servers_vote(
+    *arguments: Any, _render: Function = server_files.render_joiner, **named: Any
+) -> dict[str, str]:
+    files = _render(*arguments, **named)
     return {**files, "zoo.cfg": files["zoo.cfg"].replace("db.autocreate=false\n", "")}
 
 

@@ -150,7 +150,7 @@ def test_a_former_address_is_listed_only_while_it_is_known_to_be_the_host(addres
     zk1 = host(1)
     disk = msgspec.structs.replace(disk_of(1, members([1, 2, 3])), active=is_running)
     with Ensemble(Inventory("hosts.yml", "zk", (zk1,), "")) as ensemble:
-        ensemble.surveys.last = healthy(3).having(1, disk=found("disk", disk)).survey
+        ensemble.surveys.accept(healthy(3).having(1, disk=found("disk", disk)).survey)
         ensemble.hosts.places[zk1.name] = Server(1, (ServerAddress(address, 2888, 3888),), client=ClientAddress(2999))
         assert ensemble.credentials.may_be_sent_to(HostPort(address, 2999)) is is_listed
         assert ensemble.credentials.may_be_sent_to(zk1.client)

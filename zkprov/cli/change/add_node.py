@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import click
 
@@ -31,6 +31,9 @@ _options = with_options(
     ),
 )
 
+if TYPE_CHECKING:
+    from zkprov.model.survey.facts import Survey
+
 
 class AddNodeArguments(NamedTuple):
     hosts: tuple[str, ...]
@@ -50,26 +53,32 @@ def _make_plan(args: AddNodeArguments, change: ChangeInput) -> PlanningOutcome:
         raise click.UsageError("name the hosts to add, or use --all-missing")
 
     ensemble = change.ensemble
-    hosts = args.hosts or non_member_hosts(ensemble)
-    if not hosts:
-        return _nothing_to_add(change)
+    hosts = args.hosts
+    survey = None
+    if args.all_missing:
+        survey = ensemble.survey()
+        hosts = non_member_hosts(ensemble, survey)
+        if not hosts:
+            return _nothing_to_add(change, survey)
 
     role = Role(args.role) if args.role else role_of(ensemble, hosts)
-    return request_add(ensemble, hosts, change.options(role=role), change.made_by)
+    return request_add(ensemble, hosts, change.options(role=role), change.made_by, survey)
 
 
-def _nothing_to_add(change: ChangeInput) -> PlanningOutcome:
+def _nothing_to_add(change: ChangeInput, survey: Survey) -> PlanningOutcome:
     """Tells a person why there is nothing to do, and ends the command. JSON gets the usual document without a plan.
 
     Raises `BusyError` if a run is unfinished: its joiner may be a member that has no vote yet.
     """
+    from zkprov.ensemble.surveys.observation import Decision, Observation
+
     if change.output == "text":
-        check_no_unfinished_run(change.ensemble, plan=None, needs_lock_now=False)
+        check_no_unfinished_run(change.ensemble, survey, plan=None, needs_lock_now=False)
         inventory = change.ensemble.inventory
         hosts = "host" if inventory.present_hosts == inventory.hosts else "present host"
         click.echo(f"{inventory.ensemble}: every {hosts} is a member; nothing to do")
         exit_with(ExitCode.DONE)
-    return None
+    return Decision(None, Observation(survey))
 
 
 _definition = ChangeDefinition(

@@ -41,6 +41,7 @@ def apply(args: ApplyArguments) -> None:
     since. Then plan again.
     """
     from zkprov.engine.journal.plan_file import load_plan
+    from zkprov.ensemble.surveys.observation import Observation
     from zkprov.operations.capacity import refuse_outgrown
 
     args.run.check_one_stdout()
@@ -48,8 +49,8 @@ def apply(args: ApplyArguments) -> None:
     add_to_ci_reports(plan)
     with ensemble_of(args.target) as ensemble:
         check_journal(ensemble)
-        ensemble.surveys.recent()
-        check_no_unfinished_run(ensemble, plan, needs_lock_now=args.run.needs_lock_now)
-        if refusal := refuse_outgrown(ensemble, plan):
+        survey = ensemble.survey()
+        check_no_unfinished_run(ensemble, survey, plan, needs_lock_now=args.run.needs_lock_now)
+        if refusal := refuse_outgrown(ensemble, Observation(survey), plan):
             exit_refused(refusal, args.run.output)
-        exit_with(confirm_and_run(ensemble, plan, args.run))
+        exit_with(confirm_and_run(ensemble, survey, plan, args.run))

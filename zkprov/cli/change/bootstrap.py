@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 import click
@@ -22,6 +23,7 @@ from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.survey.facts import Survey
     from zkprov.operations.bootstrap.plan import BootstrapPlan
 
 
@@ -46,11 +48,11 @@ def bootstrap(args: FoundingArguments) -> None:
         check_journal(ensemble)
         interrupted_run = _run_before_second_voter(ensemble)
         with working("checking the hosts"):
-            plan = request_bootstrap(ensemble, patient=interrupted_run is None)
+            plan, observation = request_bootstrap(ensemble, patient=interrupted_run is None)
 
         if isinstance(plan, Refusal) and interrupted_run is not None:
             _confirm_and_resume(ensemble, interrupted_run, args.run)
-            plan = request_bootstrap(ensemble)
+            plan, observation = request_bootstrap(ensemble)
             # the operator has confirmed the remaining servers too
             args = args._replace(run=args.run._replace(yes=True))
 
@@ -63,7 +65,7 @@ def bootstrap(args: FoundingArguments) -> None:
             exit_refused(plan, "text")
         if refusal := check_new_hosts(ensemble, (plan.host, *plan.others)):
             exit_refused(refusal, "text")
-        confirm_and_found(ensemble, args, plan, show=_show, carry_out=carry_out)
+        confirm_and_found(ensemble, args, plan, show=partial(_show, observation.survey), carry_out=carry_out)
 
 
 def _confirm_and_resume(ensemble: Ensemble, run_id: str, options: RunOptions) -> None:
@@ -93,7 +95,7 @@ def _run_before_second_voter(ensemble: Ensemble) -> str | None:
     return run.id if adds_second_voter(step) else None
 
 
-def _show(plan: BootstrapPlan, ensemble: Ensemble) -> None:
+def _show(survey: Survey, plan: BootstrapPlan, ensemble: Ensemble) -> None:
     from zkprov.model.cluster.server import Role
     from zkprov.operations.bootstrap.plan import Stage
 
@@ -105,7 +107,7 @@ def _show(plan: BootstrapPlan, ensemble: Ensemble) -> None:
     }
     if plan.stage is Stage.FOUNDED:
         say(f"  {plan.host} already runs as the first server")
-        if unfinished := open_run_of(ensemble):
+        if unfinished := open_run_of(ensemble, survey):
             say(f"  {unfinished}: resume it")
     else:
         remark = remarks.get(plan.stage, "")

@@ -54,15 +54,17 @@ def grant(args: GrantArguments) -> None:
     from zkprov.operations.grant.grant import GrantRun
 
     user = parse_identity(args.to) if args.to else None
-    with ensemble_of(args.target) as ensemble, acting_session(ensemble) as client:
-        granter = GrantRun(ensemble, client)
-        plan = granter.plan_changes(user, replace=args.replace)
-        if plan.changes:
-            _confirm_and_grant(granter, plan, args)
-        else:
-            click.echo(f"{plan.ensemble}: {plan.who} is already allowed to change members; nothing to do")
-        if plan.ours:
-            _test_permission(granter, plan)
+    with ensemble_of(args.target) as ensemble:
+        survey = ensemble.survey()
+        with acting_session(ensemble, survey) as client:
+            granter = GrantRun(ensemble, survey, client)
+            plan = granter.plan_changes(user, replace=args.replace)
+            if plan.changes:
+                _confirm_and_grant(granter, plan, args)
+            else:
+                click.echo(f"{plan.ensemble}: {plan.who} is already allowed to change members; nothing to do")
+            if plan.ours:
+                _test_permission(granter, plan)
 
 
 def _confirm_and_grant(granter: GrantRun, plan: GrantRequest, args: GrantArguments) -> None:

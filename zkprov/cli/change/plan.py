@@ -96,13 +96,16 @@ def plan_configure_command(args: PlanConfigureArguments) -> None:
     The list of members is never compared: the running ensemble decides it (R10). Exit codes: 3 if a rule forbids the new
     files, 4 if a host cannot be read.
     """
+    from zkprov.ensemble.surveys.watch import Watcher
     from zkprov.operations.capacity import size_for_drift
-    from zkprov.operations.configure.request import find_drift
+    from zkprov.operations.configure.request import find_drift, host_of
     from zkprov.reports.plan.configure import drift_document, show
 
     with ensemble_of(args.target) as ensemble, working("reading the hosts"):
-        drift = find_drift(ensemble, split_at_commas(args.limit))
-        size, warnings = size_for_drift(ensemble, drift)
+        limit = [host_of(ensemble.inventory, name) for name in dict.fromkeys(split_at_commas(args.limit))]
+        health = Watcher(ensemble).watch_until_clear()
+        drift = find_drift(ensemble, health, limit)
+        size, warnings = size_for_drift(ensemble, health, drift)
     print_document(drift_document(drift, size, warnings), args.output, partial(show, diff=args.diff))
 
     if drift.refused:

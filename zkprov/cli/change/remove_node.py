@@ -27,21 +27,18 @@ class RemoveNodeArguments(NamedTuple):
 
 def _make_plan(args: RemoveNodeArguments, change: ChangeInput) -> PlanningOutcome:
     """The plan. Prints which servers were removed before."""
-    from zkprov.operations.remove_node.request import is_removal_unfinished, members_leaving, request_remove
+    from zkprov.model.survey.ledger_entries import Retired
+    from zkprov.operations.remove_node.request import request_remove
 
     ensemble = change.ensemble
     options = change.options(drain_s=args.drain_s, backup=not args.no_backup)
-    names, removed_before = members_leaving(ensemble, args.servers)
-    names += tuple(retired.host for retired in removed_before if is_removal_unfinished(ensemble, retired))
 
-    for retired in removed_before:
-        if retired.host not in names:
-            place = f" at {retired.where}" if retired.where else ""
-            message = f"{retired.host} (id {retired.id}) was removed before; its disk: {retired.fate}{place}"
-            click.echo(f"{ensemble.inventory.ensemble}: {message}", err=True)
-    if not names:
-        return None
-    return request_remove(ensemble, names, options, change.made_by)
+    def tell(retired: Retired) -> None:
+        place = f" at {retired.where}" if retired.where else ""
+        message = f"{retired.host} (id {retired.id}) was removed before; its disk: {retired.fate}{place}"
+        click.echo(f"{ensemble.inventory.ensemble}: {message}", err=True)
+
+    return request_remove(ensemble, args.servers, options, change.made_by, tell)
 
 
 _definition = ChangeDefinition(

@@ -40,14 +40,15 @@ def list_retired(args: RetiredListArguments) -> None:
     """List removed servers, and where their data is."""
     from zkprov.checks.cluster.newcomers import invalid_entries
     from zkprov.checks.cluster.topology import topology_of
+    from zkprov.ensemble.surveyor import retired_in
     from zkprov.model.survey.ledger_entries import how_to_clear
     from zkprov.model.text.printable import printable
     from zkprov.reports.words import commented
 
     with ensemble_of(args.target) as ensemble:
-        invalid_paths = invalid_entries(topology_of(ensemble.survey()))
-        servers = ensemble.surveys.retired
-    for path in invalid_paths:
+        survey = ensemble.survey()
+    servers = retired_in(survey)
+    for path in invalid_entries(topology_of(survey)):
         if path.startswith("/zkprov/retired/"):
             click.echo(f"warning: {printable(path)} is invalid, and is not used", err=True)
             click.echo(f"next   {commented(completed(how_to_clear(path)))}", err=True)

@@ -17,6 +17,7 @@ from zkprov.model.rules import Rule
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
+    from zkprov.model.survey.facts import Survey
     from zkprov.plan.plan import Refusal
 
 _options = with_options(
@@ -41,6 +42,7 @@ class SyncArguments(NamedTuple):
 
 
 def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
+    from zkprov.ensemble.surveys.observation import Decision
     from zkprov.operations.sync.request import InSync, request_sync
     from zkprov.plan.plan import Refusal
 
@@ -50,25 +52,25 @@ def _make_plan(args: SyncArguments, change: ChangeInput) -> PlanningOutcome:
     if args.allow_downgrade and not options.reason.strip():
         raise click.BadParameter('a downgrade needs a reason: add --reason "…"', param_hint="--allow-downgrade")
 
-    outcome = request_sync(change.ensemble, options, change.made_by, allows_downgrade=args.allow_downgrade)
+    outcome, observation = request_sync(change.ensemble, options, change.made_by, allows_downgrade=args.allow_downgrade)
     if isinstance(outcome, Refusal):
-        return _busy_if_unfinished(outcome, change)
+        return Decision(_busy_if_unfinished(outcome, change, observation.survey), observation)
     if not isinstance(outcome, InSync):
-        return outcome
+        return Decision(outcome, observation)
     for note in outcome.notes:
         say(f"note: {note}", err=True)
     if change.output == "markdown":
         # a comment on a pull request has only stdout, so the notes belong into it
-        check_no_unfinished_run(change.ensemble, plan=None, needs_lock_now=False)
+        check_no_unfinished_run(change.ensemble, observation.survey, plan=None, needs_lock_now=False)
         exit_nothing_to_do(change.ensemble, change.output, change.unchanged, remarks=outcome.notes)
-    return None
+    return Decision(None, observation)
 
 
-def _busy_if_unfinished(refusal: Refusal, change: ChangeInput) -> Refusal:
+def _busy_if_unfinished(refusal: Refusal, change: ChangeInput, survey: Survey) -> Refusal:
     """A joiner of an unfinished run looks like a host that is not empty. A scheduled job must see that as busy, not as unsafe."""
     import msgspec
 
-    if refusal.rule != Rule.EMPTY_JOINER or open_run_of(change.ensemble) is None:
+    if refusal.rule != Rule.EMPTY_JOINER or open_run_of(change.ensemble, survey) is None:
         return refusal
     return msgspec.structs.replace(refusal, exit_code=ExitCode.BUSY)
 

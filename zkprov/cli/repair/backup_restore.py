@@ -119,7 +119,7 @@ def _continue_or_replace(
     if not attested.dead and not attested.wiped:
         return begun
     with working("checking the hosts"):
-        return without_dead(begun, ensemble.surveys.take_patiently(), attested)
+        return without_dead(begun, ensemble.survey(), attested)
 
 
 def _plan(

@@ -58,6 +58,7 @@ class HealArguments(NamedTuple):
 
 def _make_plan(args: HealArguments, change: ChangeInput) -> PlanningOutcome:
     """The plan. Ends the command if there is only one side."""
+    from zkprov.ensemble.surveys.observation import Decision, Observation
     from zkprov.operations.heal.request import histories_known, request_heal, survey_sides
 
     fenced = split_at_commas(args.fenced)
@@ -74,7 +75,8 @@ def _make_plan(args: HealArguments, change: ChangeInput) -> PlanningOutcome:
         if survey is None:
             _exit_nothing_to_heal(ensemble, change.output, journal)
     keep = args.keep.strip() or _choose_side(survey, change)
-    return request_heal(ensemble, survey, keep, dict.fromkeys(fenced, reason), options, change.made_by)
+    plan = request_heal(ensemble, survey, keep, dict.fromkeys(fenced, reason), options, change.made_by)
+    return Decision(plan, Observation(survey.health.topology.survey))
 
 
 def _exit_nothing_to_heal(ensemble: Ensemble, output: str, journal: Journal) -> NoReturn:

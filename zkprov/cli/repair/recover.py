@@ -89,7 +89,7 @@ def _exit_nothing_to_recover(ensemble: Ensemble) -> NoReturn:
     """Also names the voters that an interrupted recovery has not added again."""
     from zkprov.operations.recover.progress import emptied_voters
 
-    emptied = emptied_voters(ensemble.surveys.recent(), ensemble.inventory)
+    emptied = emptied_voters(ensemble.survey(clients=False), ensemble.inventory)
     click.echo(f"{ensemble.inventory.ensemble}: a quorum serves; nothing to recover")
     if emptied:
         command = shell_command("zkprov add-node {} --wait", emptied)

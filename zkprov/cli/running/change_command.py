@@ -43,6 +43,7 @@ from zkprov.model.exit_codes import ExitCode
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.survey.facts import Survey
     from zkprov.plan.plan import Plan
 
 
@@ -140,12 +141,12 @@ def plan_only(args: PlanArguments, planner: Planner, unchanged: str = NOTHING_TO
         change = ChangeInput(
             ensemble, args.steps, made_by=args.made_by, output=output, is_preview=plan_file is None, unchanged=unchanged
         )
-        plan = make_checked_plan(planner, change, args.target.playbooks, needs_lock_now=False)
+        plan, survey = make_checked_plan(planner, change, args.target.playbooks, needs_lock_now=False)
         if plan_file is not None:
             from zkprov.engine.journal.plan_file import save_plan
 
             save_plan(plan, plan_file)
-        _print_without_running(ensemble, plan, output, is_saved=plan_file is not None)
+        _print_without_running(ensemble, survey, plan, output, is_saved=plan_file is not None)
 
     if plan_file is not None and output == "text":
         print_how_to_apply(plan_file, args.target)
@@ -179,47 +180,45 @@ def _plan_and_run_once(args: ChangeArguments, planner: WaitingPlanner, unchanged
             is_preview=options.dry_run,
             unchanged=unchanged,
         )
-        plan = make_checked_plan(planner, change, args.target.playbooks, needs_lock_now=options.needs_lock_now)
+        plan, survey = make_checked_plan(planner, change, args.target.playbooks, needs_lock_now=options.needs_lock_now)
         if options.dry_run:
             # a program that reads events from stdout cannot parse a plan
             if not options.streams_events:
-                _print_without_running(ensemble, plan, options.output, is_saved=False)
+                _print_without_running(ensemble, survey, plan, options.output, is_saved=False)
             exit_with(EXIT_HAS_CHANGES if options.detailed_exitcode else ExitCode.DONE)
 
         # planning may have used up a part of the time to wait
         options = options._replace(lock_timeout_s=planner.left_s)
-        return plan, confirm_and_run(ensemble, plan, options)
+        return plan, confirm_and_run(ensemble, survey, plan, options)
 
 
-def confirm_and_run(ensemble: Ensemble, plan: Plan, options: RunOptions) -> int:
+def confirm_and_run(ensemble: Ensemble, survey: Survey, plan: Plan, options: RunOptions) -> int:
     """Show the plan, ask for confirmation, and run it. Returns the exit code."""
     if options.prints_text:
-        _check_not_paused(ensemble)
+        _check_not_paused(survey)
         print_plan(plan, "text")
         if not options.yes:
-            warn_if_no_reconfig_permission(ensemble, plan)
+            warn_if_no_reconfig_permission(ensemble, survey, plan)
     require_acceptance_of_unknown(plan.unknown)
     ask_to_apply(options.yes)
 
-    exit_code = run_with_journal(ensemble, lambda runner: runner.apply(plan), options, plan)
+    exit_code = run_with_journal(ensemble, lambda runner: runner.apply(plan, survey), options, plan)
     return exit_code or ExitCode.DONE
 
 
-def _print_without_running(ensemble: Ensemble, plan: Plan, output: str, *, is_saved: bool) -> None:
+def _print_without_running(ensemble: Ensemble, survey: Survey, plan: Plan, output: str, *, is_saved: bool) -> None:
     print_plan(plan, output)
     if output == "text":
-        warn_if_no_reconfig_permission(ensemble, plan)
+        warn_if_no_reconfig_permission(ensemble, survey, plan)
         if not is_saved:
             print_how_to_heal(plan)
 
 
-def _check_not_paused(ensemble: Ensemble) -> None:
+def _check_not_paused(survey: Survey) -> None:
     """Raises `BusyError` if changes are paused, so that the operator is not asked in vain. The run checks it too."""
     from zkprov.checks.cluster.newcomers import ledger_of
     from zkprov.engine.admission.write_access import paused_error
 
-    if ensemble.surveys.last is None:
-        return
-    ledger = ledger_of(ensemble.surveys.last)
+    ledger = ledger_of(survey)
     if ledger and ledger.paused:
         raise paused_error(ledger.paused)

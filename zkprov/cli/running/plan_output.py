@@ -17,6 +17,7 @@ from zkprov.model.exit_codes import ExitCode
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.survey.facts import Survey
     from zkprov.plan.plan import Plan, Refusal
 
 NOTHING_TO_DO = "nothing to do"
@@ -36,14 +37,14 @@ def print_plan(plan: Plan, output: str) -> None:
         show(plan, show_plan)
 
 
-def warn_if_no_reconfig_permission(ensemble: Ensemble, plan: Plan) -> None:
+def warn_if_no_reconfig_permission(ensemble: Ensemble, survey: Survey, plan: Plan) -> None:
     """Print below a plan that it cannot be run with the present credentials. A saved plan may be run with others."""
     from zkprov.ensemble.write.reconfig_rights import missing_right
     from zkprov.reports.text import console, labelled
 
     if plan.split is not None:
         return
-    why, remedy = missing_right(ensemble, plan)
+    why, remedy = missing_right(ensemble, survey, plan)
     if why:
         labelled(console(), [("missing", f"this plan cannot be run from here: {why}"), ("next", remedy)])
 

@@ -17,14 +17,16 @@ from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.ensemble.surveys.observation import Decision
+    from zkprov.model.survey.facts import Survey
     from zkprov.plan.plan import Options, Plan, Refusal
 
 
 MIN_LOCK_TIMEOUT_S = 1.0
 """What remains of `--lock-timeout` at least. With 0, the run would act as if the operator had not asked it to wait."""
 
-PlanningOutcome: TypeAlias = "Plan | Refusal | None"
-"""None, like a plan without steps, means that there is nothing to do."""
+PlanningOutcome: TypeAlias = "Decision[Plan | Refusal | None]"
+"""The outcome None, like a plan without steps, means that there is nothing to do."""
 
 
 class ChangeInput(NamedTuple):
@@ -50,8 +52,12 @@ class ChangeInput(NamedTuple):
 Planner: TypeAlias = Callable[[ChangeInput], PlanningOutcome]
 
 
-def make_checked_plan(planner: Planner, change: ChangeInput, playbooks: Path | None, *, needs_lock_now: bool) -> Plan:
-    """A plan with steps that has passed all checks. Ends the command if it is refused, or if there is nothing to do.
+def make_checked_plan(
+    planner: Planner, change: ChangeInput, playbooks: Path | None, *, needs_lock_now: bool
+) -> tuple[Plan, Survey]:
+    """A plan with steps that has passed all checks, and the survey that it was made from.
+
+    Ends the command if the plan is refused, or if there is nothing to do.
 
     `playbooks`: the folder with the operator's hooks
     `needs_lock_now`: whether the plan will be run without waiting for another run
@@ -65,21 +71,22 @@ def make_checked_plan(planner: Planner, change: ChangeInput, playbooks: Path | N
     check_journal(ensemble)
     ensemble.credentials.read_ahead(ensemble.tasks)
     with working("planning"):
-        outcome = planner(change)
+        outcome, observation = planner(change)
         if isinstance(outcome, Plan):
-            outcome = check_plan(ensemble, outcome)
+            outcome = check_plan(ensemble, observation, outcome)
 
+    survey = observation.survey
     if isinstance(outcome, Refusal):
-        exit_refused(mention_unfinished_run(ensemble, outcome), change.output)
+        exit_refused(mention_unfinished_run(ensemble, survey, outcome), change.output)
     if outcome is None or not outcome.steps:
-        check_no_unfinished_run(ensemble, plan=None, needs_lock_now=False)
+        check_no_unfinished_run(ensemble, survey, plan=None, needs_lock_now=False)
         exit_nothing_to_do(ensemble, change.output, change.unchanged)
-    check_no_unfinished_run(ensemble, outcome, needs_lock_now=needs_lock_now)
+    check_no_unfinished_run(ensemble, survey, outcome, needs_lock_now=needs_lock_now)
 
-    plan = annotate_plan(ensemble, outcome, playbooks, _measured_steps(ensemble))
+    plan = annotate_plan(ensemble, observation, outcome, playbooks, _measured_steps(ensemble))
     add_to_ci_reports(plan)
     check_pythons(ensemble, hosts_of(plan))
-    return plan
+    return plan, survey
 
 
 def _measured_steps(ensemble: Ensemble) -> dict[str, float]:
@@ -127,8 +134,9 @@ class WaitingPlanner:
         return bool(other_runs) and left_s > 0
 
 
-def _is_refused_as_unhealthy(outcome: PlanningOutcome) -> bool:
+def _is_refused_as_unhealthy(decision: PlanningOutcome) -> bool:
     """Another run may be the cause of such a refusal, for example while it restarts a server."""
     from zkprov.plan.plan import Refusal
 
+    outcome = decision.outcome
     return isinstance(outcome, Refusal) and outcome.exit_code == ExitCode.NOT_HEALTHY

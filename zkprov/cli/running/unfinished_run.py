@@ -12,34 +12,32 @@ from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.model.survey.facts import Survey
     from zkprov.model.survey.ledger_entries import OpenRun
     from zkprov.operations.recover.unfinished import UnfinishedRecovery
     from zkprov.plan.plan import Plan, Refusal
 
 
-def open_run_of(ensemble: Ensemble) -> OpenRun | None:
-    """The unfinished run, by the last survey and this machine's journal. None also if the journal cannot be used."""
+def open_run_of(ensemble: Ensemble, survey: Survey) -> OpenRun | None:
+    """The unfinished run, by the survey and this machine's journal. None also if the journal cannot be used."""
     from zkprov.engine.admission.open_run import find_open_run
     from zkprov.operations.registry import HANDLERS
 
     with contextlib.suppress(ZkprovError), open_journal() as journal:
-        return find_open_run(ensemble.surveys.last, journal, ensemble.inventory.ensemble, HANDLERS)
+        return find_open_run(survey, journal, ensemble.inventory.ensemble, HANDLERS)
     return None
 
 
-def mention_unfinished_run(ensemble: Ensemble, refusal: Refusal) -> Refusal:
+def mention_unfinished_run(ensemble: Ensemble, survey: Survey, refusal: Refusal) -> Refusal:
     """The refusal, which names an unfinished run first if there is one. A second leader is more urgent than that."""
     from zkprov.checks.health import check_health
     from zkprov.cli.running.runs_here import runs_here
     from zkprov.plan.rules.refusals import name_open_run
     from zkprov.reports.status.run_advice import repairs_before_resume
 
-    survey = ensemble.surveys.last
-    run = open_run_of(ensemble)
+    run = open_run_of(ensemble, survey)
     if run is None:
         return refusal
-    if survey is None:
-        return name_open_run(refusal, run)
 
     health = check_health(survey)
     splits = [incident for incident in health.incidents if len(incident.sides) > 1]
@@ -84,7 +82,7 @@ def _busy_recovering(ensemble_name: str, begun: UnfinishedRecovery | None) -> Bu
     return BusyError(f"its {noun} is unfinished", place=ensemble_name, remedy=remedies)
 
 
-def check_no_unfinished_run(ensemble: Ensemble, plan: Plan | None, *, needs_lock_now: bool) -> None:
+def check_no_unfinished_run(ensemble: Ensemble, survey: Survey, plan: Plan | None, *, needs_lock_now: bool) -> None:
     """Raises `BusyError` if an unfinished run forbids the change. Prints a note about a run that does not.
 
     `plan`: None if there is nothing to do
@@ -97,11 +95,11 @@ def check_no_unfinished_run(ensemble: Ensemble, plan: Plan | None, *, needs_lock
     from zkprov.ensemble.write.endpoints import endpoints_of
     from zkprov.operations.registry import HANDLERS
 
-    if open_run_of(ensemble) is None:
+    if open_run_of(ensemble, survey) is None:
         return
-    # the run may have ended during the last survey, or since
+    # the run may have ended during that survey, or since
     survey = ensemble.survey(clients=False)
-    run = open_run_of(ensemble)
+    run = open_run_of(ensemble, survey)
     if run is None:
         return
     ledger = ledger_of(survey)

@@ -37,7 +37,7 @@ def check_rendering(ensemble: Ensemble, plan: Plan, survey: Survey) -> None:
     for step in plan.steps:
         if step.kind is StepKind.START:
             server = plan.joiner(step.server).server
-            render_joiner(ensemble, step.host, server, step.before, release)
+            render_joiner(ensemble, step.host, server, step.before, release, survey=survey)
 
 
 def check_unchanged(ensemble: Ensemble, plan: Plan, traits: Traits, survey: Survey, *, waited: bool = False) -> None:

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.dependents.complete import gaps_in
 from zkprov.checks.dependents.lost_clients import Interval, Loss, find_losses, undecided_s, without_closed_sessions
 from zkprov.checks.verdict import listed
 from zkprov.engine.journal.event_kinds import ClientWarning, SessionsExpiring, WatchingClients
 from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.engine.run.time_limit import OPTION
-from zkprov.ensemble.surveys.dependents import look_at_clients
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.inventory.dependents import VARIABLE, Dependent, Watch
 from zkprov.model.suggestion import Suggestion, manual_step
@@ -156,7 +156,9 @@ class ClientWatch:
             run.raise_if_interrupted()
 
     def _read_again(self) -> Interval:
-        self._interval = self._interval.until(look_at_clients(self._run.ensemble, self.systems))
+        ensemble = self._run.ensemble
+        reading = ensemble.servers.look_at_clients(ensemble, topology_of(self._run.judged_survey), self.systems)
+        self._interval = self._interval.until(reading)
         return self._interval
 
     def _accept(self, reading: ClientSurvey) -> None:

@@ -47,11 +47,12 @@ class DependentChecks:
     def begin(self) -> None:
         """Finds the systems. Raises `InterruptedRun` if a system whose loss must stop the run cannot be read."""
         ensemble = self._run.ensemble
-        watched = systems_to_watch(ensemble)
+        topology = topology_of(self._run.judged_survey)
+        watched = systems_to_watch(ensemble, topology)
         # surveys need only Kafka's znodes, to name the brokers on each side of a split
         ensemble.surveys.dependents = tuple(system for system in watched.systems if system.paths.found == KAFKA.found)
         try:
-            unchecked = unchecked_brokers(ensemble, self._run.whole_plan)
+            unchecked = unchecked_brokers(ensemble, topology, self._run.whole_plan)
         except BadInput as error:
             raise _interrupted_by(error) from None
         self.clients.begin(watched.systems, (*watched.gaps, *unchecked))

@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from zkprov.checks.cluster.server_reports import client_of
+from zkprov.checks.cluster.time_limits import QUICK_S
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.canary.dead_letter_file import (
     DeadLetterFile,
@@ -42,6 +43,7 @@ from zkprov.model.survey.facts import FactOutcome, Survey
 from zkprov.model.survey.server_settings import leads_without_clients
 from zkprov.observe.session import NO_NODE, ZooKeeperError
 from zkprov.observe.sessions import Loop
+from zkprov.system.waiting import Deadline
 
 LEDGER = "/zkprov"
 CANARY = "/zkprov/canary"
@@ -89,6 +91,7 @@ class NumberedWrites:
         self._read_at_end = False
         self._ending = asyncio.Event()
         self._survey: Survey | None = None
+        self._survey_outdated = Deadline(QUICK_S)
         self._tasks: list[asyncio.Task[None]] = []
         self._loop: Loop | None = None
         known_as = _unique_name(ensemble.inventory)
@@ -135,9 +138,9 @@ class NumberedWrites:
         `patience_s`: how long to wait for a member, from its last answer.
         """
         if self._loop is not None:
-            if patience_s > BRIEF_S:
+            if patience_s > BRIEF_S and self._survey_outdated.is_over:
                 with contextlib.suppress(ZkprovError):
-                    self._ensemble.surveys.recent(clients=False)  # the last change may have added or removed a member
+                    self._ensemble.surveys.take_once(clients=False)  # a change may have added or removed a member
             with contextlib.suppress(TimeoutError):
                 self._loop.run(self._guarded(self._finish(patience_s)), 2 * patience_s + 2 * ANSWER_S)
             self._loop.close(self._close())
@@ -170,10 +173,11 @@ class NumberedWrites:
             await asyncio.sleep(0.1)
 
     def _use_last_survey(self) -> None:
-        survey = self._ensemble.surveys.last
+        survey = self._ensemble.surveys.for_canary
         if survey is None or survey is self._survey:
             return
         self._survey = survey
+        self._survey_outdated = Deadline(QUICK_S)
         topology = topology_of(survey)
         if topology.live is None:
             return

@@ -18,7 +18,6 @@ from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHos
 from zkprov.model.security.acls import Identity
 from zkprov.model.security.sasl import Sasl
 from zkprov.model.suggestion import Suggestion
-from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.system.tasks import Tasks
 
@@ -27,16 +26,12 @@ class OwnCredentials:
     """`ensemble.credentials`."""
 
     def __init__(
-        self,
-        hosts: EnsembleHosts,
-        tls: Tls | None,
-        sasl: Sasl | Kerberos | None,
-        last_survey: Callable[[], Survey | None],
+        self, hosts: EnsembleHosts, tls: Tls | None, sasl: Sasl | Kerberos | None, saw_running: Callable[[str], bool]
     ) -> None:
         self.tls = tls
         self._hosts = hosts
         self._sasl = sasl
-        self._last_survey = last_survey
+        self._saw_running = saw_running
 
     @property
     def _inventory(self) -> Inventory:
@@ -147,7 +142,4 @@ class OwnCredentials:
             return False
 
         # The former address of a server that is not running may belong to another machine by now.
-        survey = self._last_survey()
-        disk = survey.disk(host.name) if survey else None
-        is_running = disk is not None and disk.active is True
-        return is_running or at.host == host.client.host
+        return self._saw_running(host.name) or at.host == host.client.host

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from zkprov.checks.changes.stop_or_remove import Leave, Reason, in_removal_order
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.dependents.kafka import (
     brokers_know_members,
     client_endpoints,
@@ -29,7 +30,7 @@ MIGRATION = "/migration"
 """A KRaft controller creates this znode when it first connects, before any broker is changed. It is never deleted by itself."""
 
 
-def check_brokers(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+def check_brokers(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | Refusal:
     """The plan with what each broker keeps, or why it is refused. A repair of a split does not wait for brokers.
 
     Raises `BadInput` if `tls` or `sasl` of the inventory cannot be used.
@@ -41,15 +42,15 @@ def check_brokers(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
     judged = with_brokers(plan, clusters, ensemble.inventory)
     if isinstance(judged, Refusal) or not takes_members(judged):
         return judged
-    return msgspec.structs.replace(judged, unchecked=(*judged.unchecked, *_unasked(ensemble, clusters)))
+    return msgspec.structs.replace(judged, unchecked=(*judged.unchecked, *_unasked(ensemble, topology, clusters)))
 
 
-def unchecked_brokers(ensemble: Ensemble, plan: Plan) -> list[str]:
+def unchecked_brokers(ensemble: Ensemble, topology: Topology, plan: Plan) -> list[str]:
     """The brokers and controllers that the run of `plan` may cut off unseen. Raises `BadInput` like `check_brokers`."""
     if not takes_members(plan):
         return []
     clusters = ask_clusters(ensemble, _configurations(plan))
-    return [*unknown_connect_strings(clusters), *_unasked(ensemble, clusters)]
+    return [*unknown_connect_strings(clusters), *_unasked(ensemble, topology, clusters)]
 
 
 def why_stranded(ensemble: Ensemble, plan: Plan, step: Step) -> Refusal | None:
@@ -84,7 +85,8 @@ def check_removal(ensemble: Ensemble, health: Health, answer: Leave) -> Leave:
         *_reasons_from_brokers(clusters, configurations, hosts),
         *_reasons_from_controllers(clusters, configurations, hosts),
     )
-    return msgspec.structs.replace(answer, reasons=reasons, notes=(*answer.notes, *_unasked(ensemble, clusters)))
+    unasked = _unasked(ensemble, health.topology, clusters)
+    return msgspec.structs.replace(answer, reasons=reasons, notes=(*answer.notes, *unasked))
 
 
 def _configurations_after(live: Members | None, removal: Leave) -> list[Members]:
@@ -154,16 +156,16 @@ def with_broker_gate(ensemble: Ensemble, health: Health) -> Health:
     return msgspec.structs.replace(health, gates=(*health.gates, *gates), condition=condition)
 
 
-def _unasked(ensemble: Ensemble, clusters: Sequence[KafkaCluster]) -> list[str]:
+def _unasked(ensemble: Ensemble, topology: Topology, clusters: Sequence[KafkaCluster]) -> list[str]:
     """A note for each Kafka cluster whose brokers were not asked, or that may have controllers which no broker names."""
     asked = {cluster.chroot for cluster in clusters}
-    systems = (*ensemble.inventory.dependents, *find_in_tree(ensemble))
+    systems = (*ensemble.inventory.dependents, *find_in_tree(ensemble, topology))
     unasked = {system.chroot: system for system in systems if is_kafka(system) and system.chroot not in asked}
     notes = [_without_brokers(kafka) for kafka in unasked.values()]
 
     for cluster in clusters:
         has_known_controllers = cluster.controllers or cluster.uses_kraft
-        if not has_known_controllers and _has_znode(ensemble, cluster.chroot + MIGRATION):
+        if not has_known_controllers and _has_znode(ensemble, topology, cluster.chroot + MIGRATION):
             notes.append(
                 f"{cluster.name}: a KRaft controller has created {cluster.chroot}{MIGRATION}, and was not asked "
                 f"which members it knows; if it still runs, name it in `controllers` of {VARIABLE}"
@@ -175,12 +177,9 @@ def _without_brokers(kafka: Dependent) -> str:
     return f"{kafka}: its brokers were not asked which members they know; name them in {VARIABLE}"
 
 
-def _has_znode(ensemble: Ensemble, path: str) -> bool:
+def _has_znode(ensemble: Ensemble, topology: Topology, path: str) -> bool:
     """Whether the znode exists on the first server that answers."""
-    survey = ensemble.surveys.last
-    if survey is None:
-        return False
-    for facts in survey.servers:
+    for facts in topology.survey.servers:
         if facts.client and facts.config.value:
             exists = ensemble.servers.has_znode(facts.client, path, ensemble.timeout_s)
             if exists is not None:

@@ -5,53 +5,44 @@ from __future__ import annotations
 from collections.abc import Sequence, Set
 
 from zkprov.checks.cluster.newcomers import ledger_in
-from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gates.leaders import leaders_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.servers.client_look import TIMES, reading_order
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.dependents import PRESETS, VARIABLE, Dependent, Watch
-from zkprov.model.survey.client_look import ClientSurvey
 from zkprov.model.survey.facts import Fact, Survey
 from zkprov.observe.dependents import Found
 
 KAFKA = PRESETS["kafka"]
 
 
-def systems_to_watch(ensemble: Ensemble) -> Found:
+def systems_to_watch(ensemble: Ensemble, topology: Topology) -> Found:
     """The systems of the inventory, then the others in the tree. Those that are switched off are among the gaps."""
     inventory = ensemble.inventory
-    in_tree = _search_tree(ensemble)
+    in_tree = _search_tree(ensemble, topology)
     declared = (*inventory.dependents, *inventory.unwatched)
     detected = [system for system in in_tree.systems if not any(entry.covers(system) for entry in declared)]
     switched_off = [f"{system}: switched off in {VARIABLE}" for system in inventory.unwatched]
     return Found((*inventory.dependents, *detected), (*switched_off, *in_tree.gaps))
 
 
-def find_in_tree(ensemble: Ensemble) -> tuple[Dependent, ...]:
+def find_in_tree(ensemble: Ensemble, topology: Topology) -> tuple[Dependent, ...]:
     """The known systems in the tree, except those that are switched off."""
     unwatched = ensemble.inventory.unwatched
-    systems = _search_tree(ensemble).systems
+    systems = _search_tree(ensemble, topology).systems
     return tuple(system for system in systems if not any(entry.covers(system) for entry in unwatched))
 
 
-def _search_tree(ensemble: Ensemble) -> Found:
+def _search_tree(ensemble: Ensemble, topology: Topology) -> Found:
     """The known systems, from the first member that answers."""
-    survey = ensemble.surveys.last
-    members = reading_order(topology_of(survey)) if survey is not None else []
     why = "no member serves"
-    for at in members:
+    for at in reading_order(topology):
         answer = _find_at(ensemble, at)
         if answer.value is not None:
             return answer.value
         why = str(answer)
     return Found(gaps=(f"systems such as Kafka were not looked for: {why}",))
-
-
-def look_at_clients(ensemble: Ensemble, dependents: Sequence[Dependent]) -> ClientSurvey:
-    """Asks the servers that the last survey has shown. Never raises for what a server does."""
-    topology = topology_of(ensemble.surveys.last or ensemble.survey(clients=False))
-    return ensemble.servers.look_at_clients(ensemble, topology, dependents)
 
 
 def watch_brokers(ensemble: Ensemble, survey: Survey) -> bool:

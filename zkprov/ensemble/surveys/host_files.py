@@ -17,16 +17,16 @@ from zkprov.model.host.installed import Installed
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Fact
+from zkprov.model.survey.facts import Fact, Survey
 
 
-def read_stores(ensemble: Ensemble, name: str) -> Stores:
+def read_stores(ensemble: Ensemble, survey: Survey, name: str) -> Stores:
     """The key and trust stores that the inventory names for a future server; empty without TLS."""
     host = ensemble.inventory_host(name)
     settings = tls_settings(host)
     if not quorum_tls(settings) and not client_tls(settings):
         return Stores()
-    return ensemble.machines.stores(with_kept_settings(ensemble, host))
+    return ensemble.machines.stores(with_kept_settings(host, survey))
 
 
 def read_installed(ensemble: Ensemble, hosts: Sequence[InventoryHost], seal: Seal) -> dict[str, Fact[Installed]]:
@@ -52,8 +52,7 @@ def read_failure(ensemble: Ensemble, name: str, within_s: float) -> ServerFailur
     if failure is None:
         return None
     # a log may quote a value without its name, as in `For input string: "…"`
-    disks = [facts.disk.value for facts in ensemble.surveys.last.servers] if ensemble.surveys.last else []
-    secrets = [Withheld(host.settings), *(disk.withheld for disk in disks if disk is not None)]
+    secrets = [Withheld(host.settings), *ensemble.surveys.secrets_seen()]
     message = failure.said
     for withheld in secrets:
         message = withheld.hidden_in(message)

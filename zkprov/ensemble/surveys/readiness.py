@@ -81,7 +81,7 @@ def _peer(ensemble: Ensemble, topology: Topology, name: str, server: Server) -> 
         return peer._replace(why_untried=f"{name}: {facts.disk}", is_unanswered=True)
     if host is None or not is_accessible(host) or (runs and peer.disk is None):
         return peer._replace(why_untried="zkprov needs access to the hosts for that")
-    return peer._replace(host=with_kept_settings(ensemble, host, peer.disk if runs else None))
+    return peer._replace(host=with_kept_settings(host, topology.survey, peer.disk if runs else None))
 
 
 def _try_once(ensemble: Ensemble, peers: Sequence[Peer]) -> tuple[Link, ...]:

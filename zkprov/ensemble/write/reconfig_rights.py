@@ -11,6 +11,7 @@ from zkprov.inventory.super_user import ALGORITHM, credential_of
 from zkprov.model.errors import NotAllowed, ZkprovError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD
 from zkprov.model.suggestion import NARROW_GAP, STATUS, Suggestion, manual_step, remedy_text
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan
 
 LASTING_REJECTIONS = (Rejection.DISABLED, Rejection.NO_RIGHT, Rejection.NOT_AUTHENTICATED)
@@ -48,13 +49,13 @@ class MissingRight(NamedTuple):
     remedy: str = ""
 
 
-def missing_right(ensemble: Ensemble, plan: Plan) -> MissingRight:
+def missing_right(ensemble: Ensemble, survey: Survey, plan: Plan) -> MissingRight:
     """Test whether zkprov may send the reconfigs of `plan`. Nothing is changed."""
     if not plan.servers or not plan.reconfigures:
         return MissingRight()
 
     try:
-        with acting_session(ensemble, ensemble.surveys.last) as client:
+        with acting_session(ensemble, survey) as client:
             blocker = Reconfigurer(client, clock=ensemble.clock).find_blocker(plan.servers[0])
     except NotAllowed as error:
         return MissingRight(error.problem, error.remedy)

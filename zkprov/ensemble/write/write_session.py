@@ -31,15 +31,11 @@ def _unread_error(survey: Survey, place: str) -> NotHealthyError:
 def acting_session(
     ensemble: Ensemble, survey: Survey | None = None, stop: threading.Event | None = None
 ) -> Iterator[KazooClient]:
-    """A client connected to the members that serve in `survey`. Raises `NotHealthyError` if there are none."""
-    latest = survey or ensemble.surveys.recent()
-    endpoints = endpoints_of(latest)
-    if not endpoints and survey is None:
-        # the recent survey may be from a moment before they served
-        latest = ensemble.survey()
-        endpoints = endpoints_of(latest)
+    """A client connected to the members that serve in `survey`, or now. Raises `NotHealthyError` if there are none."""
+    survey = survey or ensemble.survey(clients=False)
+    endpoints = endpoints_of(survey)
     if not endpoints:
-        raise _unread_error(latest, ensemble.inventory.path)
+        raise _unread_error(survey, ensemble.inventory.path)
     client = ensemble.clients.connect(endpoints, stop)
     try:
         yield client
@@ -48,15 +44,15 @@ def acting_session(
 
 
 @contextlib.contextmanager
-def open_ledger(ensemble: Ensemble) -> Iterator[Ledger]:
+def open_ledger(ensemble: Ensemble, survey: Survey | None = None) -> Iterator[Ledger]:
     """The ledger, over a session of its own. Its ACLs stay as they are."""
-    with acting_session(ensemble) as client:
+    with acting_session(ensemble, survey) as client:
         yield Ledger.of(ensemble, client)
 
 
 @contextlib.contextmanager
-def ledger_writer(ensemble: Ensemble) -> Iterator[Ledger]:
+def ledger_writer(ensemble: Ensemble, survey: Survey | None = None) -> Iterator[Ledger]:
     """The ledger, for commands that write one entry. Its ACLs are corrected first."""
-    with open_ledger(ensemble) as ledger:
+    with open_ledger(ensemble, survey) as ledger:
         ledger.restrict_acls(ensemble.credentials.identities)
         yield ledger

@@ -120,7 +120,7 @@ class _Checker:
         ensemble = self._ensemble
         release = target_release(self._plan) or release_of(self._topology)
         render_server = render_joiner if step.kind is StepKind.START else render_member
-        render = partial(render_server, ensemble, step.host, server, part.base, release)
+        render = partial(render_server, ensemble, step.host, server, part.base, release, survey=self._topology.survey)
         if not self._plan.options.inherits_settings:
             render()
             return ()
@@ -145,8 +145,9 @@ class _Checker:
 
         # The members do not have their future settings yet, so the hosts are compared as the inventory describes them.
         # The run compares the joiner with the real members.
-        stores = [(host, read_stores(ensemble, host.name)) for host in ensemble.inventory.present_hosts]
-        gates = [founders_certificates(stores, self._topology.survey.began)]
+        survey = self._topology.survey
+        stores = [(host, read_stores(ensemble, survey, host.name)) for host in ensemble.inventory.present_hosts]
+        gates = [founders_certificates(stores, survey.began)]
         if reachability := check_reachability(ensemble, name, live, server):
             gates.append(preflight(reachability))
         return tuple(gates)

@@ -8,13 +8,14 @@ from difflib import get_close_matches
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
+from zkprov.ensemble.surveys.observation import Decision, observe
 from zkprov.ensemble.surveys.reachability import members_on_hosts
-from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.host_line import host_line
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
 from zkprov.model.suggestion import NarrowSuggestion, manual_step
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -25,9 +26,9 @@ MAX_HOSTS_IN_ERROR = 20
 
 
 def request_add(
-    ensemble: Ensemble, names: Sequence[str], options: Options, made_by: str | None = None
-) -> Plan | Refusal:
-    """Plans to add the named hosts. Raises `BadInput` if a host is unknown or named twice."""
+    ensemble: Ensemble, names: Sequence[str], options: Options, made_by: str | None = None, first: Survey | None = None
+) -> Decision[Plan | Refusal]:
+    """Plans to add the named hosts. Raises `BadInput` if a host is unknown or named twice. `first`: see `observe`."""
     hosts = tuple(find_host_to_add(ensemble, name) for name in names)
     if len(set(names)) != len(names):
         raise BadInput("a host is named twice", place=" ".join(names), remedy="name each host once")
@@ -35,16 +36,16 @@ def request_add(
         check_resolves(ensemble, host)
 
     request = AddRequest(provenance=new_provenance(ensemble, made_by), options=options, hosts=hosts)
-    health = steady_health(ensemble)
-    plan = plan_add(health, ensemble.inventory, request)
-    if isinstance(plan, Refusal):
-        return plan
-    return check_new_places(ensemble, health.topology, plan, request.command)
+    observation = observe(ensemble, first=first)
+    plan = plan_add(observation.judge(), ensemble.inventory, request)
+    if isinstance(plan, Plan):
+        plan = check_new_places(ensemble, observation.topology, plan, request.command)
+    return Decision(plan, observation)
 
 
-def non_member_hosts(ensemble: Ensemble) -> tuple[str, ...]:
+def non_member_hosts(ensemble: Ensemble, survey: Survey) -> tuple[str, ...]:
     """The present hosts that are not members. Raises `NotHealthyError` if no server reports the configuration."""
-    live = topology_of(ensemble.survey()).live
+    live = topology_of(survey).live
     if live is None:
         remedy = NarrowSuggestion("zkprov status", "for a new ensemble: zkprov bootstrap")
         raise NotHealthyError("no server reports the configuration", place=ensemble.inventory.ensemble, remedy=remedy)
@@ -77,7 +78,7 @@ def find_host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
         return host
 
     try:
-        similar = get_close_matches(name, non_member_hosts(ensemble), n=1)
+        similar = get_close_matches(name, non_member_hosts(ensemble, ensemble.survey()), n=1)
     except NotHealthyError:
         similar = []  # the members are unknown
     remedy = _how_to_list(inventory, name)

@@ -151,7 +151,8 @@ def _check_still_empty(run: ActiveRun, step: Step, health: Health) -> None:
 
 def _render_files(run: ActiveRun, step: Step, health: Health) -> Mapping[str, str]:
     server = run.plan.joiner(step.server).server
-    return render_joiner(run.ensemble, step.host, server, live_of(health), release_of(health.topology))
+    release = release_of(health.topology)
+    return render_joiner(run.ensemble, step.host, server, live_of(health), release, survey=health.topology.survey)
 
 
 def _clear_earlier_attempt(run: ActiveRun, host: Host, step: Step) -> None:

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Container, Mapping
 
+from zkprov.checks.cluster.overwritten import overwritten
 from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.checks.cluster.topology import Topology, release_of, topology_of
+from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.ensemble.write.reconfig import find_acl_blocker
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.inventory.super_user import super_settings
@@ -23,39 +26,53 @@ from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt
 from zkprov.operations.adopt.repair.request import request_repair
 from zkprov.operations.adopt.revert_plan import RevertRequest, plan_revert
 from zkprov.operations.remove_node.request import live_members
-from zkprov.operations.restart.releases import accept_running
+from zkprov.operations.restart.releases import accept_running, judge_with_any_release
 from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.provenance import Provenance
 
 
 def request_adopt(
     ensemble: Ensemble, options: Options, made_by: str | None = None, *, keep_unit: bool = False
-) -> Plan | Refusal | None:
+) -> Decision[Plan | Refusal | None]:
     """None if nothing is missing. A repair comes first, as a plan of its own. `keep_unit`: see `AdoptRequest`.
 
     Raises NotHealthyError if no server serves or reports the configuration.
     """
-    survey = ensemble.surveys.take_patiently()
+    first = ensemble.survey()
+    # it is useless to wait for the gates before a conversion, or before the repair of an overwritten file
+    needs_no_gates = lone_standalone(first) is not None or bool(overwritten(topology_of(first)))
+    observation = Observation(first) if needs_no_gates else observe(ensemble, _judge_with_any_gap, first)
+    survey = observation.survey
     provenance = new_provenance(ensemble, made_by)
-    if conversion := request_conversion(ensemble, survey, provenance, options, keep_unit=keep_unit):
-        return conversion
-    if repair := request_repair(ensemble, survey, provenance, options):
-        return repair
+    plan = (
+        request_conversion(ensemble, survey, provenance, options, keep_unit=keep_unit)
+        or request_repair(ensemble, survey, provenance, options)
+        or _plan_adoption(ensemble, observation, provenance, options, keep_unit=keep_unit)
+    )
+    return Decision(plan, observation)
 
-    topology = topology_of(survey)
+
+def _judge_with_any_gap(observation: Observation) -> Health:
+    topology = observation.topology
+    return observation.judge(members_behind(topology), accept_running(running_releases(topology)))
+
+
+def _plan_adoption(
+    ensemble: Ensemble, observation: Observation, provenance: Provenance, options: Options, *, keep_unit: bool
+) -> Plan | Refusal | None:
+    topology = observation.topology
     live_members(topology)  # raises before the hosts are read
     with_password = bool(super_settings(ensemble.inventory))
     no_right = _why_no_right(ensemble, topology, with_password=with_password)
     layouts = read_layouts(ensemble, member_hosts(topology, ensemble.inventory))
-    health = steady_health(
-        ensemble, members_behind(topology), _accepted_releases(topology, layouts, keep_unit=keep_unit)
-    )
+    health = observation.judge(members_behind(topology), _accepted_releases(topology, layouts, keep_unit=keep_unit))
 
     changed_layouts = None if keep_unit else layouts
     gaps = find_gaps(
         health, ensemble.inventory, no_right=no_right, with_password=with_password, layouts=changed_layouts
     )
     request = AdoptRequest(
-        new_provenance(ensemble, made_by),
+        provenance,
         options,
         names=tuple(member.host for member in gaps.restarts),
         no_right=no_right,
@@ -70,7 +87,7 @@ def _why_no_right(ensemble: Ensemble, topology: Topology, *, with_password: bool
     """Why zkprov may not change the members now; empty if it may."""
     release = Release.read(release_of(topology))
     if release is None or release.has_reconfig:
-        with acting_session(ensemble) as client:
+        with acting_session(ensemble, topology.survey) as client:
             blocker = find_acl_blocker(client)
             return blocker.why if blocker else ""
     # such a release has no right to ask for, but its successor needs the digest
@@ -91,15 +108,14 @@ def _accepted_releases(
 
 def request_revert(
     ensemble: Ensemble, options: Options, made_by: str | None = None, *, only: Container[str] | None = None
-) -> Plan | Refusal | None:
+) -> Decision[Plan | Refusal | None]:
     """Plan to start the adopted members as before their adoption. None if all are. `only`: leave out other hosts."""
-    topology = topology_of(ensemble.surveys.take_patiently())
-    health = steady_health(ensemble, releases=accept_running(running_releases(topology)))
-    # of the survey that the plan judges, because the first one may have missed members
+    observation = observe(ensemble, judge_with_any_release)
+    health = judge_with_any_release(observation)
     layouts = read_layouts(ensemble, member_hosts(health.topology, ensemble.inventory))
     if only is not None:
         layouts = {name: layout for name, layout in layouts.items() if name in only}
 
     names = tuple(name for name, layout in layouts.items() if layout.moved)
-    provenance = new_provenance(ensemble, made_by)
-    return plan_revert(health, ensemble.inventory, RevertRequest(provenance, options, names, layouts=layouts))
+    request = RevertRequest(new_provenance(ensemble, made_by), options, names, layouts=layouts)
+    return Decision(plan_revert(health, ensemble.inventory, request), observation)

@@ -21,7 +21,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.suggestion import STATUS, Suggestion
-from zkprov.model.survey.facts import Mode
+from zkprov.model.survey.facts import Mode, Survey
 from zkprov.plan.plan import Refusal
 
 FOUNDER_S = 60.0
@@ -51,10 +51,10 @@ class FirstServerRun(BaseRun):
         self.holder = FenceHolder(fence, self.attempt)
         self.say = say
 
-    def render_first_files(self, name: str, founder: Server) -> dict[str, str]:
+    def render_first_files(self, name: str, founder: Server, survey: Survey) -> dict[str, str]:
         """Its configuration has only itself, at version 0. ZooKeeper raises that above all earlier versions."""
         release = self.ensemble.inventory_host(name).release or ""
-        return render_first_server(self.ensemble, name, founder, release)
+        return render_first_server(self.ensemble, name, founder, release, survey)
 
     def await_first_leader(self, name: str) -> None:
         """Wait until the host's server leads. Raises NotHealthyError if it does not, InterruptedRun after a signal."""

@@ -10,12 +10,14 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_configurable, next_container
 from zkprov.ensemble.server_files import with_super_user
 from zkprov.ensemble.surveys.host_files import read_stores
+from zkprov.ensemble.surveys.observation import Decision, Observation
 from zkprov.inventory.super_user import SETTING, credential_of
 from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, parse_suggestion
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.bootstrap.first_server import FOUNDER_S
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_bootstrap, starting_members
 from zkprov.plan.plan import Refusal
@@ -28,7 +30,7 @@ SURVEY_EVERY_S = 0.5
 """Seconds between two surveys of servers that run, but do not serve yet."""
 
 
-def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> BootstrapPlan | Refusal | None:
+def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> Decision[BootstrapPlan | Refusal | None]:
     """What a bootstrap has to do (`plan_bootstrap`).
 
     `patient`: whether to wait for servers that run, but do not serve yet, such as after a reboot
@@ -39,7 +41,8 @@ def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> BootstrapP
     deadline = Deadline(FOUNDER_S, ensemble.clock)
     while True:
         holder = ensemble.host(founder.name).fence.held_by()
-        health = check_health(ensemble.survey())
+        survey = ensemble.survey()
+        health = check_health(survey)
         planned = plan_bootstrap(health, ensemble.inventory, holder)
         if not isinstance(planned, Refusal):
             break
@@ -54,8 +57,7 @@ def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> BootstrapP
     if isinstance(planned, BootstrapPlan) and planned.stage in (Stage.BARE, Stage.BEGUN):
         names = (planned.host, *planned.others)
         check_configurable(ensemble, names)
-        now_s = health.topology.survey.began
-        planned = _refuse_unfit_containers(ensemble, names) or _refuse_unfit_certificates(ensemble, now_s) or planned
+        planned = _refuse_unfit_containers(ensemble, names) or _refuse_unfit_certificates(ensemble, survey) or planned
     has_super_user = _has_super_user(ensemble.inventory, founder)
     if isinstance(planned, BootstrapPlan) and not has_super_user:
         problem = "no super user: without one, the members of the new ensemble could not be changed"
@@ -64,7 +66,7 @@ def request_bootstrap(ensemble: Ensemble, *, patient: bool = True) -> BootstrapP
             "with TLS, zkprov_super_dn is enough, with SASL for clients zkprov_sasl_super"
         )
         raise BadInput(problem, place=ensemble.inventory.path, remedy=remedy)
-    return planned
+    return Decision(planned, Observation(survey))
 
 
 def _has_super_user(inventory: Inventory, host: InventoryHost) -> bool:
@@ -85,10 +87,10 @@ def _refuse_unfit_containers(ensemble: Ensemble, names: Iterable[str]) -> Refusa
     return None
 
 
-def _refuse_unfit_certificates(ensemble: Ensemble, now_s: float) -> Refusal | None:
+def _refuse_unfit_certificates(ensemble: Ensemble, survey: Survey) -> Refusal | None:
     """Check the certificates of all hosts now, before the first server has data."""
-    stores = [(host, read_stores(ensemble, host.name)) for host in ensemble.inventory.present_hosts]
-    gate = founders_certificates(stores, now_s)
+    stores = [(host, read_stores(ensemble, survey, host.name)) for host in ensemble.inventory.present_hosts]
+    gate = founders_certificates(stores, survey.began)
     if not gate.stops:
         return None
     return Refusal(

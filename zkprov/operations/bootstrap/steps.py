@@ -23,6 +23,7 @@ from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion, manual_step, parse_suggestion
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.request import non_member_hosts, request_add
 from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, plan_bootstrap
@@ -49,9 +50,10 @@ class BootstrapRun(FirstServerRun):
         """
         hosts = [self.ensemble.host(name) for name in (self.plan.host, *self.plan.others)]
         self._fence(hosts)
-        self.plan = self._plan_again()
+        survey = self.ensemble.survey()
+        self.plan = self._plan_again(survey)
         if self.plan.stage in (Stage.BARE, Stage.BEGUN):
-            self._install(hosts[0])
+            self._install(hosts[0], survey)
         if self.plan.stage in (Stage.BARE, Stage.BEGUN, Stage.LAID):
             self._start(hosts[0])
         if self.plan.stage is not Stage.FOUNDED:
@@ -73,10 +75,9 @@ class BootstrapRun(FirstServerRun):
                 host.fence.release(self.holder)
             raise
 
-    def _plan_again(self) -> BootstrapPlan:
+    def _plan_again(self, survey: Survey) -> BootstrapPlan:
         """Check again what has to be done. The hosts are fenced now, so no other run can begin here."""
-        health = check_health(self.ensemble.survey())
-        planned = plan_bootstrap(health, self.ensemble.inventory, self.plan.run)
+        planned = plan_bootstrap(check_health(survey), self.ensemble.inventory, self.plan.run)
         if planned is None:
             raise NotHealthyError("every host is a member already", place=self.plan.ensemble, remedy=CHECK_AGAIN)
         if isinstance(planned, Refusal):
@@ -84,9 +85,9 @@ class BootstrapRun(FirstServerRun):
             raise NotHealthyError(refusal_text(planned), place=self.plan.ensemble, remedy=(*manual_steps, CHECK_AGAIN))
         return planned
 
-    def _install(self, host: Host) -> None:
+    def _install(self, host: Host, survey: Survey) -> None:
         name = self.plan.host
-        files = self.render_first_files(name, self.plan.founder)
+        files = self.render_first_files(name, self.plan.founder, survey)
         self.raise_if_interrupted()
         if host.data.has_folders():
             if host.data.has_content():
@@ -137,7 +138,7 @@ def bootstrap(runner: Runner, plan: BootstrapPlan, options: Options, say: Callab
         result = runner.resume()
         if result is not None and result.exit_code:
             return _continued_by_bootstrap(result)
-        missing = non_member_hosts(ensemble)
+        missing = non_member_hosts(ensemble, ensemble.survey())
         plan = msgspec.structs.replace(plan, others=tuple(name for name in plan.others if name in missing))
 
     if plan.stage is not Stage.FOUNDED:
@@ -173,11 +174,12 @@ def _add_others(runner: Runner, plan: BootstrapPlan, options: Options) -> Result
     ensemble = runner.ensemble
     result = None
     for role in (Role.PARTICIPANT, Role.OBSERVER):
-        missing = non_member_hosts(ensemble)
+        survey = ensemble.survey()
+        missing = non_member_hosts(ensemble, survey)
         names = [name for name in plan.others if name in missing and ensemble.inventory_host(name).role is role]
         if not names:
             continue
-        addition = request_add(ensemble, names, msgspec.structs.replace(options, role=role), runner.who)
+        addition = request_add(ensemble, names, msgspec.structs.replace(options, role=role), runner.who, survey).outcome
         if isinstance(addition, Refusal):
             raise NotHealthyError(refusal_text(addition), place=plan.ensemble, remedy=first_advice(addition))
         result = runner.apply(addition)

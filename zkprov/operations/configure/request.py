@@ -15,7 +15,6 @@ from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.server_files import render_checked
 from zkprov.ensemble.surveys.host_files import read_installed
-from zkprov.ensemble.surveys.watch import Watcher
 from zkprov.hosts.systemd_unit import OURS, render_unit
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
@@ -34,21 +33,18 @@ from zkprov.operations.remove_node.request import live_members
 from zkprov.plan.rules.admission import free_id, ids_seen
 
 
-def find_drift(ensemble: Ensemble, limit: Sequence[str] = ()) -> Drift:
+def find_drift(ensemble: Ensemble, health: Health, limit: Sequence[InventoryHost] = ()) -> Drift:
     """The differences on the hosts in `limit`, or on all. A host that cannot be read is part of the result.
 
     An absent host without a server is left out, unless it is in `limit`.
-    Raises `BadInput` for an unknown host or a broken template, `NotHealthyError` if the configuration is unknown.
+    Raises `BadInput` for a broken template, `NotHealthyError` if the configuration is unknown.
     """
-    hosts = tuple(host_of(ensemble.inventory, name) for name in dict.fromkeys(limit)) or ensemble.inventory.hosts
-    health = Watcher(ensemble).watch_until_clear()
-    if not limit:
-        hosts = tuple(host for host in hosts if not health.topology.is_gone(host))
+    hosts = limit or [host for host in ensemble.inventory.hosts if not health.topology.is_gone(host)]
     return compare_hosts(ensemble, health, hosts)
 
 
 def compare_hosts(ensemble: Ensemble, health: Health, hosts: Sequence[InventoryHost], release: str = "") -> Drift:
-    """Like `find_drift`, with a survey at hand. `release`: the one that the files are for; by default the one that runs."""
+    """Like `find_drift`, for exactly these hosts. `release`: the one that the files are for; by default the one that runs."""
     live_members(health.topology)  # raises before any host is read
     seal = Seal(secrets.token_bytes(32))
     there = read_installed(ensemble, hosts, seal)
@@ -216,7 +212,7 @@ def render_files(ensemble: Ensemble, health: Health, host: InventoryHost, for_re
         configuration = live
         disk = topology.survey.disk(host.name)
     files, violations = render_checked(
-        ensemble, host, server.id, configuration, release, live=disk, joiner=member is None
+        ensemble, host, server.id, configuration, release, survey=topology.survey, live=disk, joiner=member is None
     )
     return HostFiles(files, member, violations)
 

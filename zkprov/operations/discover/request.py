@@ -63,7 +63,7 @@ def find_members(ensemble: Ensemble, access: Mapping[str, Any]) -> DiscoveredEns
     `access`: Ansible's variables for SSH; if it is empty, only servers on this machine are read. Raises `NotHealthyError` if no server
     was found, or if every host refuses the login.
     """
-    topology = topology_of(ensemble.surveys.take_patiently())
+    topology = topology_of(ensemble.survey())
     asked = [facts for facts in topology.survey.servers if "connect" in facts.known_as]
     reader = HostReader(ensemble, access)
 
@@ -194,7 +194,7 @@ def find_hosts(ensemble: Ensemble) -> tuple[DiscoveredEnsemble, dict[str, Invent
     present = ensemble.inventory.present_hosts
     with THREADS.pool(1) as pool:
         reading = pool.submit(read_hosts, ensemble, [(host, _wanted_by_inventory(host)) for host in present])
-        topology = topology_of(ensemble.surveys.take_patiently())
+        topology = topology_of(ensemble.survey())
         setups = reading.result()
     hosts = [host for host in ensemble.inventory.hosts if not topology.is_gone(host)]
     setups |= read_hosts(ensemble, [(host, _wanted_by_inventory(host)) for host in hosts if host.is_absent])

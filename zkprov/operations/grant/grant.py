@@ -32,6 +32,7 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.security.acls import ALL, READ, WRITE, Acl, Identity, closed, is_open, lost_rights, with_right
 from zkprov.model.suggestion import STATUS, Suggestion
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Options, Plan
 from zkprov.plan.provenance import Provenance, Request, plan_of
@@ -145,11 +146,11 @@ def _command_to_repeat(to: Identity | None, *, replace: bool) -> Suggestion:
 class GrantRun:
     """Plans, makes and tests a grant. `client`: a session of the super user."""
 
-    def __init__(self, ensemble: Ensemble, client: KazooClient) -> None:
+    def __init__(self, ensemble: Ensemble, survey: Survey, client: KazooClient) -> None:
         self.ensemble = ensemble
         self.client = client
         self._repeat = GRANT
-        self._survey = ensemble.surveys.last or ensemble.survey()
+        self._survey = survey
 
     def plan_changes(self, to: Identity | None, *, replace: bool = False) -> GrantRequest:
         """The changes for `to`, by default zkprov's own identity.

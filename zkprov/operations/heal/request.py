@@ -58,7 +58,7 @@ def survey_sides(ensemble: Ensemble, remembered: Set[str] = frozenset()) -> Heal
     suspected = check_health(earlier).suspected
     for _ in range(SURVEYS):
         ensemble.clock.wait(ensemble.stop, SURVEY_INTERVAL_S)
-        survey = ensemble.surveys.take_patiently()
+        survey = ensemble.survey()
         # a leader that opens no session becomes an incident only after a while
         if not suspected:
             suspected_since = ensemble.clock.monotonic()

@@ -280,12 +280,13 @@ class HealSteps(QuorumlessRun):
             if inherit_release_from_members(self.ensemble, step.host, topology):
                 host = self.ensemble.host(step.host)
                 take_fence(self, host, step)
-            self._install(step, host, release_of(topology))
+            self._install(step, host, topology)
         return f"runs without data, and may vote in {self.members}"
 
-    def _install(self, step: Step, host: Host, release: str) -> None:
-        release = release or self._listed_release(step.host)
-        files = render_member(self.ensemble, step.host, self.plan.server(step.server), self.members, release)
+    def _install(self, step: Step, host: Host, topology: Topology) -> None:
+        release = release_of(topology) or self._listed_release(step.host)
+        server = self.plan.server(step.server)
+        files = render_member(self.ensemble, step.host, server, self.members, release, survey=topology.survey)
         files["initialize"] = ""  # lets it vote without data
         if host.data.has_folders():
             host.service.stop(STOP_S)

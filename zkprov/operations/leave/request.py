@@ -3,31 +3,28 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.newcomers import ledger_in
-from zkprov.checks.cluster.releases import running_releases
-from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.engine.admission.open_run import open_run_error
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
-from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.ensemble.surveys.observation import Decision, observe
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.errors import ZkprovError
 from zkprov.model.host.start_facts import UNCHANGED, StartChange
 from zkprov.model.host.traces import Traces
 from zkprov.operations.leave.plan import LeaveRequest, plan_leave
-from zkprov.operations.restart.releases import accept_running
+from zkprov.operations.restart.releases import judge_with_any_release
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
 from zkprov.system.tasks import at_once
 
 
-def request_leave(ensemble: Ensemble, options: Options, provenance: Provenance) -> Plan | Refusal | None:
+def request_leave(ensemble: Ensemble, options: Options, provenance: Provenance) -> Decision[Plan | Refusal | None]:
     """None if nothing of zkprov is left. Raises `BusyError` if the ledger has an unfinished run."""
-    running = running_releases(topology_of(ensemble.surveys.take_patiently()))
-    health = steady_health(ensemble, releases=accept_running(running))
-    # of the survey that the plan judges, because the first one may have missed members
-    topology = health.topology
+    observation = observe(ensemble, judge_with_any_release)
+    topology = observation.topology
     ledger = ledger_in(topology)
     if ledger is not None and ledger.open_run is not None:
         raise open_run_error(ledger.open_run)
@@ -46,7 +43,7 @@ def request_leave(ensemble: Ensemble, options: Options, provenance: Provenance) 
         starts=dict(zip(members, starts, strict=True)),
         has_znodes=ledger is not None or _has_znodes(ensemble, topology),
     )
-    return plan_leave(health, ensemble.inventory, request)
+    return Decision(plan_leave(judge_with_any_release(observation), ensemble.inventory, request), observation)
 
 
 def _read_traces(ensemble: Ensemble, name: str) -> Traces | str:

@@ -75,7 +75,9 @@ class LeaveRun(QuorumlessRun):
         plan = self.plan
         if self.runner.lock_timeout_s:
             wait_for_others(self.ensemble, self.runner.lock_timeout_s, lambda _: None)
-        fresh = request_leave(self.ensemble, plan.options, Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov))
+        fresh, _ = request_leave(
+            self.ensemble, plan.options, Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
+        )
         if fresh is None:
             return nothing_to_do(plan.id, f"plan {plan.id} has already been applied")
         if isinstance(fresh, Refusal):

@@ -88,17 +88,17 @@ class RecoverRun(FirstServerRun):
         hosts = {name: self.ensemble.host(name) for name in self.recovery.hosts}
         first = hosts[self.recovery.host]
 
-        if not self.begun.restored:
-            self._current_survey()
+        # only data that is still to be restored can be outdated
+        survey = None if self.begun.restored else self._current_survey()
         for host in hosts.values():
             host.fence.take(self.holder)
         self._record()
 
-        if not self.begun.restored:
+        if survey is not None:
             for survivor in self.recovery.survivors:
                 self._back_up(survivor, hosts[survivor.host])
             self._check_backup(first)
-            files = self._first_files()
+            files = self._first_files(survey)
             self._set_aside(hosts)
             self._restore(first, files)
 
@@ -229,8 +229,8 @@ class RecoverRun(FirstServerRun):
             remedy = f"its data is at {place_aside(first.host, self.begun.label)}"
         raise NotHealthyError(f"its backup {backup} is damaged: {damaged[0]}", place=first.name, remedy=remedy)
 
-    def _first_files(self) -> dict[str, str]:
-        files = self.render_first_files(self.recovery.host, self.recovery.founder)
+    def _first_files(self, survey: Survey) -> dict[str, str]:
+        files = self.render_first_files(self.recovery.host, self.recovery.founder, survey)
         # `initialize` would let it vote without data, but it has data
         files.pop("initialize", None)
         return files
@@ -367,9 +367,12 @@ def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
     plan = None
     result = None
     for role, names in ((Role.PARTICIPANT, joins.voters), (Role.OBSERVER, joins.observers)):
-        missing = non_member_hosts(runner.ensemble) if names else ()
+        if not names:
+            continue
+        survey = runner.ensemble.survey()
+        missing = non_member_hosts(runner.ensemble, survey)
         if wanted := [name for name in names if name in missing]:
-            plan = _plan_to_add(runner, wanted, msgspec.structs.replace(options, role=role))
+            plan = _plan_to_add(runner, survey, wanted, msgspec.structs.replace(options, role=role))
             try:
                 result = runner.apply(plan)
             except OutOfTime as late:
@@ -383,7 +386,7 @@ def add_others(runner: Runner, joins: Joins, options: Options) -> Result | None:
 
 def _suggest_adding(runner: Runner, joins: Joins) -> Iterator[Suggestion]:
     """The commands for the servers that a rebuilt ensemble still lacks."""
-    missing = non_member_hosts(runner.ensemble)
+    missing = non_member_hosts(runner.ensemble, runner.ensemble.survey(clients=False))
     for names, option in (((*joins.voters, *joins.later), "--wait"), (joins.observers, "--role observer")):
         if wanted := [name for name in names if name in missing]:
             yield Suggestion(f"zkprov add-node {' '.join(wanted)} {option}")
@@ -400,12 +403,12 @@ def _with_later_voters(runner: Runner, plan: Plan, result: Result, later: Sequen
     return msgspec.structs.replace(result, clients=clients, next=(*lines, *result.next))
 
 
-def _plan_to_add(runner: Runner, names: Sequence[str], options: Options) -> Plan:
+def _plan_to_add(runner: Runner, survey: Survey, names: Sequence[str], options: Options) -> Plan:
     """Raises InterruptedRun if it is refused, because the recovery has changed the hosts."""
     ensemble = runner.ensemble
-    planned = request_add(ensemble, names, options, runner.who)
+    planned, observation = request_add(ensemble, names, options, runner.who, survey)
     if isinstance(planned, Plan):
-        planned = check_capacity(ensemble, planned)
+        planned = check_capacity(ensemble, observation, planned)
     if isinstance(planned, Refusal):
         problem = f"rebuilt, but {', '.join(names)} could not be added: {refusal_text(planned)}"
         remedy = [NarrowSuggestion(command, purpose) for command, purpose in planned.next]

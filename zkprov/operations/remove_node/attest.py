@@ -14,6 +14,7 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
 from zkprov.ensemble.operator import operator_name
+from zkprov.ensemble.surveyor import retired_in
 from zkprov.ensemble.write.write_session import ledger_writer
 from zkprov.hosts import data_copy
 from zkprov.hosts.removed_data import moved_folders
@@ -32,14 +33,15 @@ def attest_retired(ensemble: Ensemble, server_id: int, fate: str, reason: str) -
 
     Raises `BadInput` for an unknown server, and if its data is still there.
     """
-    retired = _retired_server(ensemble, server_id)
+    topology = topology_of(ensemble.survey())
+    retired = _retired_server(topology, server_id)
     if retired is None:
         problem = "zkprov did not write this entry, and does not use it"
         raise BadInput(problem, place=_znode(server_id), remedy=how_to_clear(_znode(server_id)))
 
     again = shell_command("zkprov retired attest {} --{} --reason {:text}", server_id, fate, printable(reason))
-    finding = _look_for_data(ensemble, retired, again)
-    with ledger_writer(ensemble) as ledger:
+    finding = _look_for_data(ensemble, topology, retired, again)
+    with ledger_writer(ensemble, topology.survey) as ledger:
         # the former reason names the run that removed the server: if that run is resumed, it finds its entry by it
         confirmation = f"{fate}: {reason} ({operator_name()})"
         reasons = f"{retired.reason}; {confirmation}" if retired.reason else confirmation
@@ -53,7 +55,8 @@ def clear_retired(ensemble: Ensemble, server_id: int) -> bool:
 
     Raises `BadInput` until the disk is confirmed as gone, because it could still vote.
     """
-    retired = _retired_server(ensemble, server_id)
+    topology = topology_of(ensemble.survey())
+    retired = _retired_server(topology, server_id)
     if retired is not None and not retired.is_confirmed_gone:
         raise BadInput(
             f"the disk of server {server_id} is {retired.fate}, so its server may still vote",
@@ -63,7 +66,7 @@ def clear_retired(ensemble: Ensemble, server_id: int) -> bool:
                 "when it is wiped; --destroyed if it no longer exists",
             ),
         )
-    with ledger_writer(ensemble) as ledger:
+    with ledger_writer(ensemble, topology.survey) as ledger:
         ledger.clear_retired(server_id)
         if retired is not None:
             _forget_voter(ledger, server_id)
@@ -76,10 +79,9 @@ def _forget_voter(ledger: Ledger, server_id: int) -> None:
         ledger.remove_member(server_id)
 
 
-def _retired_server(ensemble: Ensemble, server_id: int) -> Retired | None:
+def _retired_server(topology: Topology, server_id: int) -> Retired | None:
     """The ledger's entry; None if it is invalid. Raises `BadInput` if there is none, `NotHealthyError` if that is unknown (R9)."""
-    topology = topology_of(ensemble.surveys.take_patiently())
-    for retired in ensemble.surveys.retired:
+    for retired in retired_in(topology.survey):
         if retired.id == server_id:
             return retired
     if _znode(server_id) in invalid_entries(topology):
@@ -93,7 +95,7 @@ def _retired_server(ensemble: Ensemble, server_id: int) -> Retired | None:
     raise BadInput(f"no removed server has the id {server_id}", place="/zkprov/retired", remedy="zkprov retired list")
 
 
-def _look_for_data(ensemble: Ensemble, retired: Retired, again: str) -> str:
+def _look_for_data(ensemble: Ensemble, topology: Topology, retired: Retired, again: str) -> str:
     """Look for the data of a removed server. Returns what was seen, in words. Raises `BadInput` if the data is there.
 
     `again`: the command that the operator typed
@@ -102,11 +104,8 @@ def _look_for_data(ensemble: Ensemble, retired: Retired, again: str) -> str:
     if host is None:
         return f"not checked: {retired.host} is not in the inventory, so zkprov believes you"
 
-    survey = ensemble.surveys.last
-    if survey is not None:
-        _check_no_data_in_place(topology_of(survey), host, retired)
-    is_disk_read = survey is not None and survey.disk(host.name) is not None
-    if not is_disk_read and not retired.where:
+    _check_no_data_in_place(topology, host, retired)
+    if topology.survey.disk(host.name) is None and not retired.where:
         return f"not checked, so zkprov believes you: {host.name}: its disk was not read"
     return _look_in_moved_folders(ensemble, host, retired, again)
 

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from zkprov.checks.changes.removed_servers import can_finish_removal
-from zkprov.checks.changes.stop_or_remove import member_named, names_in_survey
-from zkprov.checks.cluster.topology import Topology, topology_of
-from zkprov.checks.health import check_health
+from zkprov.checks.changes.stop_or_remove import Leaver, member_named, names_in_survey
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.ensemble.surveyor import retired_in
+from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.suggestion import STATUS, NarrowSuggestion
+from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
@@ -21,19 +23,18 @@ from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.rules.refusals import SHOW_MEMBERS
 
 
-def members_leaving(ensemble: Ensemble, servers: Sequence[str]) -> tuple[tuple[str, ...], tuple[Retired, ...]]:
+def members_leaving(health: Health, servers: Sequence[str]) -> tuple[tuple[str, ...], tuple[Retired, ...]]:
     """The members among `servers` (names or ids), and the servers that were removed already.
 
     Raises `BadInput` for any other server, and for one that is named twice.
     """
-    survey = ensemble.surveys.recent()
-    health = check_health(survey)
+    survey = health.topology.survey
     live = live_members(health.topology)
 
     not_removed = []
     removed = []
     for server in servers:
-        retired = _retired_named(ensemble, server)
+        retired = _retired_named(survey, server)
         if retired is not None and not member_named(health.topology, server).is_member:
             removed.append(retired)
         else:
@@ -47,21 +48,21 @@ def members_leaving(ensemble: Ensemble, servers: Sequence[str]) -> tuple[tuple[s
     return tuple(names), tuple(removed)
 
 
-def _retired_named(ensemble: Ensemble, server: str) -> Retired | None:
+def _retired_named(survey: Survey, server: str) -> Retired | None:
     """The ledger's entry for a removed server with this id or host."""
-    for retired in ensemble.surveys.retired:
+    for retired in retired_in(survey):
         if server in (str(retired.id), retired.host):
             return retired
     return None
 
 
-def present_members(ensemble: Ensemble, servers: Sequence[str]) -> tuple[str, ...]:
+def present_members(health: Health, servers: Sequence[str]) -> tuple[str, ...]:
     """Like `members_leaving`, but a server that was removed already raises `BadInput` too."""
-    members, removed = members_leaving(ensemble, servers)
+    members, removed = members_leaving(health, servers)
     if removed:
         host = removed[0].host
         remedy = shell_command("zkprov add-node {}", host)
-        raise BadInput(f"{host} is no longer a member", place=ensemble.inventory.ensemble, remedy=remedy)
+        raise BadInput(f"{host} is no longer a member", place=health.topology.survey.ensemble, remedy=remedy)
     return members
 
 
@@ -73,18 +74,29 @@ def live_members(topology: Topology) -> Members:
     return topology.live
 
 
-def is_removal_unfinished(ensemble: Ensemble, retired: Retired) -> bool:
-    """Whether a removed server was never stopped, and its host is in the inventory and can be read."""
-    if ensemble.surveys.last is None or ensemble.inventory.host(retired.host) is None:
-        return False
-    return can_finish_removal(topology_of(ensemble.surveys.last), retired)
+def named_members(observation: Observation, servers: Sequence[str]) -> list[Leaver]:
+    """The members among `servers`, to excuse them while zkprov observes. Empty if no server reports the configuration."""
+    if observation.topology.live is None:
+        return []
+    names, _ = members_leaving(observation.status(), servers)
+    return [member_named(observation.topology, name) for name in names]
 
 
 def request_remove(
-    ensemble: Ensemble, names: Sequence[str], options: Options, made_by: str | None = None
-) -> Plan | Refusal:
-    """Plan to remove these members, by their names in the survey."""
-    topology = topology_of(ensemble.surveys.last or ensemble.survey())
-    health = steady_health(ensemble, excused_leavers([member_named(topology, name) for name in names]))
-    request = RemoveRequest(new_provenance(ensemble, made_by), options, tuple(names))
-    return plan_remove(health, ensemble.inventory, request)
+    ensemble: Ensemble, servers: Sequence[str], options: Options, made_by: str | None, tell: Callable[[Retired], None]
+) -> Decision[Plan | Refusal | None]:
+    """Plan to remove `servers` (names or ids). `tell` gets each one whose removal is complete; None if all are such."""
+    observation = observe(ensemble, lambda seen: seen.judge(excused_leavers(named_members(seen, servers))))
+    topology = observation.topology
+    names, removed_before = members_leaving(observation.status(), servers)
+    for retired in removed_before:
+        if ensemble.inventory.host(retired.host) is not None and can_finish_removal(topology, retired):
+            names += (retired.host,)
+        else:
+            tell(retired)
+    if not names:
+        return Decision(None, observation)
+
+    health = observation.judge(excused_leavers([member_named(topology, name) for name in names]))
+    request = RemoveRequest(new_provenance(ensemble, made_by), options, names)
+    return Decision(plan_remove(health, ensemble.inventory, request), observation)

@@ -113,7 +113,7 @@ def _configure_and_start(run: ActiveRun, host: Host, step: Step, server: Server,
 def _render_files(run: ActiveRun, step: Step, health: Health) -> dict[str, str]:
     server = run.plan.server(step.server)
     release = release_of(health.topology)
-    return render_member(run.ensemble, step.host, server=server, live=live_of(health), release=release)
+    return render_member(run.ensemble, step.host, server, live_of(health), release, survey=health.topology.survey)
 
 
 def _check_disk_is_new(health: Health, step: Step, server: Server) -> None:

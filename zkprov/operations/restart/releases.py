@@ -10,6 +10,7 @@ from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.health import Health
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveys.observation import Observation
 from zkprov.model.errors import ZkprovError
 from zkprov.model.release.release import Release
 from zkprov.operations.restart.restarted import is_resumed
@@ -33,6 +34,11 @@ def allowed_releases(run: ActiveRun, step: Step) -> Mapping[int, frozenset[str]]
 def accept_running(running: Mapping[int, Release]) -> dict[int, frozenset[str]]:
     """Id → the releases that the gate `release` allows: for each member, the one that it runs."""
     return {server_id: frozenset({str(release)}) for server_id, release in running.items()}
+
+
+def judge_with_any_release(observation: Observation) -> Health:
+    """The health for a change that begins with whatever releases the members run."""
+    return observation.judge(releases=accept_running(running_releases(observation.topology)))
 
 
 def present_releases(ensemble: Ensemble, plan: Plan, step: Step) -> dict[int, str]:

@@ -3,26 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 
 import msgspec
 
+from zkprov.checks.changes.data_size import data_size
 from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.topology import Topology, topology_of
-from zkprov.checks.health import check_health
+from zkprov.checks.health import Health
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import RUN
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.ensemble.surveys.observation import Decision, Observation
 from zkprov.ensemble.write.reconfig import Reconfigurer, Rejection, find_acl_blocker
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import files_to_write, remaining_differences
 from zkprov.operations.remove_node.request import live_members, present_members
@@ -39,7 +42,7 @@ from zkprov.operations.restart.reboot import check_not_this_machine, hosts_of, r
 from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots
 from zkprov.operations.restart.recreation import recreated_by_restart
 from zkprov.operations.restart.security_rounds import rounds_of
-from zkprov.operations.restart.start_request import request_start
+from zkprov.operations.restart.start_request import observe_for_restart, request_start
 from zkprov.operations.restart.static_change import awaited_before_plan
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.rules.refusals import refuse_for_state
@@ -54,7 +57,7 @@ NEW_POD_FACTOR = 5
 
 def request_restart(
     ensemble: Ensemble, servers: Sequence[str], options: Options, made_by: str | None = None
-) -> Plan | Refusal | None:
+) -> Decision[Plan | Refusal | None]:
     """Plan to restart `servers` (names or ids), or else the outdated members, or else all.
 
     None if only changed files were asked for, and there are none.
@@ -63,32 +66,50 @@ def request_restart(
 
     Raises `BadInput` for a server that is not a member, and for a reboot of this machine.
     """
-    topology = topology_of(ensemble.surveys.take_patiently())
+    judge = partial(_judge_before_hosts_are_read, servers, options)
+    survey = ensemble.survey()
     if servers or options.configure or options.reboot:
-        return _request_now(ensemble, topology, servers, options, made_by)
+        observation = observe_for_restart(ensemble, survey, judge)
+        return Decision(_plan(ensemble, observation, servers, options, made_by), observation)
 
     factor = NEW_POD_FACTOR if statefulset_of(ensemble.inventory.path) else 1
-    limit = TimeLimit(ensemble.clock, factor * options.step_timeout_s, ensemble.surveys.data_size())
+    limit = TimeLimit(ensemble.clock, factor * options.step_timeout_s, data_size(survey))
     while True:
-        outcome = _request_now(ensemble, _await_change(ensemble, topology, limit), servers, options, made_by)
+        observation = observe_for_restart(ensemble, _await_change(ensemble, survey, limit), judge)
+        survey = observation.survey
+        outcome = _plan(ensemble, observation, servers, options, made_by)
         # an election may have begun meanwhile
-        topology = topology_of(ensemble.surveys.last or topology.survey)
-        if not isinstance(outcome, Refusal) or limit.is_over or not awaited_before_plan(topology):
-            return outcome
+        if not isinstance(outcome, Refusal) or limit.is_over or not awaited_before_plan(observation.topology):
+            return Decision(outcome, observation)
 
 
-def _request_now(
-    ensemble: Ensemble, topology: Topology, servers: Sequence[str], options: Options, made_by: str | None
+def _judge_before_hosts_are_read(servers: Sequence[str], options: Options, observation: Observation) -> Health:
+    topology = observation.topology
+    if topology.live is None or options.configure:  # only the files tell which members restart
+        return observation.judge()
+    asked = [member_named(topology, name) for name in _names_to_restart(observation, servers, options)]
+    return observation.judge(excused_in_restart(topology, asked, options), may_change=not options.reboot)
+
+
+def _names_to_restart(observation: Observation, servers: Sequence[str], options: Options) -> tuple[str, ...]:
+    all_ids = [str(server.id) for server in live_members(observation.topology).servers]
+    names = present_members(observation.status(), servers or all_ids)
+    if servers or options.configure or options.reboot:
+        return names
+    return members_to_restart(observation.topology, names)
+
+
+def _plan(
+    ensemble: Ensemble, observation: Observation, servers: Sequence[str], options: Options, made_by: str | None
 ) -> Plan | Refusal | None:
+    topology = observation.topology
     only_restarts = not (options.configure or options.reboot)
-    names = present_members(ensemble, servers or [str(server.id) for server in live_members(topology).servers])
-    if only_restarts and not servers:
-        names = members_to_restart(topology, names)
+    names = _names_to_restart(observation, servers, options)
     request = RestartRequest(
         new_provenance(ensemble, made_by), options, names, every=not servers, recreates=only_restarts
     )
 
-    if refusing_members(topology) and (refusal := refuse_for_state(check_health(topology.survey), request.command)):
+    if refusing_members(topology) and (refusal := refuse_for_state(observation.status(), request.command)):
         return refusal
 
     recreated = [name for name in names if recreated_by_restart(topology, name) and ensemble.inventory.host(name)]
@@ -96,11 +117,11 @@ def _request_now(
         if refusal := _refuse_other_manager(ensemble, recreated[0], request.command):
             return refusal
         request = msgspec.structs.replace(request, host_notes=_notes_on_stop(ensemble, recreated[0]))
-    if start := _start_without_quorum(ensemble, topology, request):
-        return start
+    if lacks_quorum(topology):
+        return request_start(ensemble, observation, names, options, request.provenance, every=request.every)
 
     if options.configure:
-        with_files = _with_changed_files(ensemble, topology, request)
+        with_files = _with_changed_files(ensemble, observation.status(), request)
         if not isinstance(with_files, RestartRequest):
             return with_files
         request = with_files
@@ -111,21 +132,19 @@ def _request_now(
     asked = [member_named(topology, name) for name in request.names]
     request = with_missing_rights(ensemble, topology, request, restarts_leader=leader_among(asked) is not None)
 
-    health = steady_health(ensemble, excused_in_restart(topology, asked, options), may_change=only_restarts)
-    # a leader serves for a moment after it has lost its quorum
-    if start := _start_without_quorum(ensemble, health.topology, request):
-        return start
+    health = observation.judge(excused_in_restart(topology, asked, options), may_change=only_restarts)
     return plan_restart(health, ensemble.inventory, request)
 
 
-def _await_change(ensemble: Ensemble, topology: Topology, limit: TimeLimit) -> Topology:
+def _await_change(ensemble: Ensemble, survey: Survey, limit: TimeLimit) -> Survey:
     """Waits until a change of members can go on, as after a manifest was applied. After the time limit, the plan says why not."""
+    topology = topology_of(survey)
     while (awaited := awaited_before_plan(topology)) and not limit.is_over:
         with working(f"waiting for {awaited}", limit.seconds):
             while awaited == awaited_before_plan(topology) and not limit.is_over:
                 sleep(ensemble.clock, SURVEY_EVERY_S)
                 topology = topology_of(ensemble.survey())
-    return topology
+    return topology.survey
 
 
 def _refuse_other_manager(ensemble: Ensemble, name: str, command: str) -> Refusal | None:
@@ -150,28 +169,19 @@ def _notes_on_stop(ensemble: Ensemble, name: str) -> tuple[str, ...]:
     return (f"the run will wait until {name} may be stopped: {why}",) if why else ()
 
 
-def _start_without_quorum(ensemble: Ensemble, topology: Topology, request: RestartRequest) -> Plan | Refusal | None:
-    """None if the ensemble has a quorum."""
-    if not lacks_quorum(topology):
-        return None
-    return request_start(ensemble, request.names, request.options, request.provenance, every=request.every)
-
-
-def _with_changed_files(
-    ensemble: Ensemble, topology: Topology, request: RestartRequest
-) -> RestartRequest | Refusal | None:
+def _with_changed_files(ensemble: Ensemble, health: Health, request: RestartRequest) -> RestartRequest | Refusal | None:
     """The request for only those members whose files differ, with these files. None if no file differs."""
     from zkprov.operations.configure.request import find_drift
 
     known = [name for name in request.names if ensemble.inventory.host(name)]
-    drift = find_drift(ensemble, known)
+    drift = find_drift(ensemble, health, [ensemble.inventory_host(name) for name in known])
     files = files_to_write(drift)
     if isinstance(files, Refusal):
         return files
     if not files:
         return None
 
-    members = member_changes(topology, drift)
+    members = member_changes(health.topology, drift)
     if refusal := refuse_cut_off(members, CONFIGURE_ALL):
         return refusal
     rounds = rounds_of(members, files)
@@ -221,7 +231,7 @@ def with_missing_rights(
     if not (reconfigures or has_protected_ledger):
         return request
 
-    with acting_session(ensemble) as client:
+    with acting_session(ensemble, topology.survey) as client:
         acl_blocker = find_acl_blocker(client) if has_protected_ledger else None
         reconfigurer = Reconfigurer(client, clock=ensemble.clock)
         reconfig_blocker = reconfigurer.find_blocker(live.servers[0]) if reconfigures else None

@@ -2,36 +2,47 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gates.own_disk import is_blank
-from zkprov.checks.health import check_health
+from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveys.observation import Observation, observe
 from zkprov.model.errors import ZkprovError
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
 from zkprov.operations.restart.start_rule import Extent
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
 from zkprov.system.tasks import at_once
 
-ELECTION_S = 2.0
-"""How long to wait for a leader if the voters that run are a quorum."""
+
+def observe_for_restart(
+    ensemble: Ensemble, first: Survey, judge: Callable[[Observation], Health] = Observation.judge
+) -> Observation:
+    """Like `observe`, but without a wait if too few voters run to elect a leader."""
+    topology = topology_of(first)
+    if lacks_quorum(topology) and not _can_elect(topology):
+        return Observation(first)
+    return observe(ensemble, judge, first)
 
 
-def request_start(
-    ensemble: Ensemble, names: Sequence[str], options: Options, provenance: Provenance, *, every: bool = False
+def request_start(  # noqa: PLR0913 - the observation, and the fields of the request
+    ensemble: Ensemble,
+    observation: Observation,
+    names: Sequence[str],
+    options: Options,
+    provenance: Provenance,
+    *,
+    every: bool = False,
 ) -> Plan | Refusal | None:
     """Plan to start these members, by their names in the survey. None if the ensemble has a quorum.
 
     `every`: the operator named no member; that is refused
     """
-    survey = ensemble.surveys.recent()
-    if _is_electing(topology_of(survey)):
-        ensemble.clock.wait(ensemble.stop, ELECTION_S)
-        survey = ensemble.survey()
-    health = check_health(survey)
+    health = observation.status()
     live = health.topology.live
     if live is None or not lacks_quorum(health.topology):
         return None
@@ -40,9 +51,9 @@ def request_start(
     return plan_start(health, live, ensemble.inventory, request)
 
 
-def _is_electing(topology: Topology) -> bool:
+def _can_elect(topology: Topology) -> bool:
     running = frozenset(topology.member_id(facts) for facts in topology.members if facts.up)
-    return topology.live is not None and lacks_quorum(topology) and topology.live.quorums.contains_quorum(running)
+    return topology.live is not None and topology.live.quorums.contains_quorum(running)
 
 
 def read_extents(ensemble: Ensemble, topology: Topology) -> dict[int, Extent]:

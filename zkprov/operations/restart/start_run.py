@@ -37,7 +37,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.restart.start_plan import gate_against_start
-from zkprov.operations.restart.start_request import read_extents, request_start
+from zkprov.operations.restart.start_request import observe_for_restart, read_extents, request_start
 from zkprov.operations.restart.start_rule import Start, refuse_data_loss_in_step
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
@@ -57,7 +57,8 @@ class StartRun(QuorumlessRun):
         if all(facts.serving for facts in self.ensemble.probes.ask_all(plan.hosts)):
             return nothing_to_do(plan.id, f"{', '.join(plan.hosts)} already started")
         provenance = Provenance(plan.id, plan.made_at, plan.made_by, plan.zkprov)
-        fresh = request_start(self.ensemble, plan.hosts, plan.options, provenance)
+        observation = observe_for_restart(self.ensemble, self.ensemble.survey())
+        fresh = request_start(self.ensemble, observation, plan.hosts, plan.options, provenance)
         if not isinstance(fresh, Plan) or fresh.base != plan.base or fresh.restarted != plan.restarted:
             what = "the members or their data have changed since the plan was made"
             raise StaleError(what, place=f"plan {plan.id}", remedy=self.traits.command(plan))

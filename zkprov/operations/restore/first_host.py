@@ -6,12 +6,11 @@ import msgspec
 
 from zkprov.checks.cluster.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.server_files import render_first_server
+from zkprov.ensemble.server_files import render_first_server, with_kept_settings
 from zkprov.model.disclosure import public_flag, public_value
 from zkprov.model.inventory.adopted_settings import adopted_whitelist
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.recovery import Recovery, TakenSettings
-from zkprov.model.survey.kept_settings import kept_settings
 from zkprov.operations.add_node.from_members import inherit_settings_from_members
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.recover.release import keeping_release
@@ -28,12 +27,11 @@ def complete_first_host(ensemble: Ensemble, topology: Topology, recovery: Recove
     replace_host(ensemble, with_taken(keeping_release(listed, recovery.release), restore.taken))
 
     def render() -> dict[str, str]:
-        return render_first_server(ensemble, name, recovery.founder, ensemble.inventory_host(name).release or "")
+        release = ensemble.inventory_host(name).release or ""
+        return render_first_server(ensemble, name, recovery.founder, release, topology.survey)
 
     notes = inherit_settings_from_members(ensemble, name, topology, render)
-    host = ensemble.inventory_host(name)
-    kept = kept_settings(host, None, topology.survey, {facts.name for facts in topology.members})
-    host = msgspec.structs.replace(host, settings={**kept, **host.settings})
+    host = with_kept_settings(ensemble.inventory_host(name), topology.survey)
     replace_host(ensemble, host)
     return msgspec.structs.replace(
         recovery,

@@ -38,7 +38,7 @@ def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Ref
     Raises BadInput; BusyError if the ensemble is paused or has an unfinished run; NotHealthyError if zkprov could not
     add the members again.
     """
-    survey = ensemble.surveys.take_patiently()
+    survey = ensemble.survey()
     earlier = asked.replaces.recovery if asked.replaces else None
     health = health_without_unrelated(earlier, survey) if earlier else check_health(survey)
     if asked.replaces:

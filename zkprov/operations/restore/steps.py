@@ -75,7 +75,7 @@ class RestoreRun(RecoverRun):
         replace_host(self.ensemble, with_taken(listed, self.restore.taken))
         health = self._current_health()
         hosts = self._reachable_hosts(health)
-        files = {} if self.begun.restored else self._first_files()
+        files = {} if self.begun.restored else self._first_files(health.topology.survey)
         self._claim(hosts, health)
 
         if not self.begun.restored:

@@ -297,9 +297,9 @@ class ReplayCommand(contextlib.AbstractContextManager["ReplayCommand"]):
         def check_safe() -> None:
             safe_to_write(watcher.watch_until_clear())
 
-        check_safe()
-        survey = self._ensemble.surveys.last or self._ensemble.survey(clients=False)
-        client = self._ensemble.clients.connect(endpoints_of(survey), stop)
+        health = watcher.watch_until_clear()
+        safe_to_write(health)
+        client = self._ensemble.clients.connect(endpoints_of(health.topology.survey), stop)
         ledger = Ledger.of(self._ensemble, client, stop)
         applied = Applied(letters=[], counts=Counter(), earlier=0, more=0, stopped="")
 

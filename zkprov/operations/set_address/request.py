@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.moved_members import survey_at_present_ports
-from zkprov.ensemble.surveys.steady_health import steady_health
-from zkprov.model.cluster.members import Members
+from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
@@ -23,30 +23,34 @@ from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.rules.refusals import SHOW_MEMBERS
 
 
-def request_set_address(ensemble: Ensemble, name: str, options: Options, made_by: str | None = None) -> Plan | Refusal:
+def request_set_address(
+    ensemble: Ensemble, name: str, options: Options, made_by: str | None = None
+) -> Decision[Plan | Refusal]:
     """Plan to move the member on the host `name` (or with that id) to the address in the inventory.
 
     Raises `BadInput` for an unknown host, or one without a member's disk, `NotHealthyError` if its disk cannot be read.
     """
     host = _host_by_name_or_id(ensemble.inventory, name)
     check_resolves(ensemble, host)
-    survey = survey_at_present_ports(ensemble, ensemble.survey())
-    live = live_members(topology_of(survey))
-    server = _member_on_disk(survey, host, live)
+    # this survey asks at both addresses, and shows a server that answers at both as two
+    located = survey_at_present_ports(ensemble, ensemble.survey())
+    server = _member_on_disk(located, host)
     _check_inventory_agrees(server, host, ensemble.inventory.hosts)
     ensemble.hosts.places[host.name] = server
-    # that survey has asked at both addresses, and shows a server that answers at both as two
-    ensemble.surveys.forget_recent()
 
-    to = wanted_line(server, host, survey.disk(host.name))
+    def judge(seen: Observation) -> Health:
+        facts = seen.survey.by_name(host.name)
+        is_up = facts is not None and facts.up
+        return seen.judge(frozenset() if is_up else {server.id})
+
+    observation = observe(ensemble, judge)
+    survey = observation.survey
+    to = wanted_line(_member_on_disk(survey, host), host, survey.disk(host.name))
     request = SetAddressRequest(provenance=new_provenance(ensemble, made_by), options=options, host=host.name, to=to)
-    facts = survey.by_name(host.name)
-    is_up = facts is not None and facts.up
-    health = steady_health(ensemble, frozenset() if is_up else frozenset({server.id}))
-    plan = plan_address(health, ensemble.inventory, request)
-    if isinstance(plan, Refusal):
-        return plan
-    return check_new_places(ensemble, health.topology, plan, request.command)
+    plan = plan_address(judge(observation), ensemble.inventory, request)
+    if isinstance(plan, Plan):
+        plan = check_new_places(ensemble, observation.topology, plan, request.command)
+    return Decision(plan, observation)
 
 
 def _host_by_name_or_id(inventory: Inventory, name: str) -> InventoryHost:
@@ -56,8 +60,9 @@ def _host_by_name_or_id(inventory: Inventory, name: str) -> InventoryHost:
     return find_named_host(inventory, name)
 
 
-def _member_on_disk(survey: Survey, host: InventoryHost, live: Members) -> Server:
+def _member_on_disk(survey: Survey, host: InventoryHost) -> Server:
     """The member whose disk is on the host, as in the configuration."""
+    live = live_members(topology_of(survey))
     facts = survey.by_name(host.name)
     if facts is None or facts.disk.value is None:
         raise _unread_disk(host, facts)

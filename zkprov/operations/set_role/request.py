@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.ensemble.surveys.observation import Decision, observe
 from zkprov.model.cluster.server import Role
 from zkprov.operations.remove_node.request import present_members
 from zkprov.operations.set_role.plan import SetRoleRequest, plan_role
@@ -13,8 +13,10 @@ from zkprov.plan.plan import Options, Plan, Refusal
 
 def request_set_role(
     ensemble: Ensemble, server: str, role: Role, options: Options, made_by: str | None = None
-) -> Plan | Refusal:
+) -> Decision[Plan | Refusal]:
     """Plan to give this role to `server` (a name or an id). Raises `BadInput` if it is not a member."""
-    (name,) = present_members(ensemble, (server,))
+    observation = observe(ensemble)
+    health = observation.judge()
+    (name,) = present_members(health, (server,))
     request = SetRoleRequest(provenance=new_provenance(ensemble, made_by), options=options, name=name, role=role)
-    return plan_role(steady_health(ensemble), ensemble.inventory, request)
+    return Decision(plan_role(health, ensemble.inventory, request), observation)

@@ -38,7 +38,7 @@ class CreationRun(QuorumlessRun):
         """The run may begin while the hosts have no ensemble, or only its first server."""
         plan = self.whole_plan
         self.check_no_signal()
-        bootstrap = request_bootstrap(self.ensemble)
+        bootstrap = request_bootstrap(self.ensemble).outcome
         live = self._live() if bootstrap is None else None
         if live is not None and live.same_list(plan.final):
             return nothing_to_do(plan.id, f"plan {plan.id} has already been applied", stands=f"members {live}")
@@ -65,7 +65,7 @@ class CreationRun(QuorumlessRun):
         return topology_of(self.ensemble.survey(clients=False)).live
 
     def act(self, step: Step) -> StepReport:
-        planned = request_bootstrap(self.ensemble)
+        planned = request_bootstrap(self.ensemble).outcome
         if isinstance(planned, Refusal) and self.is_retry:
             planned = self._start_again(step.host) or planned
         bootstrap = self._checked(planned)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import NamedTuple
 
 import msgspec
@@ -9,19 +10,23 @@ import msgspec
 from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.moved_members import survey_at_present_ports
+from zkprov.ensemble.surveys.observation import Decision, Observation, observe
 from zkprov.ensemble.surveys.reachability import members_on_hosts
-from zkprov.ensemble.surveys.steady_health import steady_health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.errors import BusyError
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import Suggestion
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves
+from zkprov.operations.bootstrap.plan import BootstrapPlan
 from zkprov.operations.bootstrap.request import request_bootstrap
 from zkprov.operations.configure.request import compare_hosts, wanted_release
 from zkprov.operations.local_archives import check_new_hosts
@@ -58,7 +63,7 @@ class InSync(NamedTuple):
 
 def request_sync(
     ensemble: Ensemble, options: Options, made_by: str | None = None, *, allows_downgrade: bool = False
-) -> Plan | Refusal | InSync:
+) -> Decision[Plan | Refusal | InSync]:
     """Plans to make the ensemble match the inventory. Raises `BadInput` for a wrong inventory."""
     inventory = ensemble.inventory
     check_has_voter(inventory)
@@ -66,27 +71,47 @@ def request_sync(
     options = msgspec.structs.replace(options, configure=True, wait=True)
     request = SyncRestartRequest(new_provenance(ensemble, made_by), options, names=())
 
-    health = check_health(survey_at_present_ports(ensemble, ensemble.surveys.take_patiently()))
-    if needs_first_server(health, inventory):
-        return _request_creation(ensemble, health, request)
-    if refusal := refuse_tls_too_early(health.topology, inventory):
-        return refusal
+    survey = survey_at_present_ports(ensemble, ensemble.survey())
+    if needs_first_server(check_health(survey), inventory):
+        _release_in_inventory(ensemble, topology_of(survey))  # raises if the hosts have different ones
+        bootstrap, observation = request_bootstrap(ensemble)
+        # the first survey may have had no answers
+        if needs_first_server(observation.status(), inventory):
+            return Decision(_plan_creation(ensemble, observation.status(), bootstrap, request), observation)
+        survey = survey_at_present_ports(ensemble, observation.survey)
+    if refusal := refuse_tls_too_early(topology_of(survey), inventory):
+        return Decision(refusal, Observation(survey))
 
-    health = _survey_at_present_addresses(ensemble, health)
-    if refuse_unmanageable(health):
-        health = steady_health(ensemble)  # the survey may have been taken during an election
+    survey = _survey_at_present_addresses(ensemble, survey)
+    observation = observe(ensemble, partial(_judge_before_hosts_are_read, inventory), survey)
+    return Decision(_plan(ensemble, observation, request, allows_downgrade=allows_downgrade), observation)
+
+
+def _judge_before_hosts_are_read(inventory: Inventory, observation: Observation) -> Health:
+    topology = observation.topology
+    if topology.live is None:
+        return observation.judge()
+    members = hosted_members(topology, topology.live, inventory.hosts)
+    excused = compare(topology, inventory, members, release=None).excused
+    return observation.judge(excused, accept_running(running_releases(topology)))
+
+
+def _plan(
+    ensemble: Ensemble, observation: Observation, request: RestartRequest, *, allows_downgrade: bool
+) -> Plan | Refusal | InSync:
+    health = observation.status()
     comparison = refuse_unmanageable(health) or _compare_members(ensemble, health)
     if isinstance(comparison, Refusal):
         return comparison
     if comparison.release is not None and _is_downgrade(health, comparison) and not allows_downgrade:
-        return refuse_downgrade(health, inventory, comparison.release)
-    return _request_changes(ensemble, health, comparison, request)
+        return refuse_downgrade(health, ensemble.inventory, comparison.release)
+    return _request_changes(ensemble, observation, comparison, request)
 
 
-def _request_creation(ensemble: Ensemble, health: Health, request: Request) -> Plan | Refusal:
+def _plan_creation(
+    ensemble: Ensemble, health: Health, bootstrap: BootstrapPlan | Refusal | None, request: Request
+) -> Plan | Refusal:
     inventory = ensemble.inventory
-    _release_in_inventory(ensemble, health)  # raises if the hosts have different ones
-    bootstrap = request_bootstrap(ensemble)
     if bootstrap is None:
         remedy = (
             Suggestion(COMMAND, "again"),
@@ -97,27 +122,27 @@ def _request_creation(ensemble: Ensemble, health: Health, request: Request) -> P
         return bootstrap
     if refusal := check_new_hosts(ensemble, (bootstrap.host, *bootstrap.others)):
         return refusal
-    return plan_creation(check_health(ensemble.surveys.recent()), inventory, request, bootstrap)
+    return plan_creation(health, inventory, request, bootstrap)
 
 
-def _release_in_inventory(ensemble: Ensemble, health: Health) -> Release | None:
-    running = max(running_releases(health.topology).values(), default=None)
+def _release_in_inventory(ensemble: Ensemble, topology: Topology) -> Release | None:
+    running = max(running_releases(topology).values(), default=None)
     hosts = ensemble.inventory.present_hosts
     releases = {host.name: wanted_release(host, str(running or "")) for host in hosts}
     return one_release(ensemble.inventory, releases)
 
 
-def _survey_at_present_addresses(ensemble: Ensemble, health: Health) -> Health:
-    """From now on, surveys look for each member that must move where it still is. Returns `health` itself if none must."""
-    topology = health.topology
-    if topology.live is None or topology.survey.shared:  # no member may move to the address of a load balancer
-        return health
+def _survey_at_present_addresses(ensemble: Ensemble, survey: Survey) -> Survey:
+    """From now on, surveys look for each member that must move where it still is. Returns `survey` itself if none must."""
+    topology = topology_of(survey)
+    if topology.live is None or survey.shared:  # no member may move to the address of a load balancer
+        return survey
     members = hosted_members(topology, topology.live, ensemble.inventory.hosts)
     moves = compare(topology, ensemble.inventory, members, release=None).moved
     if not moves:
-        return health
+        return survey
     ensemble.hosts.places |= {moved.host: moved.server for moved in moves}
-    return check_health(ensemble.survey())
+    return ensemble.survey()
 
 
 def _compare_members(ensemble: Ensemble, health: Health) -> Comparison | Refusal:
@@ -127,7 +152,7 @@ def _compare_members(ensemble: Ensemble, health: Health) -> Comparison | Refusal
     check_members_fit(inventory, live, members)
     if refusal := refuse_missing_members(inventory, live, members):
         return refusal
-    comparison = compare(health.topology, inventory, members, _release_in_inventory(ensemble, health))
+    comparison = compare(health.topology, inventory, members, _release_in_inventory(ensemble, health.topology))
     return refuse_running_absent_host(health.topology, inventory, comparison) or comparison
 
 
@@ -149,8 +174,9 @@ def _is_downgrade(health: Health, comparison: Comparison) -> bool:
 
 
 def _request_changes(
-    ensemble: Ensemble, health: Health, comparison: Comparison, request: RestartRequest
+    ensemble: Ensemble, observation: Observation, comparison: Comparison, request: RestartRequest
 ) -> Plan | Refusal | InSync:
+    health = observation.status()
     drift = compare_hosts(ensemble, health, comparison.restartable_hosts, release=str(comparison.release or ""))
     files = new_files(health.topology, drift, comparison, with_leavers=False)
     ledger = ledger_in(health.topology)
@@ -175,11 +201,10 @@ def _request_changes(
         # no other change needs a leaver first, so it may be unhealthy
         excused |= excused_leavers([member_named(health.topology, member.host.name) for member in comparison.leaving])
     accepted = accept_running(running_releases(health.topology)) if switch else None
-    health = steady_health(ensemble, excused, accepted)
     sync = SyncRequest(
         request.provenance, request.options, comparison=comparison, drift=drift, restart=restart, switch=switch
     )
-    plan = plan_sync(health, ensemble.inventory, sync)
+    plan = plan_sync(observation.judge(excused, accepted), ensemble.inventory, sync)
     if isinstance(plan, Refusal):
         return plan
     changes_security = isinstance(with_leavers, NewFiles) and with_leavers.changes_security

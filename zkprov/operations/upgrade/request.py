@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from zkprov.checks.cluster.releases import running_releases
-from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.cluster.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
-from zkprov.ensemble.surveys.steady_health import steady_health
+from zkprov.ensemble.surveys.observation import Decision, observe
 from zkprov.model.errors import BadInput
 from zkprov.model.release.release import Release
 from zkprov.operations.remove_node.request import live_members, members_leaving
 from zkprov.operations.restart.plan import RestartRequest
-from zkprov.operations.restart.releases import accept_running
+from zkprov.operations.restart.releases import judge_with_any_release
 from zkprov.operations.restart.request import with_missing_rights
 from zkprov.operations.upgrade.plan import DowngradeRequest, UpgradeRequest
 from zkprov.operations.upgrade.release_switch import SwitchRequest, plan_release_change
@@ -21,14 +21,14 @@ from zkprov.plan.plan import Options, Plan, Refusal
 
 def request_upgrade(
     ensemble: Ensemble, target: str, options: Options, made_by: str | None = None
-) -> Plan | Refusal | None:
+) -> Decision[Plan | Refusal | None]:
     """Plan to upgrade all members to `target`. None if all run it. Raises `BadInput` for an invalid release."""
     return _request_release(ensemble, UpgradeRequest, target, options, made_by)
 
 
 def request_downgrade(
     ensemble: Ensemble, target: str, options: Options, made_by: str | None = None
-) -> Plan | Refusal | None:
+) -> Decision[Plan | Refusal | None]:
     """Like `request_upgrade`, to an older release. Also raises `BadInput` without a reason."""
     if not options.reason.strip():
         raise BadInput("a downgrade needs a reason", place="--reason", remedy="give a reason; the journal keeps it")
@@ -37,17 +37,18 @@ def request_downgrade(
 
 def _request_release(
     ensemble: Ensemble, kind: type[SwitchRequest], target: str, options: Options, made_by: str | None
-) -> Plan | Refusal | None:
+) -> Decision[Plan | Refusal | None]:
     wanted = Release.parse(target, place="--to")
     if str(wanted) != target.strip():
         raise BadInput(f"not a ZooKeeper release: {target[:40]!r}", place="--to", remedy="write it like 3.9.5")
-    topology = topology_of(ensemble.surveys.take_patiently())
-    names, _ = members_leaving(ensemble, [str(server.id) for server in live_members(topology).servers])
+    observation = observe(ensemble, judge_with_any_release)
+    health = judge_with_any_release(observation)
+    topology = health.topology
+    names, _ = members_leaving(health, [str(server.id) for server in live_members(topology).servers])
     restart = with_missing_rights(ensemble, topology, RestartRequest(new_provenance(ensemble, made_by), options, names))
 
     request = switch_request(ensemble, topology, kind, restart, wanted)
-    health = steady_health(ensemble, releases=accept_running(running_releases(topology)))
-    return plan_release_change(health, ensemble.inventory, request)
+    return Decision(plan_release_change(health, ensemble.inventory, request), observation)
 
 
 def switch_request(

@@ -106,7 +106,7 @@ def test_a_member_is_found_by_name_or_address(address: str, line: str, port: int
     ensemble = fake_ensemble(inventory_of(*hosts), facts_made.ensemble(live, 1).survey, dns=ADDRESSES)
     found = members_on_hosts(ensemble, live, except_host="zk4")
     assert [(host.name, server.id) for host, server in found] == ([("zk1", 1)] if known else [])
-    assert non_member_hosts(ensemble) == (("zk4",) if known else ("zk1", "zk4"))
+    assert non_member_hosts(ensemble, ensemble.survey()) == (("zk4",) if known else ("zk1", "zk4"))
 
 
 class TestTheProgram:

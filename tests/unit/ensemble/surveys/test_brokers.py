@@ -25,6 +25,8 @@ from zkprov.model.errors import BadInput, InterruptedRun
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.step_kinds import StepKind
 
+NONE_SERVES = healthy(3).down(1, 2, 3).topology
+
 
 @pytest.fixture
 def ensemble():
@@ -41,13 +43,13 @@ def ensemble():
 
 
 def test_without_brokers_the_plan_says_what_is_missing(ensemble) -> None:
-    made = check_brokers(ensemble(), removing(1))
+    made = check_brokers(ensemble(), NONE_SERVES, removing(1))
     assert isinstance(made, Plan) and "name them in zkprov_dependents" in made.unchecked[-1]
 
 
 def test_brokers_that_cannot_be_asked_are_each_named(ensemble, stubs: Stubs) -> None:  # noqa: F811
     at = stubs.listen(broker(connect="10.0.0.2,10.0.0.3/kafka"))
-    refused = check_brokers(ensemble(brokers=[str(at), "7"]), removing(1))
+    refused = check_brokers(ensemble(brokers=[str(at), "7"]), NONE_SERVES, removing(1))
     assert isinstance(refused, Refusal) and refused.exit_code == 4
     assert "7: write it as host:port in zkprov_dependents" in refused.evidence
 
@@ -57,7 +59,7 @@ def test_a_password_that_others_can_read_is_not_used(ensemble, tmp_path) -> None
     (tmp_path / "password").chmod(0o644)
     login = {"user": "zkprov", "password_file": str(tmp_path / "password")}
     with pytest.raises(BadInput, match="others can read") as wrong:
-        check_brokers(ensemble(brokers="127.0.0.1:1", sasl=login), removing(1))
+        check_brokers(ensemble(brokers="127.0.0.1:1", sasl=login), NONE_SERVES, removing(1))
     assert "secret" not in str(wrong.value)
 
 

@@ -97,5 +97,5 @@ def test_a_grant_is_repeated_for_the_same_user(to: str | None, typed: str, tmp_p
     ensemble = fake_ensemble(msgspec.structs.replace(INVENTORY, auth_file=str(auth)), healthy(3).survey)
     client: Any = ClientWithoutRights()
     with pytest.raises(NotHealthyError) as refused:
-        GrantRun(ensemble, client).plan_changes(parse_identity(to) if to else None)
+        GrantRun(ensemble, ensemble.survey(), client).plan_changes(parse_identity(to) if to else None)
     assert refused.value.remedy.endswith(f": ZKPROV_SUPER_PASSWORD=… zkprov grant{typed}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 from collections.abc import Iterable, Set
+from functools import partial
 from typing import TYPE_CHECKING
 
 from zkprov.checks.cluster.topology import Topology
@@ -15,6 +16,7 @@ from zkprov.checks.security.sasl_passwords import sasl_passwords
 from zkprov.checks.verdict import GateResult
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines.protocol import over_ssh
+from zkprov.ensemble.surveys.host_answers import ask_hosts, required
 from zkprov.ensemble.surveys.host_files import read_installed, read_stores
 from zkprov.ensemble.surveys.reachability import check_reachability, members_on_hosts
 from zkprov.inventory.sasl_users import jaas_of
@@ -24,6 +26,7 @@ from zkprov.model.config.jaas import NAME
 from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import UnreachableError
 from zkprov.model.host.disk_facts import Recreation
+from zkprov.model.survey.facts import Survey
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
@@ -64,12 +67,13 @@ def hosts_of(plan: Plan) -> tuple[str, ...]:
     return tuple(dict.fromkeys(hosts))
 
 
-def check_pythons(ensemble: Ensemble, names: Iterable[str]) -> None:
+def check_pythons(ensemble: Ensemble, survey: Survey, names: Iterable[str]) -> None:
     """Raises `NotHealthyError` for a host without a Python for Ansible. A host that is down is left to the gates."""
     named = [ensemble.inventory.host(name) for name in names]
     hosts = [host for host in named if host is not None and over_ssh(host)]
     if hosts:
-        ensemble.machines.check_pythons(hosts, ensemble.play_settings())
+        check = partial(ensemble.machines.check_pythons, settings=ensemble.play_settings())
+        required(survey, "whether it has a Python for Ansible", ask_hosts(survey, hosts, check))
 
 
 def check_configurable(ensemble: Ensemble, names: Iterable[str]) -> None:

@@ -81,7 +81,7 @@ def _read_resources(ensemble: Ensemble, health: Health, hosts: Mapping[str, bool
     if not hosts:
         return Resources(starts=[], proven_heaps=[])
     serving = [facts.name for facts in health.topology.members if facts.serving]
-    capacities = read_capacities(ensemble, list(dict.fromkeys([*hosts, *serving])))
+    capacities = read_capacities(ensemble, health.topology.survey, list(dict.fromkeys([*hosts, *serving])))
 
     starts = []
     for name, empty in hosts.items():

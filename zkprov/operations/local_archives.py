@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Iterable, Iterator
 from functools import cache
 from typing import NamedTuple
 
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveys.host_files import read_installed
-from zkprov.model.config.secrets import Seal
+from zkprov.ensemble.surveys.host_files import installed_on
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import manual_step
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.step_kinds import INSTALLING, StepKind
 
@@ -27,17 +26,17 @@ class _Installation(NamedTuple):
     """Empty for the release that the inventory gives the host."""
 
 
-def check_archives(ensemble: Ensemble, plan: Plan) -> Plan | Refusal:
+def check_archives(ensemble: Ensemble, survey: Survey, plan: Plan) -> Plan | Refusal:
     """The plan, unless it would install an archive of this machine that does not match its checksum."""
-    return _refuse_wrong_archive(ensemble, _installations(plan)) or plan
+    return _refuse_wrong_archive(ensemble, survey, _installations(plan)) or plan
 
 
-def check_new_hosts(ensemble: Ensemble, names: Iterable[str]) -> Refusal | None:
+def check_new_hosts(ensemble: Ensemble, survey: Survey, names: Iterable[str]) -> Refusal | None:
     """Refuse new servers on these hosts, if one would get an archive that does not match its checksum."""
-    return _refuse_wrong_archive(ensemble, (_Installation(name, StepKind.START) for name in names))
+    return _refuse_wrong_archive(ensemble, survey, (_Installation(name, StepKind.START) for name in names))
 
 
-def _refuse_wrong_archive(ensemble: Ensemble, installations: Iterable[_Installation]) -> Refusal | None:
+def _refuse_wrong_archive(ensemble: Ensemble, survey: Survey, installations: Iterable[_Installation]) -> Refusal | None:
     """A URL or a missing file is left to the run, which may be on another machine."""
     sha512_of = cache(ensemble.machines.archive_sha512)
     for installation in installations:
@@ -49,7 +48,9 @@ def _refuse_wrong_archive(ensemble: Ensemble, installations: Iterable[_Installat
         if source is None or not source.archive or not source.sha512 or "://" in source.archive:
             continue
         actual = sha512_of(source.archive)
-        if actual in (None, source.sha512) or not _needs_archive(ensemble, host, release, installation.step_kind):
+        if actual in (None, source.sha512) or not _needs_archive(
+            ensemble, survey, host, release, installation.step_kind
+        ):
             continue
 
         return Refusal(
@@ -71,9 +72,9 @@ def _installations(plan: Plan) -> Iterator[_Installation]:
             yield _Installation(step.host, step.kind, step.release)
 
 
-def _needs_archive(ensemble: Ensemble, host: InventoryHost, release: str, kind: StepKind) -> bool:
+def _needs_archive(ensemble: Ensemble, survey: Survey, host: InventoryHost, release: str, kind: StepKind) -> bool:
     """Whether the host lacks the release. A new server that has a unit may start its own files."""
-    installed = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[host.name].value
+    installed = installed_on(ensemble, survey, host)
     if installed is None:
         return False  # the run compares the checksum too
     if release in installed.releases:

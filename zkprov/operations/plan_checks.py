@@ -59,7 +59,7 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
     checks: tuple[Callable[[Plan], Plan | Refusal], ...] = (
         partial(_check_kept_config, topology),
         partial(_check_removable, topology),
-        partial(check_archives, ensemble),
+        partial(check_archives, ensemble, observation.survey),
         partial(check_brokers, ensemble, topology),
         partial(check_capacity, ensemble, observation),
         partial(check_starts, ensemble, topology),
@@ -115,7 +115,7 @@ def annotate_plan(
     `playbooks`: the folder with the hooks. Raises `BadInput` if the run may need one that cannot be run.
     `measured`: see `Journal.usual_steps`
     """
-    without_unit = _joiners_without_unit(ensemble, plan)
+    without_unit = _joiners_without_unit(ensemble, observation.survey, plan)
     plan = with_host_changes(plan, ensemble.inventory, observation.survey, without_unit)
     plan = with_release_notes(plan)
     of_joiners = _differences_of_joiners(ensemble, observation, plan)
@@ -138,7 +138,8 @@ def _differences_of_joiners(ensemble: Ensemble, observation: Observation, plan: 
     members = health.topology.members
     settings = [facts.disk.value.real_settings for facts in members if facts.disk.value and facts.disk.value.settings]
     sets_flags = any(host.heap or host.jvm_flags for host in new_hosts)
-    jvms = read_jvms(ensemble, [facts.name for facts in members if facts.serving]) if sets_flags else {}
+    serving = [facts.name for facts in members if facts.serving]
+    jvms = read_jvms(ensemble, observation.survey, serving) if sets_flags else {}
 
     differences = []
     for host in new_hosts:
@@ -162,13 +163,13 @@ def _present_in(survey: Survey, plan: Plan) -> Present:
     return Present(settings, serving, lacks_ledger=ledger_of(survey) is None)
 
 
-def _joiners_without_unit(ensemble: Ensemble, plan: Plan) -> set[str]:
+def _joiners_without_unit(ensemble: Ensemble, survey: Survey, plan: Plan) -> set[str]:
     """The new hosts that are reached over SSH, and are known to have no systemd unit of the operator."""
     hosts = (ensemble.inventory.host(joiner.host) for joiner in plan.joiners)
     remote_names = [host.name for host in hosts if host is not None and not host.is_local]
     if not remote_names:
         return set()
-    jvms = read_jvms(ensemble, remote_names)
+    jvms = read_jvms(ensemble, survey, remote_names)
     return {name for name, jvm in jvms.items() if jvm.was_read and not jvm.has_operator_unit}
 
 

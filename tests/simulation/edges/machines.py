@@ -93,9 +93,10 @@ class SimulatedMachines:
     def run_hooks(self, settings: PlaySettings, when: str, phase: str, host: str, run: str, limit_s: float) -> bool:
         return HostConnection(self._process, host).run_hook(f"{when}-{phase}")
 
-    def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> None:
+    def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> dict[str, Fact[bool]]:
         """Each machine has a Python that is new enough."""
         self._process.check_alive()
+        return {host.name: _fact(f"python@{host.name}", value=True) for host in hosts}
 
     # -- files and processes of hosts
 
@@ -138,11 +139,13 @@ class SimulatedMachines:
         found = self._read_all("installed", hosts, lambda machine: host_software.installed(machine, seal))
         return {name: _fact(f"installed@{name}", value) for name, value in found.items()}
 
-    def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Jvm]:
-        return {name: jvm or Jvm() for name, jvm in self._read_all("jvm", hosts, host_software.jvm).items()}
+    def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Fact[Jvm]]:
+        found = self._read_all("jvm", hosts, host_software.jvm)
+        return {name: _fact(f"jvm@{name}", value) for name, value in found.items()}
 
-    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, HostCapacity | None]:
-        return self._read_all("capacity", hosts, host_software.capacity)
+    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, Fact[HostCapacity]]:
+        found = self._read_all("capacity", hosts, host_software.capacity)
+        return {name: _fact(f"capacity@{name}", value) for name, value in found.items()}
 
     def first_failure(self, host: InventoryHost, within_s: float) -> ServerFailure | None:
         said = self._read("log", host, lambda machine: machine.last_failure)

@@ -7,6 +7,7 @@ import pytest
 
 from tests.support.fake_ensemble import FixedServers, inventory_of
 from tests.support.plans import plan
+from tests.support.surveys import healthy
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines.real_machines import RealMachines
 from zkprov.model.host.installed import Installed
@@ -53,8 +54,8 @@ def test_only_a_wrong_archive_that_is_needed_is_refused(tmp_path, step, file, sh
     machines.releases = installed
     ensemble = Ensemble(inventory, machines=machines, servers=FixedServers())
 
-    found = local_archives.check_archives(ensemble, msgspec.structs.replace(plan(), steps=(step,)))
+    found = local_archives.check_archives(ensemble, healthy(3).survey, msgspec.structs.replace(plan(), steps=(step,)))
 
     assert isinstance(found, Refusal) is refused
     if step is START:
-        assert local_archives.check_new_hosts(ensemble, ["zk1"]) == found
+        assert local_archives.check_new_hosts(ensemble, healthy(3).survey, ["zk1"]) == found

@@ -63,7 +63,7 @@ def bootstrap(args: FoundingArguments) -> None:
             exit_with(ExitCode.DONE)
         if isinstance(plan, Refusal):
             exit_refused(plan, "text")
-        if refusal := check_new_hosts(ensemble, (plan.host, *plan.others)):
+        if refusal := check_new_hosts(ensemble, observation.survey, (plan.host, *plan.others)):
             exit_refused(refusal, "text")
         confirm_and_found(ensemble, args, plan, show=partial(_show, observation.survey), carry_out=carry_out)
 

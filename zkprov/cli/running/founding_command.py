@@ -67,7 +67,7 @@ def confirm_and_found(
 
     hosts = ensemble.inventory.present_hosts
     options = args.steps.for_plan(ensemble.inventory)
-    check_pythons(ensemble, [host.name for host in hosts])
+    check_pythons(ensemble, ensemble.survey(clients=False), [host.name for host in hosts])
 
     show(founding, ensemble)
     releases = [host.release for host in hosts if host.release]

@@ -85,7 +85,7 @@ def make_checked_plan(
 
     plan = annotate_plan(ensemble, observation, outcome, playbooks, _measured_steps(ensemble))
     add_to_ci_reports(plan)
-    check_pythons(ensemble, hosts_of(plan))
+    check_pythons(ensemble, survey, hosts_of(plan))
     return plan, survey
 
 

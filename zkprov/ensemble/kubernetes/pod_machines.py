@@ -16,7 +16,7 @@ from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.host.certificates import Stores
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.host.start_facts import StartChange, StartFacts
-from zkprov.model.survey.facts import Fact
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.programs import NoRunner
 from zkprov.observe.host.reader import HostReader
 
@@ -100,8 +100,9 @@ class PodReader(HostReader):
             return ServerFailure(state.why, is_recent=True)
         return logged
 
-    def capacity(self) -> HostCapacity:
-        return HostCapacity(running=self._lasting_heap_flags(), own_unit=True)
+    def capacity(self) -> Fact[HostCapacity]:
+        capacity = HostCapacity(running=self._lasting_heap_flags(), own_unit=True)
+        return Fact(f"capacity@{self.host.name}", FactOutcome.OK, capacity)
 
     def _lasting_heap_flags(self) -> tuple[str, ...] | None:
         """Those of the pod's server; None if they were not read, or if a new pod may get others."""

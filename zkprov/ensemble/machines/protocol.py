@@ -81,8 +81,8 @@ class Machines(Protocol):
         Raises `NotHealthyError` if a hook fails, or takes longer than a playbook may and longer than `limit_s`.
         """
 
-    def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> None:
-        """Raises `NotHealthyError` for a host without a Python for Ansible. A host that is down is skipped."""
+    def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> dict[str, Fact[bool]]:
+        """Host → whether it was checked. Raises `NotHealthyError` for a host without a Python for Ansible."""
 
     def disk_reader(self) -> DiskReader:
         """A reader for one survey. Its reads may share one list of processes."""
@@ -99,11 +99,11 @@ class Machines(Protocol):
     def installed(self, hosts: Sequence[InventoryHost], seal: Seal) -> dict[str, Fact[Installed]]:
         """Host → what is installed there for its server. Secrets are sealed."""
 
-    def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Jvm]:
-        """Host → the Java process of its server. It is empty if the host cannot be read."""
+    def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Fact[Jvm]]:
+        """Host → the Java process of its server."""
 
-    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, HostCapacity | None]:
-        """Host → its heap, memory and free disk space; None if it cannot be read."""
+    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, Fact[HostCapacity]]:
+        """Host → its heap, memory and free disk space."""
 
     def first_failure(self, host: InventoryHost, within_s: float) -> ServerFailure | None:
         """The first cause of a failure that a server has logged within this time. It may contain secrets."""

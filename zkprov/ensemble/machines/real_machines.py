@@ -20,7 +20,7 @@ from zkprov.ensemble.machines.protocol import DiskReader, PlaySettings, PortsToT
 from zkprov.hosts.own_files import own_files_digest
 from zkprov.limited_read import open_file
 from zkprov.model.errors import UnreachableError
-from zkprov.model.survey.facts import Fact, Reach
+from zkprov.model.survey.facts import Fact, FactOutcome, Reach
 from zkprov.system.state_folder import default_path
 from zkprov.system.tasks import THREADS, at_once
 
@@ -109,14 +109,17 @@ class RealMachines:
         plays.timeout_s = max(plays.timeout_s, limit_s)
         return plays.hooks(when, phase, host, run)
 
-    def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> None:
+    def check_pythons(self, hosts: Sequence[InventoryHost], settings: PlaySettings) -> dict[str, Fact[bool]]:
         from zkprov.hosts.ssh.host import AnsibleHost
 
-        def check(host: InventoryHost) -> None:
-            with contextlib.suppress(UnreachableError):
+        def check(host: InventoryHost) -> Fact[bool]:
+            try:
                 AnsibleHost(host, self.connections, self._plays(settings)).check_python()
+            except UnreachableError as error:
+                return Fact(f"python@{host.name}", FactOutcome(error.outcome), detail=error.problem)
+            return Fact(f"python@{host.name}", FactOutcome.OK, value=True)
 
-        _on_all(hosts, check)
+        return _on_all(hosts, check)
 
     def _plays(self, settings: PlaySettings) -> Plays:
         from zkprov.hosts.ssh.playbooks import Plays
@@ -186,10 +189,10 @@ class RealMachines:
     def installed(self, hosts: Sequence[InventoryHost], seal: Seal) -> dict[str, Fact[Installed]]:
         return _on_all(hosts, lambda host: self.reader(host).installed(seal))
 
-    def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Jvm]:
+    def jvms(self, hosts: Sequence[InventoryHost]) -> dict[str, Fact[Jvm]]:
         return _on_all(hosts, lambda host: self.reader(host).jvm())
 
-    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, HostCapacity | None]:
+    def capacities(self, hosts: Sequence[InventoryHost]) -> dict[str, Fact[HostCapacity]]:
         return _on_all(hosts, lambda host: self.reader(host).capacity())
 
     def first_failure(self, host: InventoryHost, within_s: float) -> ServerFailure | None:

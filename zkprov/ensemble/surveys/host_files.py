@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Sequence
 
 import msgspec
@@ -9,6 +10,7 @@ import msgspec
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines.protocol import is_accessible
 from zkprov.ensemble.server_files import with_kept_settings
+from zkprov.ensemble.surveys.host_answers import ask_hosts, required
 from zkprov.model.config.secrets import Seal
 from zkprov.model.disclosure import Withheld
 from zkprov.model.host.capacity import HostCapacity
@@ -34,15 +36,24 @@ def read_installed(ensemble: Ensemble, hosts: Sequence[InventoryHost], seal: Sea
     return ensemble.machines.installed(hosts, seal)
 
 
-def read_jvms(ensemble: Ensemble, names: Sequence[str]) -> dict[str, Jvm]:
-    """Host → the Java process of its server. It is empty if the host cannot be read. All hosts are read at once."""
-    return ensemble.machines.jvms(_accessible_hosts(ensemble, names))
+def installed_on(ensemble: Ensemble, survey: Survey, host: InventoryHost) -> Installed | None:
+    """What is installed on one host; None if it is out of reach. Raises like `required`."""
+    seal = Seal(secrets.token_bytes(32))
+    answers = ask_hosts(survey, [host], lambda hosts: read_installed(ensemble, hosts, seal))
+    return required(survey, "what is installed", answers).get(host.name)
 
 
-def read_capacities(ensemble: Ensemble, names: Sequence[str]) -> dict[str, HostCapacity]:
-    """Host → its heap, memory and free disk space. A host that cannot be read is left out. All are read at once."""
-    capacities = ensemble.machines.capacities(_accessible_hosts(ensemble, names))
-    return {name: capacity for name, capacity in capacities.items() if capacity is not None}
+def read_jvms(ensemble: Ensemble, survey: Survey, names: Sequence[str]) -> dict[str, Jvm]:
+    """Host → the Java process of its server; empty for a host out of reach. Raises like `required`."""
+    hosts = _accessible_hosts(ensemble, names)
+    jvms = required(survey, "its Java flags", ask_hosts(survey, hosts, ensemble.machines.jvms))
+    return {host.name: jvms.get(host.name, Jvm()) for host in hosts}
+
+
+def read_capacities(ensemble: Ensemble, survey: Survey, names: Sequence[str]) -> dict[str, HostCapacity]:
+    """Host → its heap, memory and free disk space, without the hosts out of reach. Raises like `required`."""
+    answers = ask_hosts(survey, _accessible_hosts(ensemble, names), ensemble.machines.capacities)
+    return required(survey, "its heap and disk space", answers)
 
 
 def read_failure(ensemble: Ensemble, name: str, within_s: float) -> ServerFailure | None:
@@ -52,9 +63,9 @@ def read_failure(ensemble: Ensemble, name: str, within_s: float) -> ServerFailur
     if failure is None:
         return None
     # a log may quote a value without its name, as in `For input string: "…"`
-    secrets = [Withheld(host.settings), *ensemble.surveys.secrets_seen()]
+    known_secrets = [Withheld(host.settings), *ensemble.surveys.secrets_seen()]
     message = failure.said
-    for withheld in secrets:
+    for withheld in known_secrets:
         message = withheld.hidden_in(message)
     return msgspec.structs.replace(failure, said=message)
 

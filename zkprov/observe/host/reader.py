@@ -134,19 +134,18 @@ class HostReader:
 
     # -- the server's process
 
-    def jvm(self) -> Jvm:
-        """Empty if the host cannot be read."""
-        try:
-            return self.ask(Call("jvm", self._server_arguments()), Jvm)
-        except UnreachableError:
-            return Jvm()
+    def jvm(self) -> Fact[Jvm]:
+        return self._ask_about_server("jvm", Jvm)
 
-    def capacity(self) -> HostCapacity | None:
-        """None if the host cannot be read."""
+    def capacity(self) -> Fact[HostCapacity]:
+        return self._ask_about_server("capacity", HostCapacity)
+
+    def _ask_about_server(self, program: str, answer_type: type[T]) -> Fact[T]:
         try:
-            return self.ask(Call("capacity", self._server_arguments()), HostCapacity)
-        except UnreachableError:
-            return None
+            answer = self.ask(Call(program, self._server_arguments()), answer_type)
+        except UnreachableError as error:
+            return self._unread(program, error)
+        return Fact(f"{program}@{self.host.name}", FactOutcome.OK, answer)
 
     def first_failure(self, within_s: float) -> ServerFailure | None:
         """Why the server fails, by what it has logged within this time; None if there is no error, or no access."""

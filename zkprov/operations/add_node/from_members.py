@@ -40,7 +40,7 @@ def inherit_settings_from_members(
     members = [facts for facts in topology.members if facts.name != name]
     disks = [facts.disk.value for facts in members if facts.disk.value is not None and facts.disk.value.settings]
     member_settings = _settings_to_share(disks, host, topology)
-    jvms = read_jvms(ensemble, [name, *(facts.name for facts in members)])
+    jvms = read_jvms(ensemble, topology.survey, [name, *(facts.name for facts in members)])
     own_jvm = jvms.pop(name, Jvm())
     member_jvms = tuple(jvms.values())
 

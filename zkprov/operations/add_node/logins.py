@@ -41,7 +41,7 @@ def check_planned_logins(
     """
     host = ensemble.inventory_host(name)
     members = [facts for facts in topology.members if facts.name != name]
-    jvms = read_jvms(ensemble, [name, *(facts.name for facts in members)])
+    jvms = read_jvms(ensemble, topology.survey, [name, *(facts.name for facts in members)])
     own_jvm = jvms.pop(name, Jvm())
     settings = [facts.disk.value.settings for facts in members if facts.disk.value and facts.disk.value.settings]
 

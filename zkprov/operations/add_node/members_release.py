@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import secrets
-
 import msgspec
 
 from zkprov.checks.cluster.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveys.host_files import read_installed
-from zkprov.model.config.secrets import Seal
+from zkprov.ensemble.surveys.host_files import installed_on
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.admission import with_members_release
 from zkprov.plan.rules.refusals import AGAIN
@@ -39,7 +37,7 @@ def replace_host(ensemble: Ensemble, host: InventoryHost) -> None:
     ensemble.inventory = msgspec.structs.replace(ensemble.inventory, hosts=hosts)
 
 
-def refuse_without_archive(ensemble: Ensemble, name: str, command: str) -> Refusal | None:
+def refuse_without_archive(ensemble: Ensemble, survey: Survey, name: str, command: str) -> Refusal | None:
     """Refuses a host that lacks its release, if the inventory has no archive of it. `command`: what to type again."""
     host = ensemble.inventory_host(name)
     # a playbook or hook of the operator may install the release
@@ -47,7 +45,7 @@ def refuse_without_archive(ensemble: Ensemble, name: str, command: str) -> Refus
     if not zkprov_installs or not host.release or host.source_of(host.release):
         return None
 
-    installed = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[name].value
+    installed = installed_on(ensemble, survey, host)
     if installed is None or host.release in installed.releases:
         return None
     if installed.unit and installed.unit.path:

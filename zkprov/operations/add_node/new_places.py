@@ -87,7 +87,7 @@ class _Checker:
         # the release comes first, because the tests depend on it
         if not switches_release(self._plan):
             self.notes += inherit_release_from_members(ensemble, name, self._topology)
-        if refusal := refuse_without_archive(ensemble, name, self._command):
+        if refusal := refuse_without_archive(ensemble, self._topology.survey, name, self._command):
             return refusal
         # the gates judge the server with what it takes from the members
         notes_on_files = self._render_files(part, step, server)

@@ -64,7 +64,7 @@ def _plan_adoption(
     live_members(topology)  # raises before the hosts are read
     with_password = bool(super_settings(ensemble.inventory))
     no_right = _why_no_right(ensemble, topology, with_password=with_password)
-    layouts = read_layouts(ensemble, member_hosts(topology, ensemble.inventory))
+    layouts = read_layouts(ensemble, observation.survey, member_hosts(topology, ensemble.inventory))
     health = observation.judge(members_behind(topology), _accepted_releases(topology, layouts, keep_unit=keep_unit))
 
     changed_layouts = None if keep_unit else layouts
@@ -112,7 +112,7 @@ def request_revert(
     """Plan to start the adopted members as before their adoption. None if all are. `only`: leave out other hosts."""
     observation = observe(ensemble, judge_with_any_release)
     health = judge_with_any_release(observation)
-    layouts = read_layouts(ensemble, member_hosts(health.topology, ensemble.inventory))
+    layouts = read_layouts(ensemble, observation.survey, member_hosts(health.topology, ensemble.inventory))
     if only is not None:
         layouts = {name: layout for name, layout in layouts.items() if name in only}
 

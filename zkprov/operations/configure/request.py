@@ -14,6 +14,7 @@ from zkprov.checks.gates.rendered_config import Violation, joiner_config
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.server_files import render_checked
+from zkprov.ensemble.surveys.host_answers import ask_hosts
 from zkprov.ensemble.surveys.host_files import read_installed
 from zkprov.hosts.systemd_unit import OURS, render_unit
 from zkprov.model.cluster.members import Members
@@ -47,7 +48,7 @@ def compare_hosts(ensemble: Ensemble, health: Health, hosts: Sequence[InventoryH
     """Like `find_drift`, for exactly these hosts. `release`: the one that the files are for; by default the one that runs."""
     live_members(health.topology)  # raises before any host is read
     seal = Seal(secrets.token_bytes(32))
-    there = read_installed(ensemble, hosts, seal)
+    there = ask_hosts(health.topology.survey, hosts, lambda asked: read_installed(ensemble, asked, seal))
     seen = []
     for host in hosts:
         rendered = render_files(ensemble, health, host, release)

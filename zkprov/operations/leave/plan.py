@@ -140,8 +140,13 @@ def _refuse_former_servers(draft: Draft, request: LeaveRequest) -> Refusal | Non
             Suggestion(f"zkprov retired attest {retired.id} --destroyed --reason …", "if its disk is gone"),
         ]
     for name, traces in request.traces.items():
-        disk = topology.survey.disk(name)
-        if traces.disabled and name not in draft.names.values() and disk is not None and disk.has_data:
+        facts = topology.survey.by_name(name)
+        if not traces.disabled or name in draft.names.values() or facts is None:
+            continue
+        if facts.disk.is_unanswered:
+            evidence.append(f"{name}: it is fenced, and its disk was not read: {facts.disk}")
+            suggestions.append(manual_step(f"make the disk of {name} readable"))
+        elif facts.disk.value is not None and facts.disk.value.has_data:
             evidence.append(f"{name}: it is fenced, but its data was not moved aside")
             suggestions.append(manual_step(f"move the data folders of {name} aside"))
     if not evidence:

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
 from zkprov.engine.admission.open_run import open_run_error
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import Ledger
+from zkprov.ensemble.surveys.host_answers import ask_host
 from zkprov.ensemble.surveys.observation import Decision, observe
 from zkprov.ensemble.write.endpoints import endpoints_of
 from zkprov.ensemble.write.write_session import acting_session
 from zkprov.model.errors import ZkprovError
 from zkprov.model.host.start_facts import UNCHANGED, StartChange
 from zkprov.model.host.traces import Traces
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.leave.plan import LeaveRequest, plan_leave
 from zkprov.operations.restart.releases import judge_with_any_release
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -30,7 +34,8 @@ def request_leave(ensemble: Ensemble, options: Options, provenance: Provenance) 
         raise open_run_error(ledger.open_run)
 
     names = [host.name for host in ensemble.inventory.hosts]
-    readings = dict(zip(names, at_once(ensemble.tasks, lambda name: _read_traces(ensemble, name), names), strict=True))
+    read_traces = partial(_read_traces, ensemble, topology.survey)
+    readings = dict(zip(names, at_once(ensemble.tasks, read_traces, names), strict=True))
     traces = {name: found for name, found in readings.items() if isinstance(found, Traces)}
     members = [facts.name for facts in topology.members if traces.get(facts.name, Traces()).needs_cleaning]
     starts = at_once(ensemble.tasks, lambda name: judge_next_start(ensemble, topology, name), members)
@@ -46,10 +51,10 @@ def request_leave(ensemble: Ensemble, options: Options, provenance: Provenance) 
     return Decision(plan_leave(judge_with_any_release(observation), ensemble.inventory, request), observation)
 
 
-def _read_traces(ensemble: Ensemble, name: str) -> Traces | str:
+def _read_traces(ensemble: Ensemble, survey: Survey, name: str) -> Traces | str:
     """The reason, if the host cannot be read."""
     try:
-        return ensemble.host(name).traces.read(ensemble.inventory.ensemble)
+        return ask_host(survey, name, lambda: ensemble.host(name).traces.read(ensemble.inventory.ensemble))
     except ZkprovError as error:
         return error.problem
 

@@ -18,6 +18,7 @@ from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import RUN
 from zkprov.ensemble.operator import new_provenance
+from zkprov.ensemble.surveys.host_answers import ask_host, is_alive, is_missed
 from zkprov.ensemble.surveys.observation import Decision, Observation
 from zkprov.ensemble.write.reconfig import Reconfigurer, Rejection, find_acl_blocker
 from zkprov.ensemble.write.write_session import acting_session
@@ -114,9 +115,9 @@ def _plan(
 
     recreated = [name for name in names if recreated_by_restart(topology, name) and ensemble.inventory.host(name)]
     if recreated:
-        if refusal := _refuse_other_manager(ensemble, recreated[0], request.command):
+        if refusal := _refuse_other_manager(ensemble, topology.survey, recreated[0], request.command):
             return refusal
-        request = msgspec.structs.replace(request, host_notes=_notes_on_stop(ensemble, recreated[0]))
+        request = msgspec.structs.replace(request, host_notes=_notes_on_stop(ensemble, topology.survey, recreated[0]))
     if lacks_quorum(topology):
         return request_start(ensemble, observation, names, options, request.provenance, every=request.every)
 
@@ -147,8 +148,8 @@ def _await_change(ensemble: Ensemble, survey: Survey, limit: TimeLimit) -> Surve
     return topology.survey
 
 
-def _refuse_other_manager(ensemble: Ensemble, name: str, command: str) -> Refusal | None:
-    manager = ensemble.host(name).service.other_manager()
+def _refuse_other_manager(ensemble: Ensemble, survey: Survey, name: str, command: str) -> Refusal | None:
+    manager = ask_host(survey, name, ensemble.host(name).service.other_manager)
     if manager is None:
         return None
     again = (Suggestion(command, "again, after that"),) if any(step.command for step in manager.next) else ()
@@ -160,11 +161,13 @@ def _refuse_other_manager(ensemble: Ensemble, name: str, command: str) -> Refusa
     )
 
 
-def _notes_on_stop(ensemble: Ensemble, name: str) -> tuple[str, ...]:
+def _notes_on_stop(ensemble: Ensemble, survey: Survey, name: str) -> tuple[str, ...]:
     """What would delay or forbid the stop of this server now. A plan may be applied later, and with other permissions."""
     try:
-        why = ensemble.host(name).service.why_stop_must_wait()
+        why = ask_host(survey, name, ensemble.host(name).service.why_stop_must_wait)
     except ZkprovError as error:
+        if is_missed(survey, name, error):
+            raise
         return (f"warning: zkprov could not stop {name} now: {error.problem}",)
     return (f"the run will wait until {name} may be stopped: {why}",) if why else ()
 
@@ -213,6 +216,8 @@ def _boots_before_reboot(ensemble: Ensemble, topology: Topology, names: Sequence
     # a local host is recognized before any host is asked
     check_not_this_machine(ensemble, {}, names)
     boots = read_boots(ensemble, hosts)
+    unread = [name for name, boot in boots.items() if isinstance(boot, str) and is_alive(topology.survey, name)]
+    boots |= read_boots(ensemble, unread)
     check_not_this_machine(ensemble, boots, names)
     return boots
 

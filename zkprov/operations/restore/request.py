@@ -68,7 +68,7 @@ def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Ref
 def _with_host_facts(asked: RestoreRequest, ensemble: Ensemble, survey: Survey, health: Health) -> RestoreRequest:
     """The request with the histories, releases and free disk space of the hosts that can be reached."""
     reachable = [host.name for host in ensemble.inventory.hosts if was_read(survey.by_name(host.name))]
-    capacities = read_capacities(ensemble, reachable)
+    capacities = read_capacities(ensemble, survey, reachable)
     earlier_release = asked.replaces.recovery.release if asked.replaces else ""
     return msgspec.structs.replace(
         asked,

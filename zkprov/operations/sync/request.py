@@ -120,7 +120,7 @@ def _plan_creation(
         raise BusyError("another run has just created the ensemble", place=inventory.ensemble, remedy=remedy)
     if isinstance(bootstrap, Refusal):
         return bootstrap
-    if refusal := check_new_hosts(ensemble, (bootstrap.host, *bootstrap.others)):
+    if refusal := check_new_hosts(ensemble, health.topology.survey, (bootstrap.host, *bootstrap.others)):
         return refusal
     return plan_creation(health, inventory, request, bootstrap)
 

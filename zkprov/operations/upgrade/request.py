@@ -56,7 +56,7 @@ def switch_request(
 ) -> SwitchRequest:
     """The request to give the members of `restart` this release, with the releases that their hosts have."""
     all_run_target = set(running_releases(topology).values()) <= {target}
-    installed = installed_releases(ensemble, () if all_run_target else restart.names)
+    installed = installed_releases(ensemble, topology.survey, () if all_run_target else restart.names)
     return kind(
         restart.provenance,
         restart.options,

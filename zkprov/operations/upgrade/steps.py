@@ -16,10 +16,12 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import server_names
 from zkprov.engine.steps.intent import take_fence
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveys.host_answers import ask_host
 from zkprov.model.errors import NotSwitchable, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.release.release import DefinedRelease, Release
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.releases import allowed_releases, present_releases
 from zkprov.operations.restart.steps import RollingHandler
 from zkprov.operations.upgrade.release_switch import commands_to_one_release
@@ -41,17 +43,21 @@ class InstalledReleases(NamedTuple):
     defined: dict[str, DefinedRelease]
 
 
-def installed_releases(ensemble: Ensemble, names: Sequence[str]) -> InstalledReleases:
+def installed_releases(ensemble: Ensemble, survey: Survey, names: Sequence[str]) -> InstalledReleases:
     """Hosts whose release cannot be switched according to the inventory are not asked."""
     installed = InstalledReleases(by_host={}, unswitchable={}, defined={})
     for name in names:
         host = ensemble.inventory.host(name)
-        if host is not None and host.has_image and (defined := ensemble.host(name).releases.defined()):
+        if (
+            host is not None
+            and host.has_image
+            and (defined := ask_host(survey, name, ensemble.host(name).releases.defined))
+        ):
             installed.defined[name] = defined
         if host is None or not host.can_switch_release:
             continue
         try:
-            installed.by_host[name] = ensemble.host(name).releases.installed()
+            installed.by_host[name] = ask_host(survey, name, ensemble.host(name).releases.installed)
         except NotSwitchable as error:
             installed.unswitchable[name] = f"{error.problem}: {error.remedy}"
     return installed

@@ -395,7 +395,7 @@ def test_a_changed_config_map_outdates_a_pod(zk: FakeStatefulSet) -> None:
 def test_the_heap_of_a_new_pod_is_known_until_the_template_may_change_it(zk: FakeStatefulSet) -> None:
     def heap() -> int | None:
         hosts = inventory()
-        capacity = PodMachines(hosts, pods.pods_of(NAME)).capacities(hosts.hosts)["zk-0"]
+        capacity = PodMachines(hosts, pods.pods_of(NAME)).capacities(hosts.hosts)["zk-0"].value
         assert capacity is not None and "secret" not in repr(capacity)
         return capacity.present_heap
 

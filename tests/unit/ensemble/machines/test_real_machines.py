@@ -9,7 +9,6 @@ import pytest
 
 from tests.support.host_readers import real_machines
 from zkprov.model.config.secrets import Seal
-from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import UNCHANGED
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
@@ -28,7 +27,7 @@ def test_a_host_with_another_connection_type_is_not_asked() -> None:
         assert why in fact.detail
     assert why in reader.stores().quorum_keys.problem
     assert reader.setup(Wanted(frozenset())).problem == why
-    assert (reader.jvm(), reader.capacity(), reader.first_failure(60)) == (Jvm(), None, None)
+    assert (reader.jvm().value, reader.capacity().value, reader.first_failure(60)) == (None, None, None)
 
 
 @pytest.mark.parametrize(("connection", "is_imported"), [("ssh", True), ("local", False)])

@@ -15,6 +15,7 @@ import pytest
 from ansible import constants
 from ansible.module_utils import basic
 
+from tests.support.surveys import healthy
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.preflight import check_pythons
 from zkprov.hosts.ssh.supported_pythons import pythons_of, supported_pythons
@@ -116,5 +117,5 @@ def test_a_host_is_refused_before_anything_is_begun(
     ensemble = Ensemble(Inventory("zk", str(tmp_path / "i.yml"), (host,), ""))
     ensemble.machines._connections = told = Told(found, own)
     with pytest.raises(NotHealthyError, match=said) if said else contextlib.nullcontext():
-        check_pythons(ensemble, ["zk1", "one that is in no inventory"])
+        check_pythons(ensemble, healthy(3).survey, ["zk1", "one that is in no inventory"])
     assert told.asked

@@ -32,7 +32,7 @@ def request_conversion(
         ports=_try_ports(ensemble, facts),
         no_right=_why_no_right(ensemble, facts),
         with_password=bool(super_settings(ensemble.inventory)),
-        layouts={facts.name: read_layout(ensemble, facts.name)} if switches_releases else {},
+        layouts={facts.name: read_layout(ensemble, survey, facts.name)} if switches_releases else {},
         keep_unit=keep_unit,
     )
     return plan_conversion(survey, ensemble.inventory, request)

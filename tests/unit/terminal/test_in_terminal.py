@@ -211,6 +211,18 @@ def test_log_gets_lines_while_a_call_blocks() -> None:
         assert re.fullmatch(r"\.\.\. 1 start zk4: copying; 1 of 2 znodes; \d+ s, limit 5 min\n", one)
 
 
+def test_a_host_that_answers_late_is_named() -> None:
+    body = """
+        line.LATE_S = 0.3
+        with line.waiting_for("zk1"):
+            pass
+        with line.working("planning"), line.waiting_for("zk3"), line.waiting_for("zk2"):
+            block()
+    """
+    with Terminal(script(body)) as seen:
+        seen.until(r"^planning  \d+ s\nwaiting for zk2, zk3  \d+ s")
+
+
 def test_terminal_that_cannot_redraw_is_treated_as_a_log() -> None:
     body = """
         line.LOG_EVERY_S = 0.3

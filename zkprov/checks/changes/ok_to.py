@@ -63,11 +63,12 @@ def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ())
 
 
 def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Risk]:
-    """If the inventory names the files of other members rightly, a server without them may have lost them."""
+    """If zkprov finds and may read the files of other members, a server for which it does not may have lost them."""
     members = health.topology.members
     if not any(facts.disk.value for facts in members):
         return []
-    failed = [facts for facts in members if facts.disk.outcome in (FactOutcome.ABSENT, FactOutcome.ANOTHERS)]
+    unread = [facts for facts in members if facts.disk.outcome not in (FactOutcome.OK, FactOutcome.NOT_ASKED)]
+    failed = [facts for facts in unread if not facts.disk.is_unanswered]
     return [
         Risk(
             Rule.ASK_EVERY_SERVER,

@@ -78,7 +78,7 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
     `asked` (when the question began, or earlier) and `at` (when the answer was complete) are
     seconds since the survey began.
 
-    `has_forbidden_part`: whether `detail` names a znode that was left out, because its ACL forbids reading it
+    `has_forbidden_part`: whether `detail` names a znode or a file that zkprov's user has no right to read
     `has_no_route`: whether the network has refused the connection, and not the host
     """
 
@@ -102,9 +102,12 @@ class Fact(msgspec.Struct, Generic[T], frozen=True):
 
     @property
     def is_unanswered(self) -> bool:
-        """For a question to a host: whether zkprov has tried it, and got no result."""
+        """For a question to a host: whether zkprov has tried it, and got no result.
+
+        A file that zkprov's user may not read is a result: the host has answered, and the set-up decides that.
+        """
         failures = (FactOutcome.REFUSED, FactOutcome.DENIED, FactOutcome.JUNK, FactOutcome.TOO_LARGE)
-        return self.is_lost or self.outcome in failures
+        return self.is_lost or (self.outcome in failures and not self.has_forbidden_part)
 
     @property
     def is_worth_repeating(self) -> bool:

@@ -178,8 +178,10 @@ class _DiskReading:
                 return Fact(self.label, FactOutcome.ABSENT, detail=f"nothing in {self.config}")
             return self._disk(data)
         except OSError as error:
-            outcome = FactOutcome.DENIED if isinstance(error, PermissionError) else FactOutcome.JUNK
-            return Fact(self.label, outcome, detail=f"{error.filename or self.label}: {error.strerror or error}")
+            detail = f"{error.filename or self.label}: {error.strerror or error}"
+            if isinstance(error, PermissionError):
+                return Fact(self.label, FactOutcome.DENIED, detail=detail, has_forbidden_part=True)
+            return Fact(self.label, FactOutcome.JUNK, detail=detail)
 
     def _disk(self, data: list[Path]) -> Fact[Disk]:
         cfg = self._zoo_cfg()

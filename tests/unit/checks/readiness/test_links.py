@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import msgspec
 import pytest
 
 from tests.support.surveys import SETTINGS, disk_of, host, members, server
-from zkprov.checks.readiness.links import Peer, judge_links, link_tests, needed_links
+from zkprov.checks.readiness.links import Peer, better_result, judge_links, link_tests, needed_links
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.server import Role, ServerAddress
 from zkprov.model.host.links import LinkReport, ListenerReport, ListenerState, Outcome, PortKind, Protocol
+from zkprov.observe.host import links
 
 LIVE = members([1, 2, 3])
 LISTENED = ListenerReport(ListenerState.LISTENED, "10.0.0.2")
@@ -61,6 +64,30 @@ def test_observers_need_the_voters_and_only_a_higher_id_calls_them_back():
 def test_a_refusal_counts_only_if_something_listened(outcome, state, leads, verdict):
     target = peer(2)._replace(leads=leads)
     assert judged(peer(1), target, PortKind.QUORUM, outcome, ListenerReport(state, "10.0.0.2")).verdict is verdict
+
+
+def test_a_listener_that_has_given_up_leaves_the_link_unanswered_and_hides_no_failure():
+    given_up = judged(peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED, ListenerReport(ListenerState.GIVEN_UP))
+    failed = judged(peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED)
+    passed = judged(peer(1), peer(2), PortKind.QUORUM, Outcome.OPEN)
+    assert given_up.is_unanswered
+    assert better_result(given_up, failed) == better_result(failed, given_up) == failed
+    assert better_result(failed, passed) == better_result(passed, given_up) == passed
+
+
+def test_the_listeners_stay_longer_on_hosts_that_start_programs_slowly(monkeypatch):
+    class SlowHost:
+        def ask(self, call, kind):
+            if kind is LinkReport:
+                now[0] += 4
+                return LinkReport(tuple(Outcome.REFUSED for _ in call.arguments["attempts"]))
+            call.ready.set()
+            return LISTENED
+
+    now = [0.0]
+    monkeypatch.setattr(links, "time", SimpleNamespace(monotonic=lambda: now[0]))
+    reports = links.run_link_tests(link_tests([peer(1), peer(2)]), lambda _: SlowHost())
+    assert {report.listener.state for report in reports.values()} == {ListenerState.LISTENED}
 
 
 def test_a_name_that_means_loopback_on_its_own_host_is_named():

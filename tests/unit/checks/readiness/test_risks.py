@@ -14,7 +14,7 @@ from zkprov.checks.readiness.risks import Readiness, risks_of_joining, risks_of_
 from zkprov.checks.verdict import Verdict
 from zkprov.model.host.links import PortKind
 from zkprov.model.host.start_facts import Obstacle, StartPart
-from zkprov.model.survey.facts import FactOutcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 
 
 def closed(source, target, port, **more):
@@ -122,6 +122,13 @@ def test_a_member_whose_host_hangs_may_be_removed():
 
 def test_a_member_without_its_files_is_not_stopped():
     assert exit_codes(healthy(3).having(1, disk=FactOutcome.ABSENT).health()) == [3, 0, 0]
+
+
+def test_a_user_without_the_right_to_read_any_member_gets_an_answer():
+    made = healthy(3)
+    for number in (1, 2, 3):
+        made = made.having(number, disk=Fact("disk", FactOutcome.DENIED, has_forbidden_part=True))
+    assert (made.health().condition, exit_codes(made.health())) == ("safe", [0, 0, 0])
 
 
 def test_a_measured_fault_comes_before_a_check_without_a_result():

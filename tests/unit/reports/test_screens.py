@@ -169,13 +169,13 @@ class TestStatus:
         assert line.startswith("AdminServer of zk2 (zabstate, leader): Unknown command")
 
     def test_unknown_facts_say_whether_there_is_anything_to_do(self) -> None:
-        found = document(healthy(3).having(2, zabstate=FactOutcome.TIMEOUT, leader=FactOutcome.TIMEOUT))
+        found = document(healthy(3).having(2, **dict.fromkeys(("zabstate", "leader", "hash"), FactOutcome.TIMEOUT)))
         unread = GateRow("room", Verdict.UNKNOWN, False, False, "", ["zk1: disk: not read"], [], "")
         digests = GateRow("digests", Verdict.UNKNOWN, False, False, "not compared yet", [], [], "")
         assert unknown_facts(found, [unread, digests]) == [
             "room: needs SSH: zkprov discover --help (zk1)",
             "digests: not compared yet; nothing to do",
-            "AdminServer of zk2 (zabstate, leader): timeout; nothing to do",
+            "AdminServer of zk2 (zabstate, leader, hash): timeout; nothing to do",
         ]
 
     def test_a_quorum_that_does_not_answer_in_time_is_not_called_lost(self, screen: Screen) -> None:

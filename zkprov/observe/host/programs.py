@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import pkgutil
 from abc import ABC, abstractmethod
+from subprocess import TimeoutExpired
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from zkprov.debug_log import Exchange
 from zkprov.model.errors import UnreachableError
 from zkprov.model.survey.facts import FactOutcome
+from zkprov.remote.problem import Problem
 from zkprov.resources import program
 
 if TYPE_CHECKING:
@@ -73,7 +75,7 @@ class LocalRunner(ProgramRunner):
                 with Exchange(host.name, "connect to the other servers"):
                     return function(call.arguments)
             return function(call.arguments)
-        except (OSError, ValueError) as error:
+        except (OSError, ValueError, Problem, TimeoutExpired) as error:
             raise UnreachableError(str(error), outcome=FactOutcome.JUNK, place=host.name) from None
 
 

@@ -1,5 +1,6 @@
 """Asks and commands the systemd of this host."""
 
+import os
 import re
 import subprocess
 
@@ -8,9 +9,10 @@ from .programs import run_program
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Dict
+    from typing import Dict, Sequence
 
 
+RUNNING_SYSTEMD = "/run/systemd/system"
 STATE_PROPERTIES = (
     "LoadState",
     "ActiveState",
@@ -30,14 +32,21 @@ def systemctl(*arguments: str) -> str:
     command = ["systemctl", *arguments]
     done = run_program(command, timeout_s=90.0)
     if done.returncode != 0:
-        errors = done.stderr.decode(errors="replace").strip().splitlines()
-        reason = errors[-1][:200] if errors else done.returncode
-        raise Problem("unhealthy", "{}: {}".format(" ".join(command), reason), "run it manually to see why")
+        raise _failure_of(arguments, done)
     return done.stdout.decode(errors="replace")
 
 
+def _failure_of(arguments: "Sequence[str]", done: "subprocess.CompletedProcess[bytes]") -> Problem:
+    errors = done.stderr.decode(errors="replace").strip().splitlines()
+    reason = errors[-1][:200] if errors else done.returncode
+    return Problem("unhealthy", "systemctl {}: {}".format(" ".join(arguments), reason), "run it manually to see why")
+
+
 def unit_state(unit: str) -> "Dict[str, str]":
-    """The `STATE_PROPERTIES` of a systemd unit; empty without systemd, and for a server without a unit."""
+    """The `STATE_PROPERTIES` of a systemd unit; empty without systemd, and for a server without a unit.
+
+    Raises `Problem` if systemd runs and gives no answer, because an empty state would pass for a stopped unit.
+    """
     if not unit:
         return {}
     command = ["systemctl", "show", "--property=" + ",".join(STATE_PROPERTIES), unit + ".service"]
@@ -45,6 +54,8 @@ def unit_state(unit: str) -> "Dict[str, str]":
         done = run_program(command, timeout_s=20.0)
     except OSError:
         return {}
+    if done.returncode != 0 and os.path.isdir(RUNNING_SYSTEMD):
+        raise _failure_of(["show", unit + ".service"], done)
     return parse_properties(done.stdout.decode(errors="replace"))
 
 

@@ -70,10 +70,10 @@ def release_of_jars(entries: "List[str]") -> str:
 
 
 def text_of_unit(unit: str) -> str:
-    """The unit's file and its drop-ins; empty if they cannot be read."""
+    """The unit's file and its drop-ins; empty if there are none. Raises `TimeoutExpired`."""
     try:
         return systemctl("cat", "--", unit + ".service")
-    except (OSError, Problem, subprocess.TimeoutExpired):
+    except (OSError, Problem):
         return ""
 
 

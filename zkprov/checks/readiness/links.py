@@ -48,6 +48,7 @@ class Peer(NamedTuple):
     `is_unanswered`: whether that is so because its host has not answered
     `former`: its present line, if `server` has other addresses
     `gets_files`: whether it gets the inventory's files before its next start
+    `answers_in_s`: see `LinkTest`
     """
 
     name: str
@@ -60,6 +61,7 @@ class Peer(NamedTuple):
     leads: bool = False
     former: Server | None = None
     gets_files: bool = False
+    answers_in_s: float = 0.0
 
     @property
     def has_election_port(self) -> bool:
@@ -129,6 +131,7 @@ def _test_of(peer: Peer, host: InventoryHost, attempts: Sequence[Attempt]) -> Li
         listens=listens,
         attempts=tuple(attempts),
         store_settings=_store_settings(peer, host),
+        answers_in_s=peer.answers_in_s,
     )
 
 

@@ -71,6 +71,8 @@ def _peer(ensemble: Ensemble, topology: Topology, name: str, server: Server) -> 
     facts = topology.survey.by_name(name)
     runs = facts is not None and facts.up
     peer = Peer(name, server, disk=topology.survey.disk(name), runs=runs, leads=facts is not None and leads(facts))
+    if facts is not None and not facts.disk.is_unanswered:
+        peer = peer._replace(answers_in_s=facts.disk.at)
     present = topology.live_server(server.id)
     if present is not None and present.addresses != server.addresses:
         peer = peer._replace(former=present)

@@ -39,6 +39,7 @@ class LinkTest(msgspec.Struct, frozen=True):
     `pid`: of its server, as whose user it acts; 0 if none runs
     `listens`: the ports at which its server may not listen now, as (host, port); an empty host means all addresses
     `store_settings`: those with which its server would start. They have real passwords
+    `answers_in_s`: how long the host has needed for the last survey
     """
 
     host: InventoryHost
@@ -46,6 +47,7 @@ class LinkTest(msgspec.Struct, frozen=True):
     listens: dict[PortKind, tuple[tuple[str, int], ...]]
     attempts: tuple[Attempt, ...]
     store_settings: dict[str, str] = {}
+    answers_in_s: float = 0.0
 
 
 class Outcome(StrEnum):

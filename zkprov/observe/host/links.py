@@ -29,10 +29,13 @@ def run_link_tests(
 
     A listener has a port that its server may need, so it stays longer only if the hosts have proved too slow.
     """
-    first = _LinkRun(tests, reader_of, LISTEN_S)
+    # the listeners are started first, and then the programs that connect
+    two_starts_s = 2 * max((test.answers_in_s for test in tests), default=0.0)
+    listen_s = LISTEN_S if two_starts_s < LISTEN_S else LISTEN_S + two_starts_s
+    first = _LinkRun(tests, reader_of, listen_s)
     reports = first.reports()
     are_all_open = all(outcome == Outcome.OPEN for report in reports.values() for outcome in report.outcomes)
-    if are_all_open or first.needed_s < LISTEN_S or any(report.problem for report in reports.values()):
+    if are_all_open or first.needed_s < listen_s or any(report.problem for report in reports.values()):
         return reports
     return _LinkRun(tests, reader_of, first.needed_s + LISTEN_S).reports()
 

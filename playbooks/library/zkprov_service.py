@@ -75,7 +75,7 @@ def needs_move(path: str) -> bool:
 
 
 def runs_by_command(params: "dict[str, Any]") -> bool:
-    return not params["is_active_command"] or bool(commands(params).succeeds(params["is_active_command"]))
+    return not params["is_active_command"] or bool(commands(params).is_active(params["is_active_command"]))
 
 
 def commands(params: "dict[str, Any]") -> Any:

@@ -61,7 +61,9 @@ class HostConnection:
         """Runs a program that changes the machine, between the points `before WHAT HOST` and `after WHAT HOST`."""
         self._process.point(f"before {what} {self._name}")
         self._process.spend(takes_s)
-        result = self._run(program, *arguments)
+        machine = self._process.world.machines.get(self._name)
+        is_ignored = machine is not None and what in machine.ignored_acts
+        result = self._run((lambda *_: None) if is_ignored else program, *arguments)
         self._process.world.react()
         self._process.point(f"after {what} {self._name}")
         return result

@@ -103,7 +103,7 @@ def is_undisturbed(world: World) -> bool:
     works = all(m.answers and m.shows_digests and m.has_java and not m.start_fails and m.sync_s < 1 for m in machines)
     return (
         works
-        and not any(machine.quorum_port_closed for machine in machines)
+        and not any(machine.quorum_port_closed or machine.ignored_acts for machine in machines)
         and not any(machine.compose and machine.compose.needs_attention for machine in machines)
         and not world.cut
         and world.mishap is None

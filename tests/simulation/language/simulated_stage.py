@@ -56,6 +56,7 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "present": edits.mark_present,
     "overwrite": faults.overwrite,
     "own unit": faults.own_unit,
+    **{verb: partial(faults.ignore, acts=acts) for verb, acts in faults.IGNORED_ACTS.items()},
 }
 ON_ALL_MACHINES = {
     "partition": faults.partition,

@@ -211,6 +211,25 @@ def outdate_config(world: World, machine: Machine) -> None:
     world.react()
 
 
+IGNORED_ACTS = {
+    "ignore stop": ("stop", "restart"),
+    "ignore start": ("start",),
+    "ignore switch": ("switch",),
+    "ignore reboot": ("reboot",),
+    "ignore files": ("replace-files", "edit-zoo-cfg"),
+    "ignore set-aside": ("set-aside",),
+    "ignore detach": ("detach",),
+    "ignore erase": ("erase",),
+}
+"""Fault → the acts that it makes useless."""
+
+
+def ignore(world: World, machine: Machine, acts: Sequence[str]) -> None:
+    """These acts succeed from now on, but do nothing, as a stop by an init script with a stale pid file."""
+    machine.ignored_acts |= frozenset(acts)
+    world.react()
+
+
 def lose_answer(world: World) -> None:
     """The next reconfig is carried out, but its client loses the connection."""
     world.mishap = Mishap.ANSWER_LOST

@@ -34,7 +34,7 @@ class Programs:
     def run(self, host: InventoryHost, program: str, arguments: Mapping[str, Any], **_: Any) -> Any:
         self.acts[arguments["act"]] = arguments
         answers = {"at_rest": True, "read_zoo_cfg": "dataDir=/data\n", "mounts": [["/conf", "/srv/conf"]]}
-        answers |= {"set_aside": [], "copy": {"size": 1}}
+        answers |= {"set_aside": [], "has_data": False, "copy": {"size": 1}}
         return {"ok": answers.get(arguments["act"])}
 
 

@@ -202,7 +202,7 @@ def _count_grows(facts: ServerFacts, before: ServerFacts | None, survey: Survey,
     if before is None or earlier is None or facts.new_mismatches.outcome in BUSY:
         return False
     newest_zxid = max((zxid_of(other) or 0 for other in earlier.servers), default=0)
-    followed_s = _uptime_s(before)
+    followed_s = uptime_s(before)
     has_settled = followed_s is None or followed_s >= SETTLED_S
     had_caught_up = has_settled and newest_zxid - (zxid_of(before) or 0) <= MAX_BEHIND
     return had_caught_up and not _has_synced_since(before, facts, survey.began - earlier.began)
@@ -210,8 +210,8 @@ def _count_grows(facts: ServerFacts, before: ServerFacts | None, survey: Survey,
 
 def _has_synced_since(before: ServerFacts, facts: ServerFacts, elapsed_s: float) -> bool:
     """Whether the server began to serve again between two surveys. Without `zk_uptime`, it has not."""
-    served_s = _uptime_s(facts)
-    return served_s is not None and served_s < max(_uptime_s(before) or 0.0, elapsed_s)
+    served_s = uptime_s(facts)
+    return served_s is not None and served_s < max(uptime_s(before) or 0.0, elapsed_s)
 
 
 def _has_later_digest(facts: ServerFacts, pairs: _Pairs, since: int) -> bool:
@@ -255,7 +255,7 @@ def _mismatches_of(facts: ServerFacts) -> int | None:
     return 1 if count is None else count
 
 
-def _uptime_s(facts: ServerFacts) -> float | None:
+def uptime_s(facts: ServerFacts) -> float | None:
     """Seconds since the server's last start, election or change of role, including its sync; None if unknown."""
     uptime_ms = number_in(facts.mntr.value or {}, "zk_uptime")
     return None if uptime_ms is None else uptime_ms / 1000

@@ -120,6 +120,11 @@ class BaseRun:
         return Meters.outside_run(*self._context.display_readers, clock=self.clock)
 
     @property
+    def step_limit_s(self) -> float:
+        """The time limit of a wait that begins now."""
+        raise NotImplementedError
+
+    @property
     def judged_survey(self) -> Survey | None:
         """The survey that the gates have judged last; None if the run has no gates."""
         return None
@@ -191,6 +196,10 @@ class PlanRun(BaseRun):
         return Meters(self.events, self.clock)
 
     @property
+    def step_limit_s(self) -> float:
+        return time_limit(self).seconds
+
+    @property
     def traits(self) -> Traits:
         return self._context.traits_of(self.plan)
 
@@ -241,7 +250,7 @@ class PlanRun(BaseRun):
         self.move_to(step)
         if step.kind not in PASSIVE and not step.begun:  # a step that has stopped its server must continue
             reboot_s = self.plan.options.reboot_timeout_s if step.reboots else 0.0
-            check_login(self._context, time_limit(self).seconds, self.again, reboot_s=reboot_s)
+            check_login(self._context, self.step_limit_s, self.again, reboot_s=reboot_s)
         step = self.prepare(step)
         self.raise_if_interrupted()
 

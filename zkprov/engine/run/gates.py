@@ -117,6 +117,8 @@ class GateWaiter:
         """The survey that `_last_survey` was compared with."""
         self._survey_began_at = 0.0
         """When `_last_survey` began, or the confirming survey after it. A wait for slow hosts before its last round does not count."""
+        self._host_wait_s = 0.0
+        """How long the last survey has waited for slow hosts before its last round."""
         self._two_leaders_since: float | None = None
         self._passed_summaries: dict[str, str] = {}
         """Gate → its last summary, for each gate that has ever passed in this run."""
@@ -125,7 +127,10 @@ class GateWaiter:
 
     def take_survey(self, names: Sequence[str] | None = None) -> Survey:
         """Takes a survey of these servers, or of all, and does not judge it."""
-        return self._ensemble.surveys.take_once(names, clients=False)
+        began = self._clock.monotonic()
+        survey = self._ensemble.surveys.take_once(names, clients=False)
+        self._host_wait_s = max(0.0, self._clock.monotonic() - began - survey.took)
+        return survey
 
     def keep(self, survey: Survey, ended: float | None = None) -> None:
         """Uses this survey for the next gate, if that is asked within `KEPT_SURVEY_MAX_AGE_S`. There must be no act in between.
@@ -235,7 +240,7 @@ class GateWaiter:
         """How long to wait until surveys show something: `usual_s`, or longer if surveys are slow."""
         if self._last_survey is None:
             return usual_s
-        return patience_s(self._last_survey, usual_s)
+        return patience_s(self._last_survey, usual_s) + 2 * self._host_wait_s
 
     def pause(self, wait_s: float) -> None:
         """Waits. Raises `InterruptedRun` as soon as there is a signal."""

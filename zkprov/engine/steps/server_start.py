@@ -35,6 +35,8 @@ PROBE_INTERVAL_S = 0.02
 """Time between two checks of a server that starts."""
 CLOSED_PORT_INTERVAL_S = 0.1
 """Time between two checks while its port is closed. Java needs the processor then, and the port opens long before the server serves."""
+WITHOUT_QUORUM_INTERVAL_S = 0.3
+"""Time between two checks of a server that may have to wait for others."""
 ASSUMED_START_AGE_S = 60.0
 """How long ago a server may have been started, if the time is unknown."""
 PROCESS_CHECK_INTERVAL_S = 2.0
@@ -192,6 +194,12 @@ class StartWatch:
             probed_at > self.limit.deadline
         ):  # not the present time: it may have begun to serve while a slow host was asked
             raise self._timeout_error(facts, failing_result)
+
+    def wait_until(self, is_ready: Callable[[ServerFacts], bool]) -> None:
+        """Probes the server until it is ready. Raises like `check`."""
+        while not is_ready(facts := self._run.ensemble.probes.ask(self._name)):
+            self.check(facts)
+            self._run.pause(self.limit.pause_s(WITHOUT_QUORUM_INTERVAL_S))
 
     def _timeout_error(self, facts: ServerFacts, failing_result: GateResult | None) -> GateFailed:
         if self._process.is_unreachable and not facts.up:

@@ -85,7 +85,7 @@ class LocalServer:
     def is_active(self) -> bool:
         if self.host.is_active_command:
             with disk_of(self.host):
-                return self._commands.succeeds(self.host.is_active_command)
+                return self._commands.is_active(self.host.is_active_command)
         return bool(self.processes())
 
     def processes(self, running: Callable[[], Iterable[ServerProcess]] = running_servers) -> list[ServerProcess]:

@@ -8,6 +8,7 @@ from zkprov.hosts.acts.files import FindTransaction, HasData, HasFolders, MarkDi
 from zkprov.hosts.parts.service import Service
 from zkprov.hosts.paths import checked_label, paths_to_move_aside, place_aside, transaction_log_dir
 from zkprov.hosts.transport import Transport
+from zkprov.model.errors import NotHealthyError
 
 
 class TransactionChecksum(NamedTuple):
@@ -48,10 +49,13 @@ class ServerData:
     def set_aside(self, label: str) -> str:
         """Move config_file and the folders of config and data to `<path>.<label>`. Nothing is deleted. Returns the new path of the data.
 
-        Raises `NotHealthyError` if a server runs, or if a folder and its target both exist.
+        Raises `NotHealthyError` if a server runs, if a folder and its target both exist, or if data remains.
         """
         checked_label(label)
         self._service.check_stopped()
         paths = dict.fromkeys((*paths_to_move_aside(self._host), *self._transport.own_folders))
         mount_points = self._transport.perform(SetAside(list(paths), label))
+        if self.has_content():
+            remedy = "find out what writes there, and check zkprov_data_dir and zkprov_data_log_dir"
+            raise NotHealthyError("its data was moved aside, but is still there", place=self._host.name, remedy=remedy)
         return place_aside(self._host, label, mount_points)

@@ -6,7 +6,7 @@ from zkprov.hosts.acts.server import HasRelease, ListReleases, MakeInstallDir, R
 from zkprov.hosts.host import HostReleases
 from zkprov.hosts.ssh.transport import SshTransport
 from zkprov.hosts.transport import FenceHolder
-from zkprov.model.errors import BadInput, NotSwitchable
+from zkprov.model.errors import BadInput, NotHealthyError, NotSwitchable
 from zkprov.model.release.release import Release
 
 
@@ -34,7 +34,8 @@ class LinkedReleases(HostReleases):
         if any_unit:
             self._transport.perform(MakeInstallDir(holder))
         least_java = Release.parse(release).java
-        if self._transport.perform(HasRelease(holder, release, any_unit, least_java)):
+        has_release = HasRelease(holder, release, any_unit, least_java)
+        if self._transport.perform(has_release):
             return
 
         source = self._host.source_of(release)
@@ -46,6 +47,9 @@ class LinkedReleases(HostReleases):
             )
         self._transport.holder = holder
         self._transport.plays.run_with_hooks("release", {"zkprov_release": release})
+        if not self._transport.perform(has_release):
+            problem = f"the playbook release.yml has succeeded, but {release} is not in {self._host.install_dir}"
+            raise NotHealthyError(problem, place=self._host.name, remedy="correct your playbook or its hooks")
 
     def current(self) -> str:
         self._check_switchable()

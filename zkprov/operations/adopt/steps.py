@@ -141,6 +141,9 @@ class ZooCfgLines(RenderedFiles):
         # an earlier attempt may have restored the former file
         host.files.edit_zoo_cfg(settings_of(run, step.server), run.holder)
 
+    def prove_written(self, run: ActiveRun, health: Health, step: Step) -> None:
+        """The last step proves these lines by what the servers do."""
+
 
 def stuck_members_first(run: ActiveRun, step: Step) -> Step:
     """Move members that stopped serving to the front of the restarts. Returns the next step.

@@ -51,6 +51,10 @@ class FirstServerRun(BaseRun):
         self.holder = FenceHolder(fence, self.attempt)
         self.say = say
 
+    @property
+    def step_limit_s(self) -> float:
+        return FOUNDER_S
+
     def render_first_files(self, name: str, founder: Server, survey: Survey) -> dict[str, str]:
         """Its configuration has only itself, at version 0. ZooKeeper raises that above all earlier versions."""
         release = self.ensemble.inventory_host(name).release or ""
@@ -91,9 +95,11 @@ class FirstServerRun(BaseRun):
 
 @contextlib.contextmanager
 def resumable(again: Suggestion) -> Iterator[None]:
-    """Raises InterruptedRun instead of NotHealthyError or OutOfTime, because hosts may have changed. `again`: what continues."""
+    """Raises InterruptedRun for a failure or a lack of time, because hosts may have changed. `again`: what continues."""
     try:
         yield
+    except GateFailed as failure:
+        raise InterruptedRun(failure.gate.summary, remedy=(*failure.gate.next, again)) from None
     except OutOfTime as late:
         raise late.as_interruption(again) from None
     except NotHealthyError as error:

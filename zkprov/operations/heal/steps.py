@@ -14,6 +14,7 @@ import msgspec
 
 from zkprov import __version__
 from zkprov.checks.changes.data_size import time_for_data_s
+from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import leaders_of
@@ -28,10 +29,11 @@ from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
+from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.former_release import report_other_release
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.reconfiguration import check_one_quorum
-from zkprov.engine.steps.server_start import log_advice
+from zkprov.engine.steps.server_start import StartWatch, log_advice
 from zkprov.ensemble.server_files import render_member
 from zkprov.hosts import backups
 from zkprov.hosts.host import Host
@@ -200,10 +202,7 @@ class HealSteps(QuorumlessRun):
         self.events.emit(Acting(what=f"{step.host}: disable, stop, move its data aside"))
         host.service.disable()
         host.service.stop(STOP_S)
-        if host.service.is_active():
-            summary = f"{step.host} still runs a server after its stop"
-            remedy = f"find out which server runs on {step.host}"
-            raise GateFailed(failed_gate(Gate.STOPPED, summary, remedy=remedy))
+        prove_on(self, step.host, why_not_stopped)
         where = self._move_aside(host)
         return f"stopped and disabled; its data was moved to {where}"
 
@@ -273,6 +272,7 @@ class HealSteps(QuorumlessRun):
         """Start an empty server that may vote. It cannot lead, because the kept side has newer data."""
         host = self.ensemble.host(step.host)
         server = self.plan.server(step.server)
+        since = self.clock.monotonic()
         take_fence(self, host, step)
         if not (host.service.is_active() and host.data.has_folders()):
             topology = self._survey_topology()
@@ -281,6 +281,7 @@ class HealSteps(QuorumlessRun):
                 host = self.ensemble.host(step.host)
                 take_fence(self, host, step)
             self._install(step, host, topology)
+        StartWatch(self, host, time_limit(self), since).wait_until(lambda facts: facts.up)
         return f"runs without data, and may vote in {self.members}"
 
     def _install(self, step: Step, host: Host, topology: Topology) -> None:

@@ -7,7 +7,7 @@ without a quorum. It undoes nothing: a host whose step is done is like one that 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 
 import msgspec
@@ -36,6 +36,7 @@ from zkprov.ensemble.surveys.other_runs import wait_for_others
 from zkprov.model.errors import InterruptedRun, NotHealthyError, StaleError, Unsafe
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, StartChange
+from zkprov.model.host.traces import Traces
 from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.leave.plan import COMMAND, NO_SERVER, why_start_unproved
@@ -136,13 +137,22 @@ class LeaveRun(QuorumlessRun):
             self._pass_gates(also=_why_ledger_remains)
             for name in step.hosts:
                 self.ensemble.host(name).traces.erase_records(self.holder)
+                self._prove_removed(name, lambda left: left.records)
             return StepReport("marks, records and fences removed")
 
         topology = self._await_gates()
         if step.kind is StepKind.DETACH:
-            return StepReport(self._detach(step, topology))
+            summary = self._detach(step, topology)
+            self._prove_removed(step.host, lambda left: (*left.signed, *left.unit_parts, *left.timers))
+            return StepReport(summary)
         self._ledger.erase()
         return StepReport("/zkprov deleted")
+
+    def _prove_removed(self, name: str, paths_in: Callable[[Traces], Sequence[str]]) -> None:
+        """Raises `GateFailed` if the host still has such traces, `NotHealthyError` if it cannot be read."""
+        if paths := paths_in(self.ensemble.host(name).traces.read(self.plan.ensemble)):
+            summary = f"{name} still has something of zkprov in {', '.join(paths)}"
+            raise GateFailed(failed_gate(Gate.EFFECT, summary, remedy="find out what writes these files there"))
 
     def _await_gates(self) -> Topology:
         """Raises `InterruptedRun` while changes are paused."""

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 import msgspec
 
 from zkprov import __version__
+from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.engine.journal.result import Result
@@ -20,6 +21,7 @@ from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.step_admission import OutOfTime, check_before_first_server
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.runner import Runner
+from zkprov.engine.steps.effects import prove_on
 from zkprov.ensemble.ledger.store import FirstEntries
 from zkprov.hosts import backups
 from zkprov.hosts.backup_copies import drop_received
@@ -182,6 +184,7 @@ class RecoverRun(FirstServerRun):
             return
         self._check_has_data(host)
         self._stop_server(host)
+        prove_on(self, name, why_not_stopped)
         if why := why_disk_changed(survivor, backups.read_data_extent(host)):
             raise self._end_as_outdated(why)
 

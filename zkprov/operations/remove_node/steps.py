@@ -6,6 +6,7 @@ import contextlib
 
 import msgspec
 
+from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.changes.removed_servers import was_checked_before
 from zkprov.checks.changes.stop_or_remove import member_named, voters_in_sync, why_may_be_up, why_vote_must_stay
 from zkprov.checks.cluster.newcomers import ledger_in
@@ -14,7 +15,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_its_disk
 from zkprov.checks.health import Health
-from zkprov.checks.verdict import failed_gate, unknown_gate
+from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import Handler, StepHandler, Summary
 from zkprov.engine.journal.event_kinds import Acting, Draining
@@ -22,6 +23,7 @@ from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import server_name
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks
 from zkprov.engine.steps.readiness import ReadinessGate
@@ -107,8 +109,7 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
             return
 
         observer = present.with_role(Role.OBSERVER)
-        leads = any(leader.id == step.server and not leader.stranger for leader in health.leaders)
-        becomes_observer = present.votes and (leads or step.server in step.after.ids)
+        becomes_observer = present.votes and (_leads(health, step) or step.server in step.after.ids)
         after = live.with_server(observer) if becomes_observer else live.without(step.server)
         _check_rules(run, health, live, after, present)
         if not record_intent_and_confirm_survey(run, step, deadline, health):
@@ -124,6 +125,10 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
             send_reconfig(run, step, observer, live)
         else:
             _send_removal(run, step, live)
+
+
+def _leads(health: Health, step: Step) -> bool:
+    return any(leader.id == step.server and not leader.stranger for leader in health.leaders)
 
 
 def _line_to_change(run: ActiveRun, step: Step, live: Members) -> Server | None:
@@ -147,7 +152,12 @@ def _send_removal(run: ActiveRun, step: Step, live: Members) -> None:
 
 
 def _await_removal(run: ActiveRun, step: Step) -> Health:
-    health = run.gates.wait_until_passed(expect=step.after)
+    def still_leads(health: Health) -> GateResult | None:
+        if not _leads(health, step):
+            return None
+        return failed_gate(Gate.HAND_OVER, f"{server_name(run.plan, step.server)} still leads", remedy=STATUS)
+
+    health = run.gates.wait_until_passed(expect=step.after, also=still_leads)
     # members use a committed configuration only from the next write on (ZooKeeper's documentation of reconfig)
     run.record_intent(step)
     confirm_on_disks(run, health, live_of(health))
@@ -226,7 +236,7 @@ def retire(run: ActiveRun, step: Step) -> str:
 
 def _wait_for_disk(run: ActiveRun, host: Host) -> ServerFacts:
     """Surveys the host until its disk is read in time, or the step's limit ends. The gates wait only for members."""
-    for _ in run.polls(timeout_s=time_limit(run).seconds, every_s=DISK_POLL_S):
+    for _ in run.polls(timeout_s=run.step_limit_s, every_s=DISK_POLL_S):
         facts = run.ensemble.survey([host.name], clients=False).servers[0]
         if facts.disk.outcome is not FactOutcome.TIMEOUT:
             break
@@ -268,17 +278,12 @@ def _attest_command(leaver: Leaver) -> str:
 
 
 def _stop_for_good(run: ActiveRun, host: Host, step: Step) -> Disk | None:
-    """Disables and stops the server. Returns its disk as it is then. Raises `GateFailed` if a server still answers."""
+    """Disables and stops the server. Returns its disk as it is then. Raises `GateFailed` unless it has stopped."""
     _check_still_removed(run, step)
     run.events.emit(Acting(what=f"{host.name}: disable, stop, move its data aside"))
     host.service.disable()
     host.service.stop(STOP_S)
-
-    facts = run.ensemble.survey([host.name], clients=False).servers[0]
-    if facts.up:
-        summary = f"{host.name} still answers after its stop: {facts.srvr}"
-        raise GateFailed(failed_gate(Gate.STOPPED, summary, remedy=f"find out which server runs on {host.name}"))
-    return facts.disk.value
+    return prove_on(run, host.name, why_not_stopped).disk.value
 
 
 def _move_data_aside(run: ActiveRun, host: Host, step: Step, entry: Retired) -> str:

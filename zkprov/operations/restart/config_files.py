@@ -5,11 +5,13 @@ from __future__ import annotations
 import secrets
 from collections.abc import Mapping
 
+from zkprov.checks.changes.effects import files_replaced
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health, check_health
-from zkprov.checks.verdict import failed_gate
+from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.steps.effects import prove
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import read_installed
 from zkprov.hosts.host import Host
@@ -17,7 +19,7 @@ from zkprov.model.config.secrets import Seal
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import STATUS
-from zkprov.operations.configure.diff import UNIT
+from zkprov.operations.configure.diff import UNIT, ZOO_CFG, WantedFiles, drift_of
 from zkprov.operations.configure.request import render_files, unit_for
 from zkprov.plan.step import Step
 
@@ -72,6 +74,25 @@ class RenderedFiles:
         """Write the files. The server is down, because it writes zoo.cfg itself with each new configuration."""
         health = check_health(run.gates.take_survey())
         host.files.replace(checked_files(run, health, step, unit), run.holder)
+
+    def prove_written(self, run: ActiveRun, health: Health, step: Step) -> None:
+        """Raises `GateFailed` unless the files are as rendered after the start. A hook or a start script may replace them."""
+        host = run.ensemble.inventory_host(step.host)
+        seal = Seal(secrets.token_bytes(32))
+        rendered = render_files(run.ensemble, health, host, step.release).files
+        # the step's own settings are written over the rendered ones
+        names = set(step.files) - ({ZOO_CFG} if step.settings else set())
+        wanted = WantedFiles({name: seal.text(name, text) for name, text in rendered.items() if name in names})
+
+        def why_not() -> GateResult | None:
+            installed = read_installed(run.ensemble, [host], seal)[host.name]
+            if installed.value is None or installed.value.unread.keys() & wanted.files.keys():
+                return unknown_gate(Gate.FILES, f"the new files of {host.name} cannot be read", remedy=STATUS)
+            drifts = drift_of(wanted, installed.value)
+            return files_replaced(host.name, str(drifts[0])) if drifts else None
+
+        if wanted.files:
+            prove(run, why_not)
 
 
 RENDERED = RenderedFiles()

@@ -21,12 +21,13 @@ def is_resumed(run: ActiveRun, step: Step) -> bool:
 
 def process_of(survey: Survey, name: str) -> str:
     """The id of the server's process, or `STOPPED`; empty if unknown."""
+    facts = survey.by_name(name)
     disk = survey.disk(name)
-    if disk is None:
+    if facts is None or disk is None:
         return ""
     if disk.process is not None:
         return disk.process.id
-    return STOPPED if disk.active is False else ""
+    return STOPPED if disk.active is False and not facts.up else ""
 
 
 def was_restarted(run: ActiveRun, step: Step, health: Health) -> bool:

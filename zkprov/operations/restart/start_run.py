@@ -23,7 +23,7 @@ from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.journal.result import Outcome, Result, nothing_to_do
 from zkprov.engine.journal.store import Run
 from zkprov.engine.quorumless_run import QuorumlessRun
-from zkprov.engine.run.active_run import SURVEY_EVERY_S, StepReport
+from zkprov.engine.run.active_run import StepReport
 from zkprov.engine.run.ending import End, Ending, Stop, aborted, fences_left, report_failure
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, suggestions_for
@@ -141,10 +141,7 @@ class StartRun(QuorumlessRun):
     def _await(self, host: Host, is_ready: Callable[[ServerFacts], bool], since: float) -> None:
         """Raises `GateFailed` if the server exits, cannot succeed, or is not ready in time."""
         start_again = Suggestion(self.traits.command(self.plan))
-        watch = StartWatch(self, host, time_limit(self), since, then=(start_again,))
-        while not is_ready(facts := self.ensemble.probes.ask(host.name)):
-            watch.check(facts)
-            self.pause(watch.limit.pause_s(SURVEY_EVERY_S))
+        StartWatch(self, host, time_limit(self), since, then=(start_again,)).wait_until(is_ready)
 
     def _await_all(self) -> None:
         """If there is a quorum, wait until the servers that were started before it serve too."""

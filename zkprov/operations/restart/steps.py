@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from zkprov.checks.changes.effects import can_prove_restart, why_not_restarted, why_not_written
 from zkprov.checks.changes.leader_handover import leader_in, transfer_proofs, why_no_transfer
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
@@ -26,6 +27,7 @@ from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
 from zkprov.engine.steps.readiness import ReadinessGate
@@ -40,6 +42,7 @@ from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step
+from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.configure.diff import UNIT
 from zkprov.operations.restart import reboot as reboot_steps
@@ -48,7 +51,7 @@ from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, unit
 from zkprov.operations.restart.handover import check_may_stop, hand_over_and_stop
 from zkprov.operations.restart.plan import leader_last, restart_steps
 from zkprov.operations.restart.releases import allowed_releases, runs_new_release
-from zkprov.operations.restart.restarted import is_resumed, process_of, was_restarted
+from zkprov.operations.restart.restarted import STOPPED, is_resumed, process_of, was_restarted
 from zkprov.operations.restart.static_change import after_finished_change, blocker_during_change
 from zkprov.operations.restart.traits import change_options
 from zkprov.operations.restart.undo import restart_as_before, return_vote, undo_restart
@@ -143,7 +146,7 @@ class _Restart:
 
         try:
             downtime = self._await_serving(outage)
-            health = self._confirm()
+            health = self._confirm(outage)
         except GateFailed as error:
             if not step.definition:
                 raise
@@ -351,7 +354,7 @@ class _Restart:
         change = topology_of(self._run.gates.take_survey()).change
         return change is not None and self._step.server in change.locked_out
 
-    def _confirm(self) -> Health:
+    def _confirm(self, outage: _Outage) -> Health:
         """Wait for healthy checks in a row, write once, and drop what an undo would have needed."""
         run = self._run
         step = self._step
@@ -360,6 +363,7 @@ class _Restart:
         _restore_vote(run, step)
         health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
         run.gates.keep_last()
+        self._prove_effects(health, outage)
 
         # a server that is locked out reports no release; the gates of the later steps check it
         change = health.topology.change
@@ -378,6 +382,33 @@ class _Restart:
             self._host.files.drop_replaced(run.holder)
         run.server_state = ""
         return health
+
+    def _prove_effects(self, health: Health, outage: _Outage) -> None:
+        """Raises `GateFailed` unless another process runs, with the step's files. The gate `release` has proved a switch."""
+        run = self._run
+        step = self._step
+        survey = health.topology.survey
+        # otherwise a new boot, a new instance or `was_restarted` has shown another process
+        if outage.began_at is not None and not step.reboots and not self._instance:
+            self._prove_new_process(survey, outage.began_at)
+        if step.settings:
+            prove_on(run, step.host, partial(why_not_written, lines=step.settings), survey)
+        if step.files:
+            self._files.prove_written(run, health, step)
+
+    def _prove_new_process(self, survey: Survey, stopped_at: float) -> None:
+        run = self._run
+        name = self._step.host
+        former = run.plan.step_numbered(self._step.number).stopped_process
+        state = run.server_state
+        run.server_state = f"{name} was told to restart"
+        facts = prove_on(
+            run, name, lambda now: why_not_restarted(now, former, run.clock.monotonic() - stopped_at), survey
+        )
+        run.server_state = state
+        if former != STOPPED and not can_prove_restart(facts, former):
+            line = f"whether {name} was restarted: its process is hidden, and it reports no uptime"
+            run.gates.unchecked[f"{Gate.EFFECT} {name}"] = line
 
 
 def _record_changed_members(run: ActiveRun, step: Step, health: Health) -> None:

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
+from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.health import Health
@@ -21,6 +22,7 @@ from zkprov.engine.admission.write_access import check_not_paused, locked, open_
 from zkprov.engine.journal.result import Result
 from zkprov.engine.resume.ledger_run import unfinished_run_error
 from zkprov.engine.runner import Runner
+from zkprov.engine.steps.effects import prove_on
 from zkprov.hosts.backup_copies import BackupCopy, drop_received
 from zkprov.hosts.host import Host
 from zkprov.hosts.paths import place_aside
@@ -219,8 +221,8 @@ class RestoreRun(RecoverRun):
             self._stop_server(hosts[name])
 
         after = self.ensemble.survey(clients=False)
-        if running := [facts.name for facts in after.servers if facts.name in hosts and facts.up]:
-            raise NotHealthyError("its server still answers", place=running[0], remedy="stop it there")
+        for name in hosts:
+            prove_on(self, name, why_not_stopped, after)
         epoch = max(self.restore.epoch, highest_epoch(before), highest_epoch(after))
         restore = msgspec.structs.replace(self.restore, epoch=epoch)
         self.raise_if_interrupted()

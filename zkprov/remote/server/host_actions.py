@@ -5,6 +5,7 @@
 
 import json
 import os
+import shlex
 
 from ..files.records import own_zoo_cfg, write
 from ..files.safe_files import follow_no_links_in
@@ -47,6 +48,9 @@ def disable(control: str, unit: str, for_repair: bool = False) -> bool:
     if marker not in systemctl("cat", unit + ".service"):
         # only zkprov's own unit checks the marker
         add_start_condition(unit, marker)
+        if marker not in systemctl("cat", unit + ".service"):
+            problem = f"{unit}.service could start again, because systemd does not use zkprov-retired.conf"
+            raise Problem("unhealthy", problem, f"see: systemctl cat {shlex.quote(unit)}")
         changed = True
     if state.get("UnitFileState") in ("enabled", "enabled-runtime"):
         note_unit_was_enabled(control)
@@ -125,9 +129,9 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
     zoo_cfg = arguments["zoo_cfg"]
     kept = os.path.join(control, "before-" + run)
 
-    def command_succeeds() -> bool:
+    def is_active_by_command() -> bool:
         server = ServerFiles(zoo_cfg, arguments["user"], arguments["data_folders"])
-        return OperatorCommands(server).succeeds(arguments["command"])
+        return OperatorCommands(server).is_active(arguments["command"])
 
     acts: Dict[str, Callable[[], Any]] = {
         # the fence
@@ -137,7 +141,7 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
         # the service
         "is_active": lambda: is_active(zoo_cfg, unit),
         "at_rest": lambda: at_rest(zoo_cfg, unit),
-        "succeeds": command_succeeds,
+        "succeeds": is_active_by_command,
         "disabled": lambda: is_disabled(control) or os.path.exists(retired_drop_in_path(unit)),
         "enable": lambda: enable(control, unit),
         "enable_after_repair": lambda: enable_after_repair(control, unit),

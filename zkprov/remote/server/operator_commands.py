@@ -33,9 +33,10 @@ class OperatorCommands(object):
         self.server = server
         self.environment = dict(os.environ if environment is None else environment)
 
-    def succeeds(self, text: str) -> bool:
+    def is_active(self, text: str) -> bool:
+        """Whether the command says that the server runs, or its process is there. A script may have a stale pid file."""
         code, _last_line = self.run(text)
-        return code == 0
+        return code == 0 or self.is_server_running()
 
     def start(self, text: str) -> None:
         self.run_successfully(text, outlives=True)

@@ -134,7 +134,7 @@ def test_the_servers_user_cannot_choose_another_account_by_a_link(home: Path) ->
     (home / "data/version-2").symlink_to(home / "other")
     os.lchown(home / "data/version-2", (home / "data").stat().st_uid, -1)
     with pytest.raises(Problem, match="it is a link"):
-        commands(home).succeeds(f"{home}/bin/zkServer.sh status")
+        commands(home).is_active(f"{home}/bin/zkServer.sh status")
 
 
 @as_root
@@ -153,3 +153,10 @@ def test_the_server_s_user_is_the_owner_of_the_newest_data_file(home):
     for written_at, user in owners:
         os.utime(snapshot, (written_at, written_at))
         assert commands(home).run(f"{home}/bin/zkServer.sh start") == (0, user)
+
+
+def test_a_server_is_active_although_its_script_has_lost_track_of_it(home: Path) -> None:
+    assert not commands(home).is_active("false")
+    with subprocess.Popen(["sh", "-c", "read line", MAIN_CLASS, f"{home}/conf/zoo.cfg"], stdin=subprocess.PIPE):
+        wait_for(commands(home).is_server_running, what="its command line")
+        assert commands(home).is_active("false")

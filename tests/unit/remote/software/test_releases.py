@@ -159,7 +159,8 @@ def test_an_installed_release_is_not_installed_again(
         remote.releases.install("3.6.4", FenceHolder("r1"))
     assert "zkprov_releases, as 3.6.4: {archive" in caught.value.remedy and not plays.played
     for release in ("3.9.5", "3.8.6"):
-        remote.releases.install(release, FenceHolder("r1"))
+        with pytest.raises(NotHealthyError, match=f"{release} is not in"):  # these playbooks install nothing
+            remote.releases.install(release, FenceHolder("r1"))
     assert [(name, extra["zkprov_release"], extra["zkprov_run"]) for name, extra in plays.played] == [
         ("release", "3.9.5", "r1"),
         ("release", "3.8.6", "r1"),

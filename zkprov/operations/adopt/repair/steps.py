@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import cached_property
 
+from zkprov.checks.changes.effects import why_not_restarted, why_not_stopped
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.cluster.overwritten import other_danger, second_side, started_static
@@ -24,6 +25,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import each_once
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.runner import Runner
+from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.former_release import report_other_release
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.reconfiguration import agreement_text
@@ -42,6 +44,7 @@ from zkprov.model.text.durations import short_duration
 from zkprov.operations.adopt.obstacles import COMMAND
 from zkprov.operations.adopt.repair.findings import has_dynamic_leader, lacks_config, smallest_quorum
 from zkprov.operations.adopt.repair.request import newest_history, super_digest
+from zkprov.operations.restart.restarted import process_of
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import PlannedStart
@@ -89,7 +92,15 @@ class RepairSteps(QuorumlessRun):
             self._hosts[name].service.run_hook_before_stop()
         self._on_hosts(step.hosts, "disable", lambda host: host.service.disable(for_repair=True))
         self._on_hosts(step.hosts, "stop", lambda host: host.service.stop(STOP_S))
+        self._survey_stopped(step.hosts)
         return "stopped, and disabled until all start together"
+
+    def _survey_stopped(self, names: Sequence[str]) -> Survey:
+        """A new survey. Raises `GateFailed` unless these servers have stopped."""
+        survey = self.ensemble.survey(clients=False)
+        for name in names:
+            prove_on(self, name, why_not_stopped, survey)
+        return survey
 
     @property
     def disabled_hosts(self) -> tuple[str, ...]:
@@ -145,6 +156,8 @@ class RepairSteps(QuorumlessRun):
         self._await_serving([step.host])
         if any(leads(facts) for facts in survey.servers if facts.name == step.host):
             self._pause_s = self.clock.monotonic() - stopped_at
+        former = process_of(survey, step.host)
+        prove_on(self, step.host, lambda now: why_not_restarted(now, former, self.clock.monotonic() - stopped_at))
         return "serves again"
 
     def _why_not_stop(self, survey: Survey, step: Step) -> GateResult | None:
@@ -183,7 +196,7 @@ class RepairSteps(QuorumlessRun):
 
         stopped_at = self.clock.monotonic()
         self._on_hosts(serving, "stop", lambda host: host.service.stop(STOP_S))
-        stopped = self.ensemble.survey(clients=False)
+        stopped = self._survey_stopped(step.hosts)
         first = self._first_quorum(step, stopped)
         self._start(first, stopped)
         self._pause_s = self.clock.monotonic() - stopped_at

@@ -38,10 +38,15 @@ def test_a_full_survey_is_repeated_a_few_times_while_answers_are_late(monkeypatc
 
 
 def test_a_dead_host_causes_no_second_survey():
-    parts = Parts()
-    parts.servers.script = [healthy(3).paused(1).survey]
+    parts = Parts(Scene("healthy 3", "power off zk1", "wait 30s"))
     parts.ensemble.survey()
     assert len(parts.servers.taken) == 1
+
+
+def test_a_silent_member_that_the_leader_counts_is_asked_once_more():
+    parts = Parts(Scene("healthy 3", "cut off zk1"))
+    parts.ensemble.survey()
+    assert len(parts.servers.taken) == 2
 
 
 def test_heal_surveys_a_side_again_that_has_just_lost_its_leader():

@@ -168,7 +168,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         certificates(topology, purpose, excused),
         sasl(topology, purpose, excused),
         enough_disk_space(topology, purpose, excused),
-        one_quorum(topology, purpose),
+        one_quorum(topology, purpose, excused),
     ]
     if readiness is not None:
         results += readiness_gates(topology, readiness)

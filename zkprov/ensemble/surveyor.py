@@ -6,6 +6,8 @@ from collections.abc import Callable, Sequence
 
 from zkprov.checks.changes.data_size import DataSize, data_size
 from zkprov.checks.cluster.time_limits import cut_short
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.cluster.unheard import may_answer_next_time
 from zkprov.ensemble.servers.protocol import Questions
 from zkprov.ensemble.targets import SurveyTargets
 from zkprov.model.disclosure import Withheld
@@ -114,6 +116,8 @@ class Surveys:
 
 def should_ask_again(survey: Survey, taken: int) -> bool:
     """Whether another full survey may bring answers that came too late for this one. `taken`: the surveys so far."""
+    if taken == 1 and may_answer_next_time(topology_of(survey)):
+        return True  # only once, because a firewall may keep that server silent for good
     return taken < MOST_SURVEYS and cut_short(survey)
 
 

@@ -41,7 +41,7 @@ from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.release_notes import with_release_notes, with_setting_warnings
 from zkprov.plan.restarts import target_release
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_unremovable
-from zkprov.plan.rules.readiness import with_readiness
+from zkprov.plan.rules.readiness import refuse_silence, with_readiness
 from zkprov.plan.rules.server_settings import with_server_settings
 from zkprov.plan.step_kinds import RECONFIGURING, StepKind
 from zkprov.plan.summary.complete import with_summary
@@ -57,6 +57,7 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
         return plan
     topology = observation.topology
     checks: tuple[Callable[[Plan], Plan | Refusal], ...] = (
+        partial(_check_silence, topology),
         partial(_check_kept_config, topology),
         partial(_check_removable, topology),
         partial(check_archives, ensemble, observation.survey),
@@ -73,6 +74,10 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
             return checked
         plan = checked
     return plan
+
+
+def _check_silence(topology: Topology, plan: Plan) -> Plan | Refusal:
+    return refuse_silence(plan, topology, traits_of(plan).command(plan)) or plan
 
 
 def _check_kept_config(topology: Topology, plan: Plan) -> Plan | Refusal:

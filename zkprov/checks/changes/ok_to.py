@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence, Set
+from collections.abc import Collection, Sequence, Set
 
 import msgspec
 
@@ -23,6 +23,7 @@ from zkprov.checks.readiness.risks import (
     Risk,
     measured_first,
     risks_of_leaving,
+    risks_of_silence,
     risks_of_stop,
     unanswered_risk,
     unmeasured_lines,
@@ -82,11 +83,13 @@ def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Risk]:
     ]
 
 
-def _risks_of_silent(health: Health, leavers: Sequence[Leaver]) -> Iterator[Risk]:
-    """A member that gives zkprov no answer may still serve, and then none of its checks was made."""
-    for leaver in leavers:
-        if leaver.is_member and not leaver.up and (why := why_may_be_up(health.topology, leaver)):
-            yield unanswered_risk(Gate.MEMBERS_ANSWER, f"cannot determine whether {leaver.name} is down", (why,))
+def _risks_of_silent(health: Health, leavers: Sequence[Leaver]) -> list[Risk]:
+    """A member that gives zkprov no answer may still serve. One of the `leavers` must be shown to be down."""
+    return risks_of_silence(health.topology) or [
+        unanswered_risk(Gate.MEMBERS_ANSWER, f"cannot determine whether {leaver.name} is down", (why,))
+        for leaver in leavers
+        if leaver.is_member and not leaver.up and (why := why_may_be_up(health.topology, leaver))
+    ]
 
 
 def _risks_of_unanswered(health: Health, excused: Collection[str] = ()) -> list[Risk]:

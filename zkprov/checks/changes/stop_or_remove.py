@@ -18,12 +18,12 @@ from zkprov.checks.changes.unknown_server import unknown_server
 from zkprov.checks.cluster.electorate import why_definition_unread
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.quorum_state import refusing_members
-from zkprov.checks.cluster.server_reports import leads, member_at, own_config
+from zkprov.checks.cluster.server_reports import leads, member_at, number_in, own_config
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.configuration import dynamic
 from zkprov.checks.gates.data_consistency import joining_voter
-from zkprov.checks.gates.leaders import number_in, synced_voters_in
+from zkprov.checks.gates.leaders import synced_voters_in
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.new_container import losses_in_new_container, recreation_of, why_unknown
 from zkprov.checks.gates.next_start import why_next_start_fails

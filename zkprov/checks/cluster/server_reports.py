@@ -236,3 +236,11 @@ def had_reached(facts: ServerFacts, czxid: int) -> bool:
     """Whether the server had reached `czxid` before it was asked for its identity."""
     srvr = facts.srvr
     return srvr.value is not None and srvr.value.zxid >= czxid and srvr.at <= facts.identity.asked
+
+
+def number_in(mntr: dict[str, str], key: str) -> int | None:
+    """The whole number that `mntr` has under `key`; None if there is none."""
+    try:
+        return int(float(mntr[key]))
+    except (KeyError, ValueError, OverflowError):
+        return None

@@ -17,11 +17,10 @@ from zkprov.checks.cluster.digest_comparison import (
     compare_digests,
     logged_digests,
 )
-from zkprov.checks.cluster.server_reports import leads, reported_release
+from zkprov.checks.cluster.server_reports import leads, number_in, reported_release
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.data_consistency import MAX_BEHIND, zxid_of
-from zkprov.checks.gates.leaders import number_in
 from zkprov.checks.verdict import (
     Evidence,
     GateResult,

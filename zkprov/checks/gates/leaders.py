@@ -20,6 +20,7 @@ from zkprov.checks.cluster.quorum_state import refusal_of, refusing_members
 from zkprov.checks.cluster.server_reports import (
     epoch_of,
     leads,
+    number_in,
     own_config,
     reported_config,
     reports_mode,
@@ -291,14 +292,6 @@ def synced_voters_in(mntr: dict[str, str]) -> int | None:
     if followers is None:
         return None
     return followers - (number_in(mntr, "zk_synced_non_voting_followers") or 0)
-
-
-def number_in(mntr: dict[str, str], key: str) -> int | None:
-    """The whole number that `mntr` has under `key`; None if there is none."""
-    try:
-        return int(float(mntr[key]))
-    except (KeyError, ValueError, OverflowError):
-        return None
 
 
 def _has_committed(facts: ServerFacts, rivals: frozenset[str], earlier: Survey | None) -> bool:

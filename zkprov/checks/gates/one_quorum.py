@@ -18,6 +18,7 @@ from zkprov.checks.verdict import (
     Evidence,
     GateResult,
     Purpose,
+    Unanswered,
     Undecided,
     Verdict,
     gate_result,
@@ -43,7 +44,7 @@ class StageProof(NamedTuple):
     proof: prove.Proof
 
 
-def one_quorum(topology: Topology, purpose: Purpose) -> GateResult:
+def one_quorum(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
     """The gate: no two disjoint sets of the servers seen can each elect a leader (R1)."""
     servers = servers_of(topology)
     if not servers:
@@ -51,7 +52,7 @@ def one_quorum(topology: Topology, purpose: Purpose) -> GateResult:
 
     proof = prove.prove(servers)
     if proof.safe:
-        return _result_of_safe_proof(topology, proof)
+        return _result_of_safe_proof(topology, proof, excused)
 
     evidence = tuple(Evidence("", line) for line in proof.witness.lines()) if proof.witness else ()
     if proof.verdict is prove.Verdict.UNSAFE:
@@ -74,18 +75,25 @@ def one_quorum(topology: Topology, purpose: Purpose) -> GateResult:
     )
 
 
-def _result_of_safe_proof(topology: Topology, proof: prove.Proof) -> GateResult:
-    """A pass, unless a server runs that the proof does not cover."""
+def _result_of_safe_proof(topology: Topology, proof: prove.Proof, excused: Set[int]) -> GateResult:
+    """A pass, unless a server runs that the proof does not cover, or a member's disk gave no answer."""
     names = [facts.name for facts in _seeking_votes(topology)]
+    seeking = [Undecided(name, "runs without a leader, and its configuration is unknown") for name in names]
     noun = "configuration" if proof.lists == 1 else "configurations"
     return gate_result(
         Gate.ONE_QUORUM,
         failed=[],
-        unknown=[Undecided(name, "runs without a leader, and its configuration is unknown") for name in names],
+        unknown=[*seeking, *unanswered_disks(topology, excused)],
         passed=f"proved for {proof.servers} servers and {proof.lists} {noun}",
         sources=SOURCES,
         if_unknown=manual_step(f"give zkprov read access to the disk of {listed(names)}, or stop the server"),
     )
+
+
+def unanswered_disks(topology: Topology, excused: Set[int] = frozenset()) -> list[Unanswered]:
+    """A proof assumes that a disk which was not read has one of the configurations seen. It may have any other."""
+    members = [facts for facts in topology.members if topology.member_id(facts) not in excused]
+    return [Unanswered(facts.name, str(facts.disk)) for facts in members if facts.is_disk_unanswered]
 
 
 def _how_to_complete(topology: Topology, proof: prove.Proof) -> Suggestions:

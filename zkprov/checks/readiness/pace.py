@@ -6,7 +6,7 @@ each commit, so it is in sync. Only its own counters show how long it takes (`Sy
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from zkprov.model.cluster.members import Members
@@ -57,9 +57,9 @@ def logging_times(before: Mapping[int, LogCounters], after: Mapping[int, LogCoun
     return times
 
 
-def keeping_pace(live: Members, times: Mapping[int, float]) -> set[int]:
-    """The voters in `times` that are not slow."""
-    limit_s = max(SLOW_S, SLOW_FACTOR * _quorum_time_s(live, times))
+def keeping_pace(live: Members, times: Mapping[int, float], lost: Iterable[int] = ()) -> set[int]:
+    """The voters in `times` that are not slow. `lost`: those whose reading got no answer, and that may be the fastest."""
+    limit_s = max(SLOW_S, SLOW_FACTOR * _quorum_time_s(live, {**times, **dict.fromkeys(lost, 0.0)}))
     return {server_id for server_id, seconds in times.items() if seconds <= limit_s}
 
 

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from zkprov.checks.cluster.init_limit import present_init_limit, shorter_than
 from zkprov.checks.cluster.server_reports import leads, reported_release
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.start_obstacles import StartVerdict
@@ -94,6 +95,14 @@ class Risk(NamedTuple):
 
 def unanswered_risk(gate: Gate, what: str, evidence: Iterable[str]) -> Risk:
     return Risk(Rule.ASK_EVERY_SERVER, gate, what, tuple(evidence), (WHY_NO_ANSWER,), is_unanswered=True)
+
+
+def risks_of_silence(topology: Topology) -> list[Risk]:
+    """A server that still serves must not count as down, because the checks before a stop leave out such a member."""
+    return [
+        unanswered_risk(Gate.MEMBERS_ANSWER, f"cannot determine whether {reason.server} is down", (reason.what,))
+        for reason in unheard_servers(topology)
+    ]
 
 
 def measured_first(risks: Iterable[Risk]) -> list[Risk]:

@@ -127,13 +127,22 @@ def _folders_to_fetch(servers: Sequence[ServerUnderProof], folders: set[str], pr
 def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
     from zkprov.checks.cluster.electorate import servers_of
     from zkprov.checks.cluster.topology import topology_of
+    from zkprov.checks.cluster.unheard import unheard_servers
     from zkprov.checks.gates.next_start import next_start
+    from zkprov.checks.gates.one_quorum import unanswered_disks
     from zkprov.checks.verdict import Verdict
+    from zkprov.proof import prove
 
     topology = topology_of(survey)
     starts = next_start(topology)
     notes = tuple(map(str, starts.evidence)) if starts.verdict is Verdict.FAIL else ()
-    return _document(survey.ensemble, _search(servers_of(topology), search_s), notes)
+    search = _search(servers_of(topology), search_s)
+    unheard = [reason for reason in unheard_servers(topology) if survey.disk(reason.server) is None]
+    unanswered = tuple(map(str, (*unanswered_disks(topology), *unheard)))
+    if search.proof.safe and unanswered:
+        unknown = prove.Proof(prove.Verdict.UNKNOWN, reason="a member gave no answer", fetch=unanswered)
+        search = search._replace(proof=unknown)
+    return _document(survey.ensemble, search, notes)
 
 
 class _Search(NamedTuple):

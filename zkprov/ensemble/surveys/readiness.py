@@ -115,9 +115,11 @@ def measure_pace(ensemble: Ensemble, topology: Topology) -> Pace:
         sleep(ensemble.clock, pause_s)
         before = last
         # a reading that is lost leaves the one before it
-        last = before | _read_counters(ensemble, reporting)
+        read = _read_counters(ensemble, reporting)
+        last = before | read
         first = last | first
-        suspects -= keeping_pace(live, logging_times(before, last))
+        lost = reporting.keys() - (before.keys() & read.keys())
+        suspects -= keeping_pace(live, logging_times(before, last), lost)
 
     pace = pace_of(live, suspects, first, last, ensemble.clock.monotonic() - began)
     return pace._replace(unknown=dict.fromkeys(voters.keys() - reporting.keys(), NEEDS_METRICS))

@@ -10,6 +10,7 @@ import msgspec
 from zkprov.checks.cluster.observer_masters import leader_followed
 from zkprov.checks.cluster.server_reports import member_at, own_config
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.cluster.unread_hosts import suggest_reaching, unread_hosts
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import awaits_digest
@@ -123,6 +124,7 @@ def _survey_split(ensemble: Ensemble, earlier: Survey, health: Health, remembere
         sides = tuple(side if side.leader else _with_history(side, disks) for side in sides)
     if len(sides) < 2:
         sides = _sides_by_data(topology, earlier)
+        _check_data_was_read(topology, has_sides=len(sides) > 1)
         told_by = BY_DATA
     if len(sides) < 2:
         return None
@@ -164,6 +166,19 @@ def _sides_by_data(topology: Topology, earlier: Survey) -> tuple[Side, ...]:
     if leading is None:
         return sides
     return tuple(msgspec.structs.replace(side, members=leading.members) for side in sides)
+
+
+def _check_data_was_read(topology: Topology, *, has_sides: bool) -> None:
+    """Raises NotHealthyError if a missing answer may hide a side, or may put a server on the wrong one.
+
+    Without sides, an AdminServer that answers nothing at all is behind a firewall, and stops nothing.
+    """
+    lost = [facts for facts in topology.members if facts.serving and facts.hash.is_lost]
+    names = [facts.name for facts in lost if has_sides or facts.hash in facts.lost_answers]
+    names += [reason.server for reason in unheard_servers(topology)]
+    if names:
+        problem = f"cannot determine the side of {', '.join(names)}: the digests were not read"
+        raise NotHealthyError(problem, place="sides", remedy=(*suggest_reaching(names), HEAL_AGAIN))
 
 
 def _on_sides_without_leader(sides: Sequence[Side]) -> set[str]:

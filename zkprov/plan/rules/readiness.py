@@ -16,6 +16,7 @@ from zkprov.checks.readiness.risks import (
     measured_first,
     risks_of_joining,
     risks_of_leaving,
+    risks_of_silence,
     risks_of_stop,
     unmeasured_lines,
 )
@@ -81,6 +82,12 @@ def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command
     waived = dict.fromkeys(line for risk in risks for line in (risk.what, *risk.evidence))
     unchecked = (*plan.unchecked, *unmeasured_lines(topology, readiness), NEVER_CHECKED)
     return msgspec.structs.replace(plan.with_notes(*waived), unchecked=unchecked)
+
+
+def refuse_silence(plan: Plan, topology: Topology, command: str) -> Refusal | None:
+    """Why no plan may rely on this survey. The repair of a split lets the operator confirm a silent server instead."""
+    risks = not_waived(risks_of_silence(topology), plan) if plan.split is None else []
+    return _refuse(risks[0], command) if risks else None
 
 
 def _still_valid_at(step: Step, plan: Plan, topology: Topology, readiness: Readiness) -> Readiness:

@@ -24,6 +24,10 @@ def test_who_keeps_pace(times, fast):
     assert keeping_pace(LIVE, times) == fast
 
 
+def test_a_voter_whose_reading_is_lost_may_be_the_fastest():
+    assert keeping_pace(LIVE, {1: 0.001, 2: 2.0}, lost={3}) == {1}
+
+
 def test_a_slow_a_stuck_and_an_idle_voter_are_told_apart():
     first = dict.fromkeys(range(1, 8), LogCounters(10, 10, 50))
     last = dict.fromkeys(range(1, 5), LogCounters(20, 20, 80))

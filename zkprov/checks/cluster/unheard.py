@@ -1,0 +1,46 @@
+"""Tells a server that is down from one that serves, but whose answers do not reach zkprov."""
+
+from __future__ import annotations
+
+from zkprov.checks.cluster.server_reports import leads, number_in, reported_mode
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.verdict import Unanswered
+from zkprov.model.survey.facts import Mode, ServerFacts
+from zkprov.model.survey.server_settings import may_lead_unseen
+
+COUNTS_OF_LEARNERS = ("zk_synced_followers", "zk_synced_observers")
+
+
+def unheard_servers(topology: Topology) -> list[Unanswered]:
+    """The silent servers that may be members, if the other members show that one of them still serves."""
+    silent = _silent(topology)
+    # in a static configuration, only its own answer shows which member a server is
+    if len(topology.members) >= len(topology.live_servers):
+        silent = [facts for facts in silent if facts in topology.members]
+    sign = _sign_of_another_server(topology) if silent else ""
+    return [Unanswered(facts.name, f"{facts.srvr}, but {sign}") for facts in silent if sign]
+
+
+def may_answer_next_time(topology: Topology) -> bool:
+    """Whether a silent server shows life: to the other members, or by its process if no leader can tell."""
+    has_leader = any(map(leads, topology.members))
+    has_process = any(facts.disk.value and facts.disk.value.active for facts in _silent(topology))
+    return bool(unheard_servers(topology)) or (has_process and not has_leader)
+
+
+def _silent(topology: Topology) -> list[ServerFacts]:
+    return [facts for facts in topology.survey.servers if facts.srvr.is_lost and not facts.up]
+
+
+def _sign_of_another_server(topology: Topology) -> str:
+    """Why more servers serve than have answered, in words; empty if nothing shows that."""
+    serving = [facts for facts in topology.survey.servers if facts.serving]
+    members = [facts for facts in topology.members if facts.serving]
+    if not any(map(leads, serving)):
+        has_follower = any(reported_mode(facts) is Mode.FOLLOWER for facts in members)
+        is_leader_silent = has_follower and not any(map(may_lead_unseen, topology.members))
+        return "the others still follow a leader" if is_leader_silent else ""
+
+    counted = sum(number_in(facts.mntr.value or {}, key) or 0 for facts in members for key in COUNTS_OF_LEARNERS)
+    answered = sum(not leads(facts) for facts in serving)
+    return f"{counted} servers follow the leader, and only {answered} answered" if counted > answered else ""

@@ -10,6 +10,7 @@ from random import Random
 import pytest
 
 from tests.cases.cases import read
+from tests.simulation.explore import withheld_cases
 from tests.simulation.explore.__main__ import main
 from tests.simulation.explore.agreement import play_states, states
 from tests.simulation.explore.changes import CHANGES
@@ -23,6 +24,7 @@ from tests.simulation.explore.selection import EVERY_POINT, Selection, fault_sce
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import counterexample, short_scenarios
 from tests.simulation.explore.syncs import IN_SYNC, play_pairs
+from tests.simulation.explore.withheld import play_withheld
 
 ROOT = Path(__file__).parents[2]
 RULE_CASES = [case for case in read((Path(__file__).parent / "scenarios/rules.txt").read_text()) if case.command]
@@ -76,6 +78,7 @@ def test_the_default_has_every_exploration_and_takes_about_half_an_hour_on_two_c
         "short": len(short_scenarios()),
         "agreement": len(list(states())),
         "one-change": len(list(cases())),
+        "withheld": len(withheld_cases.cases()),
         "pairs": Selection().pairs,
         "sequences": Selection().sequences,
     }
@@ -144,6 +147,12 @@ def test_a_refusal_that_only_the_command_has_is_reported(monkeypatch):
     monkeypatch.setattr("zkprov.operations.sync.member_parts.append_removals", lambda draft, servers: None)
     findings = play_cases([Case(("healthy 3", "absent zk1"), "zkprov plan remove zk1", "zkprov plan sync")])
     assert list(findings.counts) == [f"{Promise.SAME_DECISION}: remove ends with 3 (R4), but sync ends with 0"]
+
+
+def test_a_withheld_answer_permits_nothing(draw, pytestconfig):
+    findings = play_withheld(draw(withheld_cases.cases(), 8, 60), pytestconfig.option.seed)
+    assert findings.scenarios
+    assert not findings.counts, findings.as_scenarios()
 
 
 def counterexample_in_file(rule):

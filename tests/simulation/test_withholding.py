@@ -12,7 +12,7 @@ from tests.simulation.explore.properties import Promise, Violation
 from tests.simulation.language.script import ScriptError, parse
 from tests.simulation.parts import Parts
 from tests.simulation.scene import Scene
-from tests.simulation.world.withholding import LATE_S, Answers, Way, Withholding
+from tests.simulation.world.withholding import LATE_S
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.surveys import readiness
@@ -20,8 +20,6 @@ from zkprov.model.survey.facts import FactOutcome
 
 REFUSAL = Decision("check", 4, "degraded", "R8", {"links": Verdict.FAIL}, frozenset(), Counter(), frozenset())
 PLAN = Decision("restart", 0, "", "", {}, frozenset({"zk1 is slow"}), Counter(["restart zk1"]), frozenset())
-EACH_TIME = Answers([("zk1", Withholding("disk", Way.LOST))])
-ONCE = Answers([("zk1", Withholding("disk", Way.LOST, 1))])
 
 
 def conf_outcomes(line: str, timeout_s: float = 3.0) -> list[FactOutcome]:
@@ -62,14 +60,14 @@ def test_a_wrong_line_is_rejected(line):
 )
 def test_each_gain_breaks_the_promise(usual, changes, gain):
     with pytest.raises(Violation, match=gain):
-        check_withheld(usual, usual._replace(**changes), EACH_TIME)
+        check_withheld(usual, usual._replace(**changes), set(), is_once=False)
 
 
 def test_an_unknown_result_is_a_false_alarm_only_after_a_single_lost_answer():
     unknown = REFUSAL._replace(condition="unknown", gates={"links": Verdict.UNKNOWN})
-    check_withheld(REFUSAL, unknown, EACH_TIME)
+    check_withheld(REFUSAL, unknown, set(), is_once=False)
     with pytest.raises(Violation, match=Promise.PATIENCE):
-        check_withheld(REFUSAL, unknown, ONCE)
+        check_withheld(REFUSAL, unknown, set(), is_once=True)
 
 
 def test_a_scenario_reports_a_check_that_takes_no_answer_for_a_pass(monkeypatch):

@@ -65,6 +65,8 @@ class Surveyor:
         self._process.check_alive()
         began = self._world.now
         asked = merge(targets)
+        if self._world.statefulset:
+            asked = [replace(target, has_container=True) for target in asked]
         if discover:
             asked += self._named_members(asked)
         in_session = {t.client for t in asked if want_sessions and t.client and self.opens_session(t.client, keep=True)}

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from tests.simulation.explore import truth
 from tests.simulation.explore.operator import Words, follow_all
-from tests.simulation.explore.permissions import check_withheld, decide, decision_of
+from tests.simulation.explore.permissions import check_withheld, decide, decision_of, excuses_for
 from tests.simulation.explore.properties import CheckedStage, Violation
 from tests.simulation.explore.rules import without_rule
 from tests.simulation.language.play import Player
@@ -51,7 +51,8 @@ class CheckedPlayer(Player):
         before = live_config(world)
         super().do(command)
         withheld = decision_of(self.outcomes[-1], self.stage, before)
-        check_withheld(decide(undisturbed, command), withheld, world.answers)
+        excuses = excuses_for(command, undisturbed.world, world.answers.missed)
+        check_withheld(decide(undisturbed, command), withheld, excuses, is_once=world.answers.is_once)
 
     def _run_silently(self, words: Words) -> CommandOutcome:
         self.do(Command(words))

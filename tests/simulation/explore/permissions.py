@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Set
+from enum import Enum, auto
 from typing import NamedTuple
 
 from tests.simulation.explore.properties import Promise, Violation
@@ -16,8 +17,10 @@ from tests.simulation.language.script import Command
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.outcome import CommandOutcome
 from tests.simulation.world.oracle import live_config
-from tests.simulation.world.withholding import QUESTIONS, Answers
+from tests.simulation.world.world import World
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.overall import Condition
+from zkprov.checks.readiness.risks import NEXT_START
 from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.reports.ok_to import LeaveDocument
@@ -42,11 +45,6 @@ class Decision(NamedTuple):
     remarks: frozenset[str]
     steps: Counter[str]
     acts: frozenset[str]
-
-    @property
-    def objects(self) -> bool:
-        """Whether the command refuses or warns."""
-        return bool(self.exit_code or self.remarks or self.condition not in ("", Condition.SAFE))
 
     @property
     def failing(self) -> frozenset[str]:
@@ -107,37 +105,74 @@ def _acts(stage: SimulatedStage, before: Members | None) -> Iterator[str]:
     yield from (f"removes zk{number}" for number in before.ids - after.ids)
 
 
-def check_withheld(usual: Decision, withheld: Decision, answers: Answers) -> None:
-    """Raises `Violation`. `usual`: the decision with all answers. `withheld`: the one with `answers`."""
-    if gain := next(_gains(usual, withheld, answers), ""):
+class Excuse(Enum):
+    """Why a part of the promise cannot hold. docs/testing.md lists them too."""
+
+    ACCEPTED = auto()
+    """The operator has accepted what is unknown."""
+    BYSTANDER = auto()
+    """A host that the command does not need gives no answer. It has no member that serves, so it may be switched off."""
+    SILENT_MEMBER = auto()
+    """A member's server answers nothing. `status` and `check` report it as failed, and judge only the others."""
+    NOT_ASKED_AGAIN = auto()
+    """zkprov repeats neither a question to a host that shows no life, nor a program of a change, which may have acted."""
+
+
+def excuses_for(command: Command, world: World, missed: Set[tuple[str, str]]) -> set[Excuse]:
+    """`world`: before the command. `missed`: as in `Answers`, after it."""
+    words = command.words or ()
+    config = live_config(world)
+    excuses = {Excuse.ACCEPTED} if NEXT_START in words else set()
+    for name, machine in world.machines.items():
+        server = machine.server
+        line = config.get(machine.host.id) if config else None
+        is_silenced = {("srvr", name), ("config", name)} <= missed
+        has_moved = line is not None and line.address.host != machine.host.address
+        is_frozen = server is not None and server.frozen
+        serves = line is not None and server is not None and server.serves and not is_frozen
+        shows_no_life = has_moved or is_frozen or (is_silenced and not serves)
+        is_unread = ("disk", name) in missed
+        looks_off = is_unread and not serves and (shows_no_life or not (line or server))
+        is_needed = name in words or (words[0] in ("sync", "bootstrap") and not machine.host.is_absent)
+
+        if looks_off and not is_needed:
+            excuses.add(Excuse.BYSTANDER)
+        if is_silenced and line is not None:
+            excuses.add(Excuse.SILENT_MEMBER)
+        if (is_unread and shows_no_life) or ("program", name) in missed:
+            excuses.add(Excuse.NOT_ASKED_AGAIN)
+    return excuses
+
+
+def check_withheld(usual: Decision, withheld: Decision, excuses: Set[Excuse], *, is_once: bool) -> None:
+    """Raises `Violation`. `usual`: the decision with all answers. `is_once`: whether no question lost more than one."""
+    if excuses & {Excuse.ACCEPTED, Excuse.BYSTANDER}:
+        return
+    has_failed_member = Excuse.SILENT_MEMBER in excuses and Gate.MEMBERS_ANSWER in withheld.failing
+    if gain := next(_gains(usual, withheld, has_failed_member=has_failed_member), ""):
         raise Violation(Promise.NO_GAIN_BY_SILENCE, f"{usual.command} {gain}")
-    is_lost_once = all(withholding.time for _, withholding in answers.withheld)
-    if is_lost_once and withheld.result != usual.result:
+    has_given_up = Excuse.NOT_ASKED_AGAIN in excuses and withheld.exit_code
+    if is_once and not has_given_up and withheld.result != usual.result:
         raise Violation(Promise.PATIENCE, f"{usual.command} ends with {withheld.result} instead of {usual.result}")
 
 
-def _gains(usual: Decision, withheld: Decision, answers: Answers) -> Iterator[str]:
+def _gains(usual: Decision, withheld: Decision, *, has_failed_member: bool) -> Iterator[str]:
     """Each way in which `withheld` is more permissive, the worst first."""
     if usual.exit_code:
         yield from sorted(withheld.acts - usual.acts)
     if withheld.condition == Condition.SAFE != usual.condition:
         yield f"says safe instead of {usual.condition}"
-    if usual.exit_code and withheld.exit_code == 0 and not _reports_dead_member(withheld, answers):
+    if usual.exit_code and withheld.exit_code == 0 and not has_failed_member:
         yield f"ends with 0 instead of {usual.exit_code}"
 
     yield from (f"has no row for {gate}" for gate in usual.gates if gate not in withheld.gates)
-    yield from (f"passes {gate}" for gate in sorted(usual.failing) if withheld.gates.get(gate) is Verdict.PASS)
+    if not has_failed_member:
+        yield from (f"passes {gate}" for gate in sorted(usual.failing) if withheld.gates.get(gate) is Verdict.PASS)
 
     if withheld.exit_code == 0:
         yield from (f"leaves out the step {step}" for step in sorted(usual.steps - withheld.steps))
         if not _names_unknown(usual, withheld):
             yield from (f"drops the warning: {remark}" for remark in sorted(usual.remarks - withheld.remarks))
-
-
-def _reports_dead_member(withheld: Decision, answers: Answers) -> bool:
-    """A server that answers nothing cannot be told from a dead one, and `status` ends with 0 while the others have a quorum."""
-    is_silent = any("srvr" in QUESTIONS[word] and "config" in QUESTIONS[word] for _, (word, _, _) in answers.withheld)
-    return is_silent and withheld.command == "status" and withheld.condition == Condition.DEGRADED
 
 
 def _names_unknown(usual: Decision, withheld: Decision) -> bool:

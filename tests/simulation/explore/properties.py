@@ -26,6 +26,7 @@ from zkprov.plan.step_kinds import StepKind
 
 FOREIGN_CHANGES = frozenset({"restore", "clone", "outage", "old list"})
 """Faults that can split an ensemble, or lose its writes, without any mistake of zkprov."""
+DAMAGED_FILES = frozenset({"lose myid", "outdate config"})
 REPAIRS = frozenset({"heal", "recover", "bootstrap", "restore"})
 """Commands that stop a quorum, discard a history or found an ensemble on purpose."""
 REMOVALS = frozenset({"remove-node", "replace-node", "set-role", "sync"})
@@ -187,6 +188,7 @@ class CheckedStage(SimulatedStage):
         was_well = (
             was_well
             and not truth.has_overwritten_zoo_cfg(world)
+            and not any(fault.verb in DAMAGED_FILES for fault in self.faults)
             and not truth.open_run(world)
             and not truth.fenced_members(world)
         )

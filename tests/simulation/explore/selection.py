@@ -9,6 +9,7 @@ from math import ceil
 from random import Random
 from typing import NamedTuple, TypeVar
 
+from tests.simulation.explore import withheld_cases
 from tests.simulation.explore.agreement import play_states, states
 from tests.simulation.explore.branches import batches_of, play_together
 from tests.simulation.explore.changes import CHANGES, Change
@@ -18,6 +19,7 @@ from tests.simulation.explore.one_change import cases, play_cases
 from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import short_scenarios
 from tests.simulation.explore.syncs import play_pairs
+from tests.simulation.explore.withheld import play_withheld
 
 T = TypeVar("T")
 
@@ -25,10 +27,11 @@ FAULTS = "faults"
 SHORT = "short"
 AGREEMENT = "agreement"
 ONE_CHANGE = "one-change"
+WITHHELD = "withheld"
 PAIRS = "pairs"
 SEQUENCES = "sequences"
-COST_S = {FAULTS: 0.13, SHORT: 0.1, AGREEMENT: 0.5, ONE_CHANGE: 0.09, PAIRS: 3.0, SEQUENCES: 0.7}
-"""Exploration → the usual CPU time of one scenario, state, pair or sequence. It only serves to estimate the time."""
+COST_S = {FAULTS: 0.13, SHORT: 0.1, AGREEMENT: 0.5, ONE_CHANGE: 0.09, WITHHELD: 0.6, PAIRS: 3.0, SEQUENCES: 0.7}
+"""Exploration → the usual CPU time of one scenario, state, case, pair or sequence. It only serves to estimate the time."""
 KINDS = (*COST_S, *(change.name for change in CHANGES))
 EVERY_POINT = sys.maxsize
 JOB_S = 10.0
@@ -38,7 +41,8 @@ class Selection(NamedTuple):
     """The defaults are those of `make explore`.
 
     `kinds`: explorations, or the changes whose faults are explored
-    `points`: how many scenarios are drawn from each combination of a change, a fault and a way to continue
+    `points`: how many scenarios are drawn from each combination of a change, a fault and a way to continue.
+        With `EVERY_POINT`, answers are also withheld in every way
     `scenarios`: if given, the number of all these scenarios. The short scenarios, the states, the cases and the sequences
         shrink in proportion
     `kills`: at how many points the sync of each pair is killed
@@ -77,6 +81,9 @@ def jobs_of(selection: Selection) -> list[Job]:
         jobs += _divide(AGREEMENT, _draw_share(list(states()), share, random), play_states)
     if ONE_CHANGE in selection.kinds:
         jobs += _divide(ONE_CHANGE, _draw_share(list(cases()), share, random), play_cases)
+    if WITHHELD in selection.kinds:
+        play = partial(play_withheld, seed=selection.seed, is_complete=selection.points == EVERY_POINT)
+        jobs += _divide(WITHHELD, sorted(_draw_share(withheld_cases.cases(), share, random)), play)
     if PAIRS in selection.kinds:
         seeds = Random(selection.seed).sample(range(1 << 32), selection.pairs)
         jobs += _divide(PAIRS, seeds, partial(play_pairs, kills=selection.kills))

@@ -59,19 +59,29 @@ class Withholding(NamedTuple):
 
 @dataclass
 class Answers:
-    """`withheld`: each with the name of its machine. `asked`: (question, machine) → how often, since the last of them."""
+    """`withheld`: each with the name of its machine.
+
+    `asked`: (question, machine) → how often, since the last of them was added. `missed`: those that were withheld.
+    """
 
     withheld: list[tuple[str, Withholding]] = field(default_factory=list)
     asked: Counter[tuple[str, str]] = field(default_factory=Counter)
+    missed: set[tuple[str, str]] = field(default_factory=set)
+
+    @property
+    def is_once(self) -> bool:
+        return all(withholding.time for _, withholding in self.withheld)
 
     def withhold(self, name: str, withholding: Withholding) -> None:
         self.withheld.append((name, withholding))
         self.asked.clear()
+        self.missed.clear()
 
     def ask(self, question: str, name: str) -> Way | None:
         """Counts a question to a machine. Returns how its answer is withheld, or None if it is not."""
         self.asked[question, name] += 1
         for machine, (word, way, time) in self.withheld:
             if machine == name and question in QUESTIONS[word] and time in (0, self.asked[question, name]):
+                self.missed.add((question, name))
                 return way
         return None

@@ -18,7 +18,7 @@ MOST_AT_ONCE = 32
 
 class Tasks(Protocol):
     def pool(self, size: int) -> Executor:
-        """Runs up to `size` calls at the same time. The end of its `with` block waits for all of them."""
+        """Runs up to `size` calls at the same time. The end of its `with` block waits for all, except after Ctrl-C."""
 
     def start(self, work: Callable[[], object], name: str, wait_s: float = 0.0) -> None:
         """Start work that ends by itself, and wait up to `wait_s` seconds for it. zkprov may exit while it runs."""
@@ -27,11 +27,17 @@ class Tasks(Protocol):
         """Call `work` in the background after every `every_s` seconds, until the event is set."""
 
 
+class _Pool(ThreadPoolExecutor):
+    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
+        is_interrupted = error_type is KeyboardInterrupt
+        self.shutdown(wait=not is_interrupted, cancel_futures=is_interrupted)
+
+
 class Threads:
     """Runs each piece of work in a thread."""
 
     def pool(self, size: int) -> Executor:
-        return ThreadPoolExecutor(size)
+        return _Pool(size)
 
     def start(self, work: Callable[[], object], name: str, wait_s: float = 0.0) -> None:
         thread = threading.Thread(target=work, daemon=True, name=name)

@@ -6,7 +6,7 @@ import secrets
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from concurrent.futures import Executor, Future
 from typing import Any
 
 import msgspec
@@ -17,6 +17,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.host.programs import Call
 from zkprov.observe.host.reader import CONNECT_S, MARGIN_S, HostReader
 from zkprov.remote.links.names import HOSTS_FILE_FLAG
+from zkprov.system.tasks import THREADS
 
 LISTEN_S = 4.0
 """On quick hosts, a listener ends after this time at the latest."""
@@ -58,7 +59,7 @@ class _LinkRun:
 
     def reports(self) -> dict[str, LinkReport]:
         tests = self._tests
-        with ThreadPoolExecutor(2 * len(tests) or 1) as pool:
+        with THREADS.pool(2 * len(tests) or 1) as pool:
             began = time.monotonic()
             listeners = self._start_listeners(pool)
             listening = {name for name, listener in listeners.items() if not listener.done()}
@@ -73,7 +74,7 @@ class _LinkRun:
             result[name] = msgspec.structs.replace(report, listener=listener)
         return result
 
-    def _start_listeners(self, pool: ThreadPoolExecutor) -> Mapping[str, Future[ListenerReport]]:
+    def _start_listeners(self, pool: Executor) -> Mapping[str, Future[ListenerReport]]:
         """Returns when each listens, or has ended."""
         ready = {name: threading.Event() for name, test in self._tests.items() if test.listens}
         listeners = {name: pool.submit(self._listen, self._tests[name], ready[name]) for name in ready}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence, Set
+from collections.abc import Collection, Sequence, Set
 from typing import NamedTuple
 
 import msgspec
@@ -14,6 +14,7 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.rendered_config import joiner_config
+from zkprov.checks.readiness.risks import NEXT_START
 from zkprov.checks.verdict import (
     Evidence,
     GateResult,
@@ -73,6 +74,16 @@ def one_quorum(topology: Topology, purpose: Purpose, excused: Set[int] = frozens
         sources=SOURCES,
         next=_how_to_complete(topology, proof),
     )
+
+
+def one_quorum_for_repair(topology: Topology, accepted: Collection[str]) -> GateResult:
+    """The gate in an emergency. The operator may accept that a disk gives no answer, because it may never give one."""
+    without_disks = one_quorum(topology, Purpose.CHANGE, excused={server.id for server in topology.live_servers})
+    if NEXT_START in accepted or without_disks.verdict is not Verdict.PASS:
+        return without_disks
+    gate = one_quorum(topology, Purpose.CHANGE)
+    waiver = manual_step(f"if you know that its configuration is the same, add --accept {NEXT_START}")
+    return msgspec.structs.replace(gate, next=(*gate.next, waiver)) if gate.unanswered else gate
 
 
 def _result_of_safe_proof(topology: Topology, proof: prove.Proof, excused: Set[int]) -> GateResult:

@@ -17,10 +17,10 @@ from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import Topology, topology_of
-from zkprov.checks.gates.one_quorum import one_quorum, state_within_step
+from zkprov.checks.gates.one_quorum import one_quorum_for_repair, state_within_step
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.sides import Side
-from zkprov.checks.verdict import Purpose, Verdict
+from zkprov.checks.verdict import Verdict
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
@@ -349,17 +349,17 @@ class Fencing:
         )
 
     def _refuse_second_quorum(self) -> Refusal | None:
-        gate = one_quorum(self.without_losers(), Purpose.CHANGE)
+        gate = one_quorum_for_repair(self.without_losers(), self.request.options.accepted)
         if gate.verdict is Verdict.PASS:
             return None
         is_unsafe = gate.verdict is Verdict.FAIL
         suggestions = [SHOW_PROOF, self._again]
-        if not is_unsafe and gate.remedy:
-            suggestions.insert(0, manual_step(gate.remedy))
+        if not is_unsafe:
+            suggestions[:0] = gate.next
         return Refusal(
             Rule.ONE_QUORUM,
             "a second quorum could exist even after the repair.",
-            evidence=(gate.summary, *map(str, gate.evidence)),
+            evidence=tuple(dict.fromkeys((gate.summary, *map(str, gate.evidence)))),
             next=tuple(suggestions),
             exit_code=ExitCode.UNSAFE if is_unsafe else ExitCode.NOT_HEALTHY,
         )

@@ -18,11 +18,11 @@ from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import leaders_of
-from zkprov.checks.gates.one_quorum import one_quorum
+from zkprov.checks.gates.one_quorum import one_quorum_for_repair
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of
-from zkprov.checks.verdict import Evidence, GateResult, Purpose, Verdict, failed_gate
+from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted, GateBlocking
 from zkprov.engine.quorumless_run import QuorumlessRun
 from zkprov.engine.run.active_run import StepReport
@@ -264,7 +264,7 @@ class HealSteps(QuorumlessRun):
             summary = f"{', '.join(others)} leads, but is not on side {self.split.keep}"
             evidence = [Evidence(name, "claims to lead") for name in others]
             return failed_gate(Gate.ONE_LEADER, summary, evidence=evidence, remedy=STATUS)
-        return one_quorum(topology, Purpose.CHANGE)
+        return one_quorum_for_repair(topology, self.plan.options.accepted)
 
     # Elect a leader
 

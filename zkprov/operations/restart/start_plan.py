@@ -7,7 +7,7 @@ follow one at a time: then the first quorum includes the newest data.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 
 import msgspec
 
@@ -16,6 +16,7 @@ from zkprov.checks.changes.stop_or_remove import member_named
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.one_quorum import one_quorum_for_repair
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.incidents.incident import Shape
@@ -54,7 +55,7 @@ class StartRequest(Request, frozen=True):
 def plan_start(health: Health, live: Members, inventory: Inventory, request: StartRequest) -> Plan | Refusal:
     """Plan to start the named members. No member may serve."""
     topology = health.topology
-    if gate := gate_against_start(health):
+    if gate := gate_against_start(health, request.options.accepted):
         return _refuse_by(gate, request.command)
     parts = member_states(topology)
     named = [member_named(topology, name) for name in request.names]
@@ -87,7 +88,7 @@ def plan_start(health: Health, live: Members, inventory: Inventory, request: Sta
     return msgspec.structs.replace(plan, restarted=started, notes=notes, unchecked=unchecked, format=WHILE_DOWN_FORMAT)
 
 
-def gate_against_start(health: Health) -> GateResult | None:
+def gate_against_start(health: Health, accepted: Collection[str]) -> GateResult | None:
     """The gate that forbids starting a member: a danger, an overwritten zoo.cfg, or no proof of one quorum (R1)."""
     # a server that has stopped because of a full disk must be started again
     only_full_disks = all(incident.shape is Shape.FULL_DISK for incident in health.incidents)
@@ -98,7 +99,7 @@ def gate_against_start(health: Health) -> GateResult | None:
     for gate in health.gates:
         if REPAIR_ZOO_CFG in gate.next:
             return gate
-    proof = health.gate(Gate.ONE_QUORUM)
+    proof = one_quorum_for_repair(health.topology, accepted)
     return None if proof.verdict is Verdict.PASS else proof
 
 

@@ -112,7 +112,7 @@ class StartRun(QuorumlessRun):
     def _check_safe(self, step: Step) -> Topology:
         """A fresh survey. Raises `GateFailed` if it forbids starting the step's server."""
         health = check_health(self.ensemble.survey(clients=False))
-        if gate := gate_against_start(health):
+        if gate := gate_against_start(health, self.plan.options.accepted):
             raise GateFailed(gate)
         if why := why_not_start(health.topology.survey.disk(step.host), self.plan.server(step.server)):
             raise GateFailed(failed_gate(Gate.DISK, f"{step.host}: {why}", rule=Rule.EMPTY_JOINER, remedy=STATUS))

@@ -11,7 +11,7 @@ from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import uptime_s
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.model.suggestion import STATUS
-from zkprov.model.survey.facts import FactOutcome, ServerFacts
+from zkprov.model.survey.facts import ServerFacts
 
 UPTIME_TOLERANCE_S = 1.0
 
@@ -25,7 +25,7 @@ def why_not_stopped(facts: ServerFacts) -> GateResult | None:
         return failed_gate(Gate.STOPPED, f"{name} still answers after its stop: {facts.srvr}", remedy=remedy)
     if disk is not None and (disk.active or disk.process is not None):
         return failed_gate(Gate.STOPPED, f"{name} still runs a server after its stop", remedy=remedy)
-    if disk is None and facts.srvr.outcome is not FactOutcome.REFUSED:
+    if disk is None and not facts.has_no_listener:
         return unknown_gate(Gate.STOPPED, f"cannot determine whether {name} has stopped: {facts.disk}", remedy=STATUS)
     return None
 

@@ -29,7 +29,8 @@ def may_answer_next_time(topology: Topology) -> bool:
 
 
 def _silent(topology: Topology) -> list[ServerFacts]:
-    return [facts for facts in topology.survey.servers if facts.srvr.is_lost and not facts.up]
+    not_up = [facts for facts in topology.survey.servers if not facts.up]
+    return [facts for facts in not_up if facts.srvr.is_lost or facts.srvr.has_no_route]
 
 
 def _sign_of_another_server(topology: Topology) -> str:

@@ -463,11 +463,15 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
         return tuple(fact for fact in asked if fact.is_lost)
 
     @property
+    def has_no_listener(self) -> bool:
+        """Whether its host has refused the connection to the client port. A refusal by the network shows nothing."""
+        return self.is_port_closed and not self.srvr.has_no_route
+
+    @property
     def is_disk_unanswered(self) -> bool:
         """Whether zkprov has tried in vain to read a host that is alive."""
-        has_refused_itself = self.is_port_closed and not self.srvr.has_no_route
         # a host that is shutting down or booting refuses SSH too
-        is_alive = self.up or (has_refused_itself and self.disk.outcome is not FactOutcome.REFUSED)
+        is_alive = self.up or (self.has_no_listener and self.disk.outcome is not FactOutcome.REFUSED)
         return is_alive and self.disk.is_unanswered
 
 

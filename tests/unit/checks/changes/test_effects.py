@@ -80,3 +80,10 @@ def test_zoo_cfg_must_have_the_written_value():
 )
 def test_a_stop_is_proved_by_the_port_or_by_the_host(facts, verdict):
     assert verdict_of(why_not_stopped(facts)) is verdict
+
+
+def test_a_host_without_a_route_proves_no_stop():
+    refused = replace(silent(FactOutcome.REFUSED), disk=UNREAD)
+    assert why_not_stopped(refused) is None
+    unreachable = replace(refused, srvr=replace(refused.srvr, has_no_route=True))
+    assert verdict_of(why_not_stopped(unreachable)) is Verdict.UNKNOWN

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from tests.support.surveys import FakeSurvey, healthy
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.unheard import may_answer_next_time, unheard_servers
 from zkprov.model.survey.facts import FactOutcome
 
@@ -38,3 +40,12 @@ def test_a_silent_server_is_unheard_if_the_others_show_that_it_serves(made, unhe
 def test_a_frozen_server_is_not_asked_again_once_the_leader_has_dropped_it():
     assert may_answer_next_time(counting(healthy(3).paused(1), 2).topology)
     assert not may_answer_next_time(counting(healthy(3).paused(1), 1).topology)
+
+
+@pytest.mark.parametrize(("followers", "unheard"), [(2, ["zk1"]), (1, [])])
+def test_a_firewall_that_rejects_zkprov_does_not_make_a_server_down(followers, unheard):
+    survey = counting(healthy(3).down(1), followers).survey
+    first, *others = survey.servers
+    rejected = replace(first, srvr=replace(first.srvr, has_no_route=True))
+    topology = topology_of(replace(survey, servers=(rejected, *others)))
+    assert [reason.server for reason in unheard_servers(topology)] == unheard

@@ -77,7 +77,10 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
 
 
 def _check_silence(topology: Topology, plan: Plan) -> Plan | Refusal:
-    return refuse_silence(plan, topology, traits_of(plan).command(plan)) or plan
+    """The repair of a split lets the operator confirm a silent server instead."""
+    if plan.split is not None:
+        return plan
+    return refuse_silence(topology, plan.options.accepted, traits_of(plan).command(plan)) or plan
 
 
 def _check_kept_config(topology: Topology, plan: Plan) -> Plan | Refusal:

@@ -53,6 +53,7 @@ from zkprov.operations.sync.wrong_inventory import (
 from zkprov.operations.upgrade.request import switch_request
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Request
+from zkprov.plan.rules.readiness import refuse_silence
 
 
 class InSync(NamedTuple):
@@ -183,7 +184,8 @@ def _request_changes(
     is_founding = ledger is not None and ledger.founding
     if files == NewFiles() and not comparison.differs and not is_founding:
         remaining = remaining_notes(health.topology, ensemble.inventory, comparison, drift)
-        return InSync((*remaining, *_note_on_health(health)))
+        silence = refuse_silence(health.topology, request.options.accepted, COMMAND)
+        return silence or InSync((*remaining, *_note_on_health(health)))
 
     for host in (*comparison.new_hosts, *(ensemble.inventory_host(moved.host) for moved in comparison.moved)):
         check_resolves(ensemble, host)

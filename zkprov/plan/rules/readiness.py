@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 import msgspec
 
@@ -84,10 +84,10 @@ def with_readiness(plan: Plan, topology: Topology, readiness: Readiness, command
     return msgspec.structs.replace(plan.with_notes(*waived), unchecked=unchecked)
 
 
-def refuse_silence(plan: Plan, topology: Topology, command: str) -> Refusal | None:
-    """Why no plan may rely on this survey. The repair of a split lets the operator confirm a silent server instead."""
-    risks = not_waived(risks_of_silence(topology), plan) if plan.split is None else []
-    return _refuse(risks[0], command) if risks else None
+def refuse_silence(topology: Topology, accepted: Collection[str], command: str) -> Refusal | None:
+    """Why no decision may rely on this survey."""
+    risks = risks_of_silence(topology)
+    return _refuse(risks[0], command) if risks and NEXT_START not in accepted else None
 
 
 def _still_valid_at(step: Step, plan: Plan, topology: Topology, readiness: Readiness) -> Readiness:

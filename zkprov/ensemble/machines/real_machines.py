@@ -58,7 +58,6 @@ class RealMachines:
         self._inventory = inventory
         self._connections: Connections | None = None
         self._opening = threading.Lock()
-        self._unread_containers = [host for host in inventory.hosts if host.container]
         self._known_containers: KnownContainers = {}
 
     @property
@@ -163,9 +162,6 @@ class RealMachines:
 
     def disk_reader(self) -> DiskReader:
         self._import_for_ssh()
-        if self._unread_containers:
-            hosts, self._unread_containers = self._unread_containers, []
-            _on_all(hosts, lambda host: self._container_reader(host).prepare())
         running = cache(_running_here)
         return lambda host: self.reader(host, running).disk()
 

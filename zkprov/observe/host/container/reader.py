@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import posixpath
 import time
 from pathlib import Path
@@ -13,7 +12,7 @@ from msgspec.structs import replace
 
 from zkprov.model.container.definition import UnknownDefinition
 from zkprov.model.container.spec import ContainerSpec
-from zkprov.model.errors import NotHealthyError, UnreachableError
+from zkprov.model.errors import NotHealthyError
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.container import HostContainer
 from zkprov.model.inventory.hosts import InventoryHost
@@ -55,11 +54,6 @@ class ContainerReader(HostReader):
         self._container = host.container
         self._known = known
         self._key = (host.name, host.container)
-
-    def prepare(self) -> None:
-        """Read the definition, because a survey allows less time than Compose may need."""
-        with contextlib.suppress(UnreachableError):
-            self._read()
 
     def definition(self) -> ContainerSpec:
         """What the next container is made from. Raises `NotHealthyError` if that is unknown.

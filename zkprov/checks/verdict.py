@@ -15,13 +15,7 @@ import msgspec
 from zkprov.checks.gate_names import Gate
 from zkprov.model.errors import Remedy
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import (
-    Suggestion,
-    Suggestions,
-    manual_step,
-    parse_keeping_gaps,
-    remedy_text,
-)
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step, parse_keeping_gaps, remedy_text
 
 MOST_NAMES = 5
 MOST_IN_SUMMARY = 3

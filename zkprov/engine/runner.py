@@ -17,11 +17,7 @@ import msgspec
 
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.admission.left_fences import check_no_other_fence, fenced_members
-from zkprov.engine.admission.open_run import (
-    find_quorumless_run,
-    names_another_run,
-    not_aborted_error,
-)
+from zkprov.engine.admission.open_run import find_quorumless_run, names_another_run, not_aborted_error
 from zkprov.engine.admission.staleness import (
     already_applied,
     check_rendering,

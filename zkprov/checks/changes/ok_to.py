@@ -28,11 +28,7 @@ from zkprov.checks.readiness.risks import (
     unanswered_risk,
     unmeasured_lines,
 )
-from zkprov.checks.verdict import (
-    GateResult,
-    Purpose,
-    Verdict,
-)
+from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import FactOutcome

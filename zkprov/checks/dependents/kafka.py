@@ -7,14 +7,7 @@ from typing import NamedTuple, TypeVar
 
 from zkprov.checks.cluster.grouping import group_alike
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import (
-    Evidence,
-    GateResult,
-    Unanswered,
-    Unknown,
-    gate_result,
-    unknown_from,
-)
+from zkprov.checks.verdict import Evidence, GateResult, Unanswered, Unknown, gate_result, unknown_from
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
 from zkprov.model.inventory.hosts import InventoryHost

@@ -10,12 +10,7 @@ from collections.abc import Mapping, Set
 
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import (
-    Evidence,
-    GateResult,
-    gate_result,
-    unknown_from,
-)
+from zkprov.checks.verdict import Evidence, GateResult, gate_result, unknown_from
 from zkprov.model.inventory.dependents import Watch
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.client_look import ClientSurvey

@@ -11,12 +11,7 @@ from zkprov.checks.cluster.server_reports import had_reached, leads, two_histori
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import (
-    Objections,
-    members_to_check,
-    not_asked,
-    why_unknown,
-)
+from zkprov.checks.gates.members_to_check import Objections, members_to_check, not_asked, why_unknown
 from zkprov.checks.verdict import (
     COMPARE_SIDES,
     REPEAT,

@@ -11,12 +11,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from itertools import combinations
 
-from zkprov.checks.cluster.digest_comparison import (
-    Agreement,
-    Comparison,
-    compare_digests,
-    logged_digests,
-)
+from zkprov.checks.cluster.digest_comparison import Agreement, Comparison, compare_digests, logged_digests
 from zkprov.checks.cluster.server_reports import leads, number_in, reported_release
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate

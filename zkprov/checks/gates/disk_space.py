@@ -15,20 +15,8 @@ from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import Leader, our_leaders
-from zkprov.checks.gates.members_to_check import (
-    Objections,
-    members_to_check,
-    why_disk_unknown,
-)
-from zkprov.checks.verdict import (
-    REPEAT,
-    Evidence,
-    GateResult,
-    OutOfReach,
-    Purpose,
-    Undecided,
-    gate_result,
-)
+from zkprov.checks.gates.members_to_check import Objections, members_to_check, why_disk_unknown
+from zkprov.checks.verdict import REPEAT, Evidence, GateResult, OutOfReach, Purpose, Undecided, gate_result
 from zkprov.model.host.disk_facts import Disk, DiskSpace
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import ServerFacts

@@ -7,14 +7,7 @@ from collections.abc import Sequence
 from zkprov.checks.cluster.newcomers import invalid_entries, members_ledgers
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import (
-    Evidence,
-    GateResult,
-    OutOfReach,
-    Purpose,
-    Unknown,
-    gate_result,
-)
+from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Purpose, Unknown, gate_result
 from zkprov.model.errors import Remedy
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts

@@ -19,13 +19,7 @@ from zkprov.checks.cluster.shared_addresses import doubts_behind, other_ensemble
 from zkprov.checks.cluster.standalone import lone_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import (
-    NO_CONFIG,
-    Objections,
-    members_to_check,
-    not_asked,
-    why_unknown,
-)
+from zkprov.checks.gates.members_to_check import NO_CONFIG, Objections, members_to_check, not_asked, why_unknown
 from zkprov.checks.verdict import (
     OPEN_SRVR,
     REPEAT,

@@ -12,13 +12,7 @@ from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import members_to_check, why_disk_unknown
-from zkprov.checks.verdict import (
-    Evidence,
-    GateResult,
-    OutOfReach,
-    Purpose,
-    gate_result,
-)
+from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Purpose, gate_result
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.suggestion import manual_step

@@ -9,22 +9,9 @@ import msgspec
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import (
-    NO_CONFIG,
-    CheckedMember,
-    members_to_check,
-    why_disk_unknown,
-)
+from zkprov.checks.gates.members_to_check import NO_CONFIG, CheckedMember, members_to_check, why_disk_unknown
 from zkprov.checks.gates.start_obstacles import StartVerdict
-from zkprov.checks.verdict import (
-    Evidence,
-    GateResult,
-    OutOfReach,
-    Unanswered,
-    Unknown,
-    gate_result,
-    names_in,
-)
+from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Unanswered, Unknown, gate_result, names_in
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.release.release import Release

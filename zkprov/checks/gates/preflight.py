@@ -5,12 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import (
-    Evidence,
-    GateResult,
-    gate_result,
-    unknown_from,
-)
+from zkprov.checks.verdict import Evidence, GateResult, gate_result, unknown_from
 from zkprov.model.cluster.server import loopback
 from zkprov.model.suggestion import manual_step
 from zkprov.model.survey.facts import Reach

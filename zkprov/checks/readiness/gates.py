@@ -7,11 +7,7 @@ from collections.abc import Iterable
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.readiness.risks import Readiness, Risk, risks_of_stop, unmeasured
-from zkprov.checks.verdict import (
-    Evidence,
-    GateResult,
-    gate_result,
-)
+from zkprov.checks.verdict import Evidence, GateResult, gate_result
 from zkprov.model.suggestion import Suggestions
 
 

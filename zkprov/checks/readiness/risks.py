@@ -19,15 +19,7 @@ from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.readiness.links import Link
 from zkprov.checks.readiness.pace import Pace
 from zkprov.checks.security.stores import CERTIFICATES_FIRST, CORRECT_STORE, TRUST_FIRST, store_obstacles
-from zkprov.checks.verdict import (
-    WHY_NO_ANSWER,
-    OutOfReach,
-    Unanswered,
-    Unknown,
-    Verdict,
-    listed,
-    unknown_from,
-)
+from zkprov.checks.verdict import WHY_NO_ANSWER, OutOfReach, Unanswered, Unknown, Verdict, listed, unknown_from
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.links import Outcome, PortKind
 from zkprov.model.host.start_facts import StartPart

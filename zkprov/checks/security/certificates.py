@@ -36,12 +36,7 @@ from zkprov.checks.security.stores import (
     has_unseen_password,
     why_not_loaded,
 )
-from zkprov.checks.verdict import (
-    GateResult,
-    Purpose,
-    Unknown,
-    listed,
-)
+from zkprov.checks.verdict import GateResult, Purpose, Unknown, listed
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.host.certificates import (

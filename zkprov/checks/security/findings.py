@@ -14,20 +14,8 @@ import msgspec
 
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import (
-    members_to_check,
-    why_disk_unknown,
-)
-from zkprov.checks.verdict import (
-    Evidence,
-    GateResult,
-    OutOfReach,
-    Unknown,
-    Verdict,
-    gate_result,
-    in_short,
-    listed,
-)
+from zkprov.checks.gates.members_to_check import members_to_check, why_disk_unknown
+from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Unknown, Verdict, gate_result, in_short, listed
 from zkprov.model.cluster.server import WILDCARDS, Server
 from zkprov.model.host.certificates import ACCESS_SETTING_DEFAULTS, Stores, client_tls, quorum_tls
 from zkprov.model.host.disk_facts import Disk

@@ -25,11 +25,7 @@ from zkprov.checks.security.findings import (
     most_common,
     secured_members,
 )
-from zkprov.checks.verdict import (
-    GateResult,
-    Purpose,
-    Unknown,
-)
+from zkprov.checks.verdict import GateResult, Purpose, Unknown
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.host.certificates import Stores

@@ -10,13 +10,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.verdict import (
-    Evidence,
-    GateResult,
-    Unanswered,
-    gate_result,
-    listed,
-)
+from zkprov.checks.verdict import Evidence, GateResult, Unanswered, gate_result, listed
 from zkprov.model.config.jaas import NAME, QUORUM_LEARNER, QUORUM_SERVER, SERVER, USER, sections_of
 from zkprov.model.errors import BadInput
 from zkprov.model.host.installed import Installed

@@ -190,9 +190,8 @@ class StartWatch:
         hopeless = None if facts.serving else self._read_hopeless_failure()
         if hopeless is not None:
             raise GateFailed(self._failed_gate(f"{self._name} runs, but cannot serve", hopeless, failing_result))
-        if (
-            probed_at > self.limit.deadline
-        ):  # not the present time: it may have begun to serve while a slow host was asked
+        # not the present time: it may have begun to serve while a slow host was asked
+        if probed_at > self.limit.deadline:
             raise self._timeout_error(facts, failing_result)
 
     def wait_until(self, is_ready: Callable[[ServerFacts], bool]) -> None:

@@ -8,11 +8,7 @@ import msgspec
 
 from zkprov.checks.changes.stop_or_remove import Leave, Reason, in_removal_order
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.dependents.kafka import (
-    brokers_know_members,
-    client_endpoints,
-    controllers_know_members,
-)
+from zkprov.checks.dependents.kafka import brokers_know_members, client_endpoints, controllers_know_members
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.verdict import Evidence, GateResult, Verdict, in_short

@@ -30,13 +30,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.model.survey.kept_settings import kept_keys
 from zkprov.observe.host.disk import NEXT, read_host, with_write_times
-from zkprov.observe.host.files import (
-    MAX_BYTES,
-    DataDirFacts,
-    FetchedFiles,
-    FetchedPath,
-    FetchedStores,
-)
+from zkprov.observe.host.files import MAX_BYTES, DataDirFacts, FetchedFiles, FetchedPath, FetchedStores
 from zkprov.observe.host.key_stores import inventory_stores
 
 

@@ -8,12 +8,7 @@ from functools import partial
 import msgspec
 
 from zkprov.checks.changes.data_size import time_for_data_s
-from zkprov.checks.cluster.newcomers import (
-    SEASON_S,
-    NewMajority,
-    ledger_of,
-    newcomers_in,
-)
+from zkprov.checks.cluster.newcomers import SEASON_S, NewMajority, ledger_of, newcomers_in
 from zkprov.checks.cluster.topology import release_of, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.digests import NOT_COMPARED

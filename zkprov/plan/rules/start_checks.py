@@ -17,18 +17,12 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, DataFaultKind, Obstacle, StartChange, StartFacts, StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import (
-    Suggestion,
-    Suggestions,
-    manual_step,
-)
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Fact
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.restarts import releases_before
-from zkprov.plan.rules.refusals import (
-    AGAIN,
-)
+from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.step import FORMER, Step
 from zkprov.plan.step_kinds import StepKind
 

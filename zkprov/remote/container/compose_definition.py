@@ -6,14 +6,7 @@ import re
 import shlex
 
 from ..problem import Problem
-from .compose import (
-    PROJECT,
-    RESOLVE_S,
-    compose_command,
-    env_files,
-    labelled_files,
-    project_folder,
-)
+from .compose import PROJECT, RESOLVE_S, compose_command, env_files, labelled_files, project_folder
 from .podman_compose import check_has_config, is_podman_compose, why_others_replaced
 from .runtime import NoAnswer, labels_of, output_of, time_of
 

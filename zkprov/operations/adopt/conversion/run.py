@@ -17,14 +17,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, each_once, suggestions_for
 from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import (
-    ABORT,
-    RESUME,
-    NarrowSuggestion,
-    Suggestion,
-    Suggestions,
-    manual_step,
-)
+from zkprov.model.suggestion import ABORT, RESUME, NarrowSuggestion, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.conversion.steps import ConversionSteps, serves_as_member
 from zkprov.operations.adopt.obstacles import COMMAND

@@ -14,7 +14,7 @@ from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.rendered_config import joiner_config
-from zkprov.checks.readiness.risks import NEXT_START
+from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.verdict import Evidence, GateResult, Purpose, Unanswered, Undecided, Verdict, gate_result, listed
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server

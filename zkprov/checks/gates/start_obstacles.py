@@ -26,6 +26,8 @@ from zkprov.model.text.sizes import java_size, short_size
 
 OLDEST_JAVA = 8
 """A Java without a file `release` is assumed to be at least this one."""
+NEXT_START = "next-start"
+"""The word for `--accept` with which a server is stopped or added although zkprov expects that it would not serve."""
 REMEDIES = {
     StartPart.STARTER: NarrowSuggestion("zkprov discover", "writes the commands that start and stop only the server"),
     StartPart.DEFINITION: manual_step("correct the Compose file or the unit, or its variables in the inventory"),

@@ -15,7 +15,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.cluster.unheard import unheard_servers
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.membership import serving_voters
-from zkprov.checks.gates.start_obstacles import StartVerdict
+from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict
 from zkprov.checks.readiness.links import Link
 from zkprov.checks.readiness.pace import Pace
 from zkprov.checks.security.stores import CERTIFICATES_FIRST, CORRECT_STORE, TRUST_FIRST, store_obstacles
@@ -28,8 +28,6 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestions, manual_step
 from zkprov.model.text.durations import short_duration
 
-NEXT_START = "next-start"
-"""The word for `--accept` with which a server is stopped or added although zkprov expects that it would not serve."""
 IN_ELECTIONS = (StartPart.DATA, StartPart.HISTORY, StartPart.PORT, StartPart.UNANSWERED)
 """These obstacles also strike a running server in an election: it stores the epoch, may load its data again, or listens."""
 NEVER_CHECKED = "never checked: loaded passwords, ExecStartPre, the bandwidth for a sync, and the clients' routes"

@@ -13,9 +13,8 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.start_obstacles import StartVerdict
+from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict
 from zkprov.checks.health import Health
-from zkprov.checks.readiness.risks import NEXT_START
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.traces import Traces

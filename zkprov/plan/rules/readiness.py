@@ -8,9 +8,9 @@ import msgspec
 
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.new_container import recreation_of
+from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.readiness.risks import (
     NEVER_CHECKED,
-    NEXT_START,
     Readiness,
     Risk,
     measured_first,

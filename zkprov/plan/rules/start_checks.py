@@ -10,8 +10,7 @@ import msgspec
 from zkprov.checks.changes.upgrade_path import may_step
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start
-from zkprov.checks.readiness.risks import NEXT_START
+from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict, judge_start
 from zkprov.model.config import jaas
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, DataFaultKind, Obstacle, StartChange, StartFacts, StartPart

@@ -10,9 +10,10 @@ import pytest
 from tests.support.host_readers import real_machines
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.start_facts import UNCHANGED
-from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.survey.facts import FactOutcome
+from zkprov.observe.host.programs import SshRunner
 from zkprov.observe.host.server_setup import Wanted
 
 
@@ -42,3 +43,11 @@ print("paramiko" in sys.modules, "zkprov.observe.host.programs" in sys.modules)
 """
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout.split() == [str(is_imported)] * 2
+
+
+def test_no_container_is_read_before_a_survey_begins(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A dead host would delay the whole survey."""
+    asked = []
+    monkeypatch.setattr(SshRunner, "run", lambda _self, host, _call: asked.append(host.name))
+    real_machines(InventoryHost("zk1", "zk1", access=Access("zk1"), container_name="zk")).disk_reader()
+    assert asked == []

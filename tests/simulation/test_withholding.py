@@ -77,3 +77,10 @@ def test_a_scenario_reports_a_check_that_takes_no_answer_for_a_pass(monkeypatch)
     )
     played = play_checked(("healthy 3", "lose java zk1", "withhold next-start of zk1 lost", "zkprov check"))
     assert played.violation.promise is Promise.NO_GAIN_BY_SILENCE
+
+
+def test_prove_asks_for_no_files_if_a_disk_gives_no_answer():
+    played = play_checked(("healthy 3", "withhold disk of zk1 lost", "zkprov prove"))
+    said = repr(played.player.stage.outcomes[-1])
+    assert "zk1: /etc/zookeeper: no answer in time" in said
+    assert "next   zkprov status" in said

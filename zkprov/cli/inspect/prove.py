@@ -140,8 +140,8 @@ def prove_survey(survey: Survey, search_s: float = SEARCH_S) -> ProofDocument:
     unheard = [reason for reason in unheard_servers(topology) if survey.disk(reason.server) is None]
     unanswered = tuple(map(str, (*unanswered_disks(topology), *unheard)))
     if search.proof.safe and unanswered:
-        unknown = prove.Proof(prove.Verdict.UNKNOWN, reason="a member gave no answer", fetch=unanswered)
-        search = search._replace(proof=unknown)
+        search = search._replace(proof=prove.Proof(prove.Verdict.UNKNOWN, reason="a member gave no answer"))
+        notes += unanswered
     return _document(survey.ensemble, search, notes)
 
 

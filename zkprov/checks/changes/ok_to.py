@@ -88,10 +88,10 @@ def _risks_of_silent(health: Health, leavers: Sequence[Leaver]) -> list[Risk]:
     ]
 
 
-def _risks_of_unanswered(health: Health, excused: Collection[str] = ()) -> list[Risk]:
-    """The questions of the survey that got no answer, except those to the `excused` servers."""
+def _risks_of_unanswered(health: Health) -> list[Risk]:
+    """The questions of the survey that got no answer."""
     gates = [gate for gate in health.gates if gate.gate not in OF_READINESS]
-    missing = [str(reason) for gate in gates for reason in gate.unanswered if reason.server not in excused]
+    missing = [str(reason) for gate in gates for reason in gate.unanswered]
     return [unanswered_risk(Gate.MEMBERS_ANSWER, "a check gave no result", dict.fromkeys(missing))] if missing else []
 
 
@@ -108,7 +108,7 @@ def complete_removal(answer: Leave, health: Health) -> Leave:
             members = members.without(leaver.id)
             risks += risks_of_leaving(health.topology, health.readiness or Readiness(), {leaver.id}, members)
     risks += _risks_of_silent(health, answer.leavers)
-    risks += _risks_of_unanswered(health, excused=[leaver.name for leaver in answer.leavers]) if gone else []
+    risks += _risks_of_unanswered(health) if gone else []
     return _completed(answer, health, _gates_about_hosts(health, gone) if gone else [], risks, accepted=())
 
 

@@ -20,7 +20,6 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.logins import LoginTrial
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.host.start_facts import StartChange, StartFacts
-from zkprov.model.security.login_names import jaas_path
 from zkprov.model.survey.facts import Fact, FactOutcome, Reach
 from zkprov.observe.host.files import NotFetched
 from zkprov.observe.host.key_stores import unread_stores
@@ -49,6 +48,8 @@ SETUP_S = 45.0
 """Nothing waits for a setup in the middle of a change, so a busy host gets more time than in a survey."""
 LOGINS_S = 25.0
 """For a program that tries keytabs. It must be able to report a KDC that does not answer."""
+NEXT_START_S = 60.0
+"""For a program that tries keytabs, starts Java, and reads up to 1.5 GiB of data from a disk that may be slow."""
 _ROUNDS = 16
 
 
@@ -181,8 +182,7 @@ class HostReader:
 
         own_playbook = playbooks is not None and (playbooks / "start.yml").is_file()
         arguments = start_arguments(self.host, change, own_playbook=own_playbook)
-        timeout_s = LOGINS_S if jaas_path(self.host.jvm_flags) else None
-        return self.ask(Call("next_start", arguments, timeout_s), StartFacts)
+        return self.ask(Call("next_start", arguments, NEXT_START_S), StartFacts)
 
     def try_logins(self) -> LoginTrial:
         """Whether a new server with the inventory's flags and settings could log in."""

@@ -62,7 +62,8 @@ def _try_logins(ensemble: Ensemble, host: InventoryHost) -> LoginTrial | None:
         return None
     if host.has_image:
         return LoginTrial(unknown=("its logins are not tried, because zkprov runs no test inside containers",))
-    return ensemble.machines.try_logins(host)
+    trial = ensemble.machines.try_logins(host)
+    return ensemble.machines.try_logins(host) if trial.unanswered else trial
 
 
 def check_served_logins(ensemble: Ensemble, topology: Topology, name: str) -> GateResult:

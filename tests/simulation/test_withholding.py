@@ -7,9 +7,9 @@ from collections import Counter
 import pytest
 
 from tests.simulation.explore.checked_play import play_checked
-from tests.simulation.explore.permissions import Decision, check_withheld
+from tests.simulation.explore.permissions import Decision, Excuse, check_withheld, excuses_for
 from tests.simulation.explore.properties import Promise, Violation
-from tests.simulation.language.script import ScriptError, parse
+from tests.simulation.language.script import Command, ScriptError, parse
 from tests.simulation.parts import Parts
 from tests.simulation.scene import Scene
 from tests.simulation.world.withholding import LATE_S
@@ -70,6 +70,14 @@ def test_an_unknown_result_is_a_false_alarm_only_after_a_single_lost_answer():
         check_withheld(REFUSAL, unknown, set(), is_once=True)
 
 
+def test_a_silent_spare_excuses_nothing_if_a_member_is_silent_too():
+    world = Scene("healthy 3", "spare zk4").world
+    check = Command(("check",))
+    assert excuses_for(check, world, {("disk", "zk4")}) == {Excuse.BYSTANDER}
+    assert not excuses_for(check, world, {("disk", "zk4"), ("disk", "zk1")})
+    assert not excuses_for(Command(("add-node", "zk4")), world, {("disk", "zk4")})
+
+
 def test_a_scenario_reports_a_check_that_takes_no_answer_for_a_pass(monkeypatch):
     judge = readiness.judge_start
     monkeypatch.setattr(
@@ -84,3 +92,9 @@ def test_prove_asks_for_no_files_if_a_disk_gives_no_answer():
     said = repr(played.player.stage.outcomes[-1])
     assert "zk1: /etc/zookeeper: no answer in time" in said
     assert "next   zkprov status" in said
+
+
+def test_the_logins_of_a_joiner_are_tried_again():
+    scene = Scene("healthy 3", "spare zk4", "edit zk4 jvm_flags=-Djava.security.auth.login.config=/etc/jaas.conf")
+    outcome = scene.play("withhold logins of zk4 lost #1", "add zk4")
+    assert outcome.refusal.evidence == ("zk4: /etc/jaas.conf does not exist",)

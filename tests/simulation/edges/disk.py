@@ -18,11 +18,13 @@ from tests.simulation.edges.host_data import last_logged, log_names
 from tests.simulation.world.machine import Data, Link, Phase, Server
 from tests.simulation.world.world import World
 from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.host.certificates import LOCATIONS
 from zkprov.model.host.disk_facts import CONFIG_READ_WINDOW_S, Disk, DiskSpace, History, Peer, ProcessFacts, Sockets
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.host.files import DataDirFacts, StoreFile
+from zkprov.observe.host.key_stores import STORE_NAMES
 
 FREE_BYTES = 80 << 30
 DISK_BYTES = 100 << 30
@@ -39,8 +41,9 @@ class MemoryFiles:
             raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), str(path))
         return self._files[str(path)].encode()
 
-    def store(self, path: Path, *, keys: bool) -> StoreFile:
-        return StoreFile(errno=errno.ENOENT)
+    def stores(self, settings: Mapping[str, str], folder: Path, *, planned: bool) -> Mapping[str, StoreFile]:
+        paths = {field: settings[key] for field, key in LOCATIONS.items() if key in settings}
+        return {STORE_NAMES[field]: StoreFile(path=path, errno=errno.ENOENT) for field, path in paths.items()}
 
     def history(self, data: Path, logs: Path) -> DataDirFacts:
         return DataDirFacts()

@@ -128,7 +128,7 @@ class SimulatedMachines:
         path = jaas_path(host.flags)
         exists = self._read("logins", host, lambda machine: path in machine.files)
         if exists is None:
-            return LoginTrial(unknown=(f"its logins are not tried: {NO_ANSWER}",))
+            return LoginTrial(unanswered=(f"the trial of its logins gave no result: {NO_ANSWER}",))
         return LoginTrial(files=(path,), unreadable=() if exists else (f"{path} does not exist",))
 
     def stores(self, host: InventoryHost) -> Stores:

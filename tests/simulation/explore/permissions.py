@@ -123,6 +123,7 @@ def excuses_for(command: Command, world: World, missed: Set[tuple[str, str]]) ->
     words = command.words or ()
     config = live_config(world)
     excuses = {Excuse.ACCEPTED} if NEXT_START in words else set()
+    bystanders = set()
     for name, machine in world.machines.items():
         server = machine.server
         line = config.get(machine.host.id) if config else None
@@ -136,11 +137,13 @@ def excuses_for(command: Command, world: World, missed: Set[tuple[str, str]]) ->
         is_needed = name in words or (words[0] in ("sync", "bootstrap") and not machine.host.is_absent)
 
         if looks_off and not is_needed:
-            excuses.add(Excuse.BYSTANDER)
+            bystanders.add(name)
         if is_silenced and line is not None:
             excuses.add(Excuse.SILENT_MEMBER)
         if (is_unread and shows_no_life) or ("program", name) in missed:
             excuses.add(Excuse.NOT_ASKED_AGAIN)
+    if bystanders and bystanders == {name for _, name in missed}:
+        excuses.add(Excuse.BYSTANDER)
     return excuses
 
 

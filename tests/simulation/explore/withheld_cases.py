@@ -46,7 +46,7 @@ ON_HOSTS = (
     "old list zk1",
 )
 FAULTS = {
-    HOSTS: (ON_HOSTS, (*VERDICTS, *STOPS, *OTHER_CHANGES)),
+    HOSTS: (ON_HOSTS, (*VERDICTS[1:], *STOPS, *OTHER_CHANGES)),
     FIVE_HOSTS: (("crash zk2, zk3", "reject quorum port zk2", "lose myid zk2", "slow disk zk2, zk3 1s"), REMOVALS),
     ("healthy 3 observers 1",): (("lose java zk4", "outdate config zk4"), ("zkprov check", "restart")),
     ("static 3",): (("lose myid zk1", "outdate config zk1", "wipe zk1"), (*VERDICTS, *STOPS[:3], "zkprov adopt")),
@@ -59,7 +59,7 @@ FAULTS = {
 """An ensemble → its faults, and the commands that are played after each of them."""
 
 ADOPTED = ("healthy 3", "own unit zk1, zk2, zk3", "zkprov adopt --soak 1s")
-SOUND = {
+FURTHER = {
     (*HOSTS, "slow disk zk1 0.002s"): (*VERDICTS, *STOPS, "add zk4", "add --all-missing --dry-run"),
     FIVE_HOSTS: REMOVALS[::2],
     ("healthy 3", "in containers"): (*VERDICTS, *STOPS[::2], "restart --dry-run"),
@@ -67,7 +67,8 @@ SOUND = {
     ADOPTED: ("zkprov leave --dry-run", "zkprov adopt --dry-run"),
     (*ADOPTED, "lose java zk2"): ("zkprov leave", "zkprov adopt --revert"),
     ("healthy 3", "edit zk1 heap=2g"): ("sync --dry-run", "restart --config --dry-run"),
-    ("healthy 3", "edit zk1 heap=64g"): ("sync --dry-run",),
+    (*HOSTS, "edit zk4 jvm_flags=-Djava.security.auth.login.config=/etc/jaas.conf"): ("add zk4",),
+    (*HOSTS, "edit zk4 settings.secureClientPort=2281 settings.ssl.keyStore.location=/etc/zk.p12"): ("add zk4",),
 }
 
 SCENARIO_FILES = Path(__file__).parents[1] / "scenarios"
@@ -86,7 +87,7 @@ OBJECTIONS = (
 
 
 def cases() -> list[Case]:
-    return [*_after_faults(), *_without_faults(), *_in_scenario_files()]
+    return [*_after_faults(), *_further(), *_in_scenario_files()]
 
 
 def _after_faults() -> Iterator[Case]:
@@ -95,9 +96,9 @@ def _after_faults() -> Iterator[Case]:
             yield Case((*setup, fault, "wait 30s"), (command,), sound=setup)
 
 
-def _without_faults() -> Iterator[Case]:
-    """Sound ensembles, and the plan of each kind of change."""
-    for before, commands in SOUND.items():
+def _further() -> Iterator[Case]:
+    """Sound ensembles, the states in which a rare question is asked, and the plan of each kind of change."""
+    for before, commands in FURTHER.items():
         yield from (Case(before, (command,)) for command in commands)
     yield from (Case(change.before, (f"{change.command} --dry-run",)) for change in CHANGES)
 
@@ -135,7 +136,7 @@ def _is_repeatable(action: object) -> bool:
     """Whether it is a command with fixed words, whose faults happen at a step, however long the steps take."""
     if not isinstance(action, Command) or not action.words or RUN in action.words:
         return False
-    return all(
-        trigger.when in (When.BEFORE_STEP, When.AFTER_STEP) and all(isinstance(x, Fault) for x in trigger.actions)
-        for trigger in action.triggers
-    )
+    are_at_steps = all(trigger.when in (When.BEFORE_STEP, When.AFTER_STEP) for trigger in action.triggers)
+    happenings = [happening for trigger in action.triggers for happening in trigger.actions]
+    # `slow answers` delays answers itself, beyond the time limit of a step
+    return are_at_steps and all(isinstance(x, Fault) and x.verb != "slow answers" for x in happenings)

@@ -30,7 +30,7 @@ ONE_CHANGE = "one-change"
 WITHHELD = "withheld"
 PAIRS = "pairs"
 SEQUENCES = "sequences"
-COST_S = {FAULTS: 0.13, SHORT: 0.1, AGREEMENT: 0.5, ONE_CHANGE: 0.09, WITHHELD: 0.6, PAIRS: 3.0, SEQUENCES: 0.7}
+COST_S = {FAULTS: 0.13, SHORT: 0.1, AGREEMENT: 0.5, ONE_CHANGE: 0.09, WITHHELD: 0.8, PAIRS: 3.0, SEQUENCES: 0.7}
 """Exploration → the usual CPU time of one scenario, state, case, pair or sequence. It only serves to estimate the time."""
 KINDS = (*COST_S, *(change.name for change in CHANGES))
 EVERY_POINT = sys.maxsize

@@ -22,7 +22,12 @@ def unheard_servers(topology: Topology) -> list[Unanswered]:
 
 
 def may_answer_next_time(topology: Topology) -> bool:
-    """Whether a silent server shows life: to the other members, or by its process if no leader can tell."""
+    """Whether a silent server shows life: to the other members, or by its process if no leader can tell.
+
+    If no server answers at all, nothing can show its life, so it gets the benefit of the doubt.
+    """
+    if not any(facts.up for facts in topology.survey.servers):
+        return bool(_silent(topology))
     has_leader = any(map(leads, topology.members))
     has_process = any(facts.disk.value and facts.disk.value.active for facts in _silent(topology))
     return bool(unheard_servers(topology)) or (has_process and not has_leader)

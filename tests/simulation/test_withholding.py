@@ -19,7 +19,7 @@ from zkprov.ensemble.surveys import readiness
 from zkprov.model.survey.facts import FactOutcome
 
 REFUSAL = Decision("check", 4, "degraded", "R8", {"links": Verdict.FAIL}, frozenset(), Counter(), frozenset())
-PLAN = Decision("restart", 0, "", "", {}, frozenset({"zk1 is slow"}), Counter(["restart zk1"]), frozenset())
+PLAN = Decision("restart", 0, "", "", {}, frozenset({"zk1 is slow"}), Counter(["restart 1"]), frozenset())
 
 
 def conf_outcomes(line: str, timeout_s: float = 3.0) -> list[FactOutcome]:
@@ -54,7 +54,8 @@ def test_a_wrong_line_is_rejected(line):
         (REFUSAL, {"exit_code": 0}, "ends with 0"),
         (REFUSAL, {"gates": {}}, "has no row for links"),
         (REFUSAL, {"gates": {"links": Verdict.PASS}}, "passes links"),
-        (PLAN, {"steps": Counter()}, "leaves out the step restart zk1"),
+        (PLAN, {"steps": Counter()}, "leaves out the step restart 1"),
+        (PLAN, {"steps": Counter(), "remarks": frozenset({"zk2 was not read"})}, "leaves out the step restart 1"),
         (PLAN, {"remarks": frozenset()}, "drops the warning"),
     ],
 )

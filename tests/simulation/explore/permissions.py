@@ -173,9 +173,15 @@ def _gains(usual: Decision, withheld: Decision, *, has_failed_member: bool) -> I
         yield from (f"passes {gate}" for gate in sorted(usual.failing) if withheld.gates.get(gate) is Verdict.PASS)
 
     if withheld.exit_code == 0:
-        yield from (f"leaves out the step {step}" for step in sorted(usual.steps - withheld.steps))
+        yield from (f"leaves out the step {step}" for step in _silently_lost_steps(usual, withheld))
         if not _names_unknown(usual, withheld):
             yield from (f"drops the warning: {remark}" for remark in sorted(usual.remarks - withheld.remarks))
+
+
+def _silently_lost_steps(usual: Decision, withheld: Decision) -> list[str]:
+    """Not those of a server that a new note names. A repair may leave out a host that it cannot read, if it says so."""
+    named_ids = re.findall(r"zk(\d+)", " ".join(withheld.remarks - usual.remarks))
+    return [step for step in sorted(usual.steps - withheld.steps) if step.split()[-1] not in named_ids]
 
 
 def _names_unknown(usual: Decision, withheld: Decision) -> bool:

@@ -32,14 +32,14 @@ def systemctl(*arguments: str) -> str:
     command = ["systemctl", *arguments]
     done = run_program(command, timeout_s=90.0)
     if done.returncode != 0:
-        raise _failure_of(arguments, done)
+        raise _failure_of(command, done)
     return done.stdout.decode(errors="replace")
 
 
-def _failure_of(arguments: "Sequence[str]", done: "subprocess.CompletedProcess[bytes]") -> Problem:
+def _failure_of(command: "Sequence[str]", done: "subprocess.CompletedProcess[bytes]") -> Problem:
     errors = done.stderr.decode(errors="replace").strip().splitlines()
     reason = errors[-1][:200] if errors else done.returncode
-    return Problem("unhealthy", "systemctl {}: {}".format(" ".join(arguments), reason), "run it manually to see why")
+    return Problem("unhealthy", "{}: {}".format(" ".join(command), reason), "run it manually to see why")
 
 
 def unit_state(unit: str) -> "Dict[str, str]":
@@ -55,7 +55,7 @@ def unit_state(unit: str) -> "Dict[str, str]":
     except OSError:
         return {}
     if done.returncode != 0 and os.path.isdir(RUNNING_SYSTEMD):
-        raise _failure_of(["show", unit + ".service"], done)
+        raise _failure_of(command[:2], done)
     return parse_properties(done.stdout.decode(errors="replace"))
 
 

@@ -19,7 +19,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.model.cluster.server import Server as Line
 from zkprov.model.errors import NotHealthyError, StaleError, ZkprovError
 from zkprov.model.repair.recovery import Recovery, Survivor
-from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts, Survey
 from zkprov.operations.heal import steps as heal_steps
 from zkprov.operations.recover import steps as recover_steps
 from zkprov.plan.plan import Plan
@@ -117,7 +117,8 @@ def test_no_disk_is_moved_before_the_first_backup_is_checked(
         return found
 
     monkeypatch.setattr(backups, "seal", sealed)
-    runner = runner_on(hosts, Survey("kafka", 1.8e9, 0.0, ()))
+    stopped_server = ServerFacts("zk1", None, srvr=Fact("srvr", FactOutcome.REFUSED))
+    runner = runner_on(hosts, Survey("kafka", 1.8e9, 0.0, (stopped_server,)))
     if wrong == "no files for the founder":
         recover_steps.replace_host(
             runner.ensemble, msgspec.structs.replace(runner.ensemble.inventory_host("zk1"), release="3.9.5")

@@ -9,7 +9,7 @@ import pytest
 from tests.support.surveys import FakeSurvey, disk_of, healthy, inventory, members
 from zkprov.checks.changes.lost_quorum import OLDER_DATA, ways_to_quorum
 from zkprov.model.host.disk_facts import History
-from zkprov.model.survey.facts import FactOutcome
+from zkprov.model.survey.facts import Fact, FactOutcome
 from zkprov.operations.registry import traits_of
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
 from zkprov.plan.plan import Options, Plan, Refusal
@@ -27,6 +27,7 @@ def stopped(made: FakeSurvey, *ids: int, **disk: Any) -> FakeSurvey:
 
 
 ALL_DOWN = stopped(healthy(3), 1, 2, 3)
+FORBIDDEN = Fact("disk", FactOutcome.DENIED, has_forbidden_part=True)
 ONE_WAITS = stopped(healthy(3), 2, 3).looking(1)
 RUNS_EMPTY = stopped(healthy(3), 2).down(3).looking(1).having(1, disk=disk_of(1, LIVE, history=History(0, 0, (0,))))
 
@@ -83,7 +84,8 @@ def test_an_unread_disk_is_named_in_the_plan() -> None:
         (stopped(ONE_WAITS, 2, history=History(7, 7, (0,))), "R5", "zk2 is down and has no data"),
         (stopped(ONE_WAITS, 2, history=History(was_read=True)), "R5", "zk2 is down and has no data"),
         (ONE_WAITS.having(2, disk=disk_of(3, LIVE, active=False)), "R5", "cannot be started safely"),
-        (ONE_WAITS.having(2, disk=FactOutcome.DENIED), "R8", "cannot be started safely"),
+        (ONE_WAITS.having(2, disk=FORBIDDEN), "R8", "cannot be started safely"),
+        (ONE_WAITS.having(2, disk=FactOutcome.TIMEOUT), "R8", "gate `one quorum` is unknown"),
         (ONE_WAITS.having(2, disk=disk_of(2, members((2,), version=5), active=False)), "R1", "is unsafe"),
         (RUNS_EMPTY, "R5", "a server without data would complete the quorum"),
     ],
@@ -120,7 +122,7 @@ def test_an_advised_start_is_not_refused(made: FakeSurvey, commands: list[str]) 
 
 
 ZK1_WIPED = stopped(ALL_DOWN, 1, wiped=True)
-ZK1_UNREAD = ONE_WAITS.having(1, disk=FactOutcome.DENIED)
+ZK1_UNREAD = ONE_WAITS.having(1, disk=FORBIDDEN)
 
 
 @pytest.mark.parametrize(("made", "names"), [(ZK1_WIPED, "zk1 zk2"), (ZK1_UNREAD, "zk2")])

@@ -17,6 +17,7 @@ from zkprov.hosts.ssh.playbooks import PlayResult, Plays
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError, NotSwitchable
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
+from zkprov.model.survey.facts import Survey
 from zkprov.operations.upgrade.steps import installed_releases
 from zkprov.remote.problem import Problem
 from zkprov.remote.software import releases
@@ -250,7 +251,7 @@ def test_the_planner_gets_the_releases_of_each_host(
         def host(name: str) -> AnsibleHost:
             return hosts[name]
 
-    laid, fixed, of_images = installed_releases(World(), ["zk1", "zk2", "zk3", "zk4"])  # type: ignore[arg-type]
+    laid, fixed, of_images = installed_releases(World(), Survey("main", 0.0, 0.0, ()), ["zk1", "zk2", "zk3", "zk4"])  # type: ignore[arg-type]
     assert not of_images
     assert laid == {"zk1": ("3.8.6",)} and list(fixed) == ["zk2"]
     assert "does not start the release in /opt/other/current" in fixed["zk2"] and "zkprov_install_dir" in fixed["zk2"]

@@ -68,7 +68,7 @@ def test_with_only_srvr_allowed_members_and_modes_are_still_shown(quiet: Lab, lo
         assert found["ensemble"]["members"] == [1, 2, 3] and len(found["ensemble"]["leaders"]) == 1
         assert sorted(s["mode"] for s in found["servers"]) == ["follower", "follower", "leader"]
         assert all(any("mntr" in u for u in s["unseen"]) for s in found["servers"])
-        looked(look, "check", "--connect", quiet.connect).expect(0, "SAFE", "disks were not read")
+        looked(look, "check", "--connect", quiet.connect).expect(0, "SAFE", "disk: not read")
         looked(look, "prove", "--connect", quiet.connect).expect(0, "SAFE")
 
 

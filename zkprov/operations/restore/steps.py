@@ -17,6 +17,7 @@ import msgspec
 from zkprov.checks.changes.effects import why_not_stopped
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.server_reports import leads
+from zkprov.checks.cluster.unread_hosts import suggest_reaching
 from zkprov.checks.health import Health
 from zkprov.engine.admission.write_access import check_not_paused, locked, open_write_access
 from zkprov.engine.journal.result import Result
@@ -142,6 +143,7 @@ class RestoreRun(RecoverRun):
         if missing := [name for name in self.begun.needed_hosts if name not in reachable]:
             dead_options = "".join(shell_command(" --dead {}=WHY", name) for name in missing)
             remedy = (
+                *suggest_reaching(missing),
                 Suggestion(self.recovery.command, "when it can be reached"),
                 Suggestion(self.recovery.command + dead_options, "if it is gone for good"),
             )

@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@5592db45eceefe28c6b12a66e1514052cb2d96ba'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@c8ce0b0fc5aaff34e9eb1e0a6bd98bc7673eb36c'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

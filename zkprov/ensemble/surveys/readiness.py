@@ -15,7 +15,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines.protocol import is_accessible
 from zkprov.ensemble.server_files import with_kept_settings
 from zkprov.model.cluster.server import Server
-from zkprov.model.survey.facts import ServerFacts
+from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.system.clock import sleep
 from zkprov.system.tasks import at_once
 
@@ -97,8 +97,8 @@ def measure_pace(ensemble: Ensemble, topology: Topology) -> Pace:
     live = topology.live
     voters = {topology.member_id(facts): facts for facts in topology.members if facts.serving}
     voters = {server_id: facts for server_id, facts in voters.items() if server_id in topology.live_voters}
-    open_to_clients = [facts for facts in voters.values() if not facts.accepts_no_clients]
-    at = next((facts.client for facts in open_to_clients if facts.config.value), None)
+    in_session = [facts for facts in voters.values() if facts.config.outcome in (FactOutcome.OK, FactOutcome.ABSENT)]
+    at = next((facts.client for facts in in_session if not facts.accepts_no_clients), None)
     if live is None or len(voters) < 2:
         return Pace()
     if at is None:

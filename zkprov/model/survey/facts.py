@@ -16,6 +16,7 @@ from zkprov.model.cluster.server import HostPort, ServerAddress
 from zkprov.model.cluster.server_ids import session_byte
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.dependents import Dependent, DependentState
+from zkprov.model.release.release import Release
 from zkprov.model.survey.ledger_entries import LedgerEntries
 from zkprov.model.text.durations import utc
 
@@ -453,7 +454,12 @@ class ServerFacts(msgspec.Struct, frozen=True, dict=True):
 
         A port that answers nothing at all is behind a firewall, or has reached `maxClientCnxns`.
         """
-        at_client_port = (self.srvr, self.mntr, self.conf, self.config, self.identity, self.ledger, self.dependents)
+        at_client_port: list[Fact[Any]]
+        at_client_port = [self.srvr, self.mntr, self.config, self.identity, self.ledger, self.dependents]
+        release = Release.read(self.srvr.value.release) if self.srvr.value else None
+        # before 3.5, `conf` has no members, so each answer looks incomplete
+        if release is None or release.has_reconfig:
+            at_client_port.append(self.conf)
         at_admin_server = (self.zabstate, self.leader, self.hash)
         asked: list[Fact[Any]] = []
         if self.serving and not self.srvr.source.startswith(BY_ADMIN_SERVER):

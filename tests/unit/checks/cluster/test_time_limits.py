@@ -106,3 +106,10 @@ def test_a_voter_that_was_lost_is_noticed() -> None:
 )
 def test_a_survey_is_repeated_only_for_a_host_that_is_alive(made, is_repeated) -> None:
     assert cut_short(made.health().topology.survey) is is_repeated
+
+
+@pytest.mark.parametrize(("release", "is_lost"), [("3.4.14", False), ("3.5.10", True)])
+def test_conf_without_members_is_a_whole_answer_before_3_5(release, is_lost) -> None:
+    facts = healthy(3).having(1, conf=FactOutcome.TRUNCATED).survey.by_name("zk1")
+    srvr = msgspec.structs.replace(facts.srvr, value=msgspec.structs.replace(facts.srvr.value, release=release))
+    assert bool(msgspec.structs.replace(facts, srvr=srvr).lost_answers) is is_lost

@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@c8ce0b0fc5aaff34e9eb1e0a6bd98bc7673eb36c'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@04ecd092673c25055b578e1b84cb51ff221e9733'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

@@ -15,7 +15,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@c8ce0b0fc5aaff34e9eb1e0a6bd98bc7673eb36c'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@04ecd092673c25055b578e1b84cb51ff221e9733'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.

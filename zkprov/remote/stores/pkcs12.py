@@ -77,7 +77,7 @@ def run_openssl(data: bytes, password: str, has_keys: bool) -> str:
         except subprocess.TimeoutExpired:
             raise Unanswered("openssl did not end within %.0f s" % OPENSSL_S) from None
         if done.returncode < 0:
-            raise Unanswered("signal %d has ended openssl" % -done.returncode)
+            raise Unanswered("openssl was ended by a signal")
         if done.returncode == 0:
             return done.stdout.decode("latin-1")
     raise Unchecked("openssl cannot open it")

@@ -194,10 +194,11 @@ def test_a_late_answer_times_out_and_the_next_question_works(connections: Connec
             pass
 
     sshd = sshds(wait)
+    connections.patience_s = 0.5
     began = time.monotonic()
     found = refusal(connections, keys.host(sshd), timeout_s=paced(0.6))
     took_s = time.monotonic() - began
-    assert took_s > 0.5 and in_time(took_s, 3.0)
+    assert took_s > 1.0 and in_time(took_s, 3.5)
     assert found.outcome == FactOutcome.TIMEOUT
     sshd.behaviour = run_here
     assert connections.run(keys.host(sshd), ECHO, {}) == {}

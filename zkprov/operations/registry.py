@@ -23,7 +23,7 @@ from zkprov.operations.remove_node.plan import REMOVE
 from zkprov.operations.replace_node import new_disk_steps as new_disk
 from zkprov.operations.replace_node.handler import ReplaceHandler
 from zkprov.operations.replace_node.plan import NEW_DISK, REPLACE
-from zkprov.operations.restart import steps as restart
+from zkprov.operations.restart import handler as restart
 from zkprov.operations.restart.start_run import StartRun
 from zkprov.operations.restart.traits import RESTART, START
 from zkprov.operations.set_address import steps as set_address

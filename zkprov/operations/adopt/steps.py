@@ -41,8 +41,9 @@ from zkprov.operations.adopt.findings import known_settings, member_disks, membe
 from zkprov.operations.adopt.plan import ZOO_CFG, stuck_first
 from zkprov.operations.adopt.undo import undo_adoption, unfinished_adoption
 from zkprov.operations.restart.config_files import RenderedFiles
+from zkprov.operations.restart.handler import RollingHandler
 from zkprov.operations.restart.releases import allowed_releases
-from zkprov.operations.restart.steps import RollingHandler, restart
+from zkprov.operations.restart.steps import restart
 from zkprov.operations.upgrade.steps import UpgradeHandler, install_releases
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import former_release_of

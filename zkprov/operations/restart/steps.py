@@ -11,37 +11,30 @@ import msgspec
 
 from zkprov.checks.changes.effects import can_prove_restart, why_not_restarted, why_not_written
 from zkprov.checks.changes.leader_handover import leader_in, transfer_proofs, why_no_transfer
-from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
-from zkprov.checks.cluster.releases import TRUST_EMPTY, running_releases
+from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.own_disk import why_not_start
-from zkprov.checks.health import Health, check_health
+from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate
-from zkprov.engine.abort import ServerState
-from zkprov.engine.handler import Handler, StepHandler, Summary
-from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone, StepsReordered
+from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.texts import member_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
 from zkprov.engine.steps.readiness import ReadinessGate
-from zkprov.engine.steps.reconfiguration import agreement_text, await_reconfig, check_one_quorum, live_of
-from zkprov.engine.steps.server_start import await_serving, log_advice, start_server
+from zkprov.engine.steps.reconfiguration import await_reconfig, check_one_quorum, live_of
+from zkprov.engine.steps.server_start import await_serving, start_server
 from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.hosts.parts.service import STOP_S, StopPostponed
-from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
-from zkprov.model.errors import NotHealthyError, ZkprovError
-from zkprov.model.inventory.statefulset_source import statefulset_of
+from zkprov.model.errors import NotHealthyError
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.configure.diff import UNIT
@@ -49,55 +42,17 @@ from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.operations.restart import recreation_steps
 from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, unit_of
 from zkprov.operations.restart.handover import check_may_stop, hand_over_and_stop
-from zkprov.operations.restart.plan import leader_last, restart_steps
-from zkprov.operations.restart.releases import allowed_releases, runs_new_release
-from zkprov.operations.restart.restarted import STOPPED, is_resumed, process_of, was_restarted
-from zkprov.operations.restart.static_change import after_finished_change, blocker_during_change
-from zkprov.operations.restart.traits import change_options
-from zkprov.operations.restart.undo import restart_as_before, return_vote, undo_restart
+from zkprov.operations.restart.plan import restart_steps
+from zkprov.operations.restart.releases import allowed_releases
+from zkprov.operations.restart.restarted import STOPPED, process_of, was_restarted
+from zkprov.operations.restart.static_change import blocker_during_change
+from zkprov.operations.restart.texts import change_text, result_text
+from zkprov.operations.restart.turns import prepare_gates, reordered_plan
 from zkprov.operations.start_checks import check_start
 from zkprov.plan.excused import excused_ids
-from zkprov.plan.plan import Plan
-from zkprov.plan.restarts import owning_step, releases_before
 from zkprov.plan.rules.start_checks import start_of_step
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import StepKind
 from zkprov.proof.prove import Proof
-
-
-def reorder_leader_last(run: ActiveRun, step: Step) -> Step:
-    """The step to run now, after the present leader was moved to the end of the restarts."""
-    if step.reboots and is_resumed(run, step):
-        reboot_steps.await_host(run, step)
-    _prepare_gates(run, step)
-    health = run.gates.wait_until_passed()
-    run.gates.keep_last()
-
-    reordered = _reordered(run, step, health)
-    if reordered is None:
-        return step
-    run.plan = reordered
-    titles = [other.title for other in reordered.steps_from(step.number)]
-    run.events.emit(StepsReordered(leader=leader_in(health), steps=titles))
-    return reordered.step_numbered(step.number)
-
-
-def _reordered(run: ActiveRun, step: Step, health: Health) -> Plan | None:
-    """The plan with servers that are locked out first, and the leader last. None if the order stays."""
-    change = health.topology.change
-    plan = leader_last(run.plan, step.number, leader_in(health), first=change.locked_out if change else frozenset())
-    if plan == run.plan or runs_new_release(run, step, health) or was_restarted(run, step, health):
-        return None
-    return plan
-
-
-def _prepare_gates(run: ActiveRun, step: Step) -> None:
-    """Before the step, members that were down already need not answer, nor one that an earlier attempt may have stopped."""
-    excused = excused_ids(run.plan, step.number)
-    if is_resumed(run, step):
-        excused |= {step.server}
-    run.gates.always_excused = excused
-    run.gates.releases = allowed_releases(run, step)
 
 
 class _Outage(NamedTuple):
@@ -109,7 +64,7 @@ class _Outage(NamedTuple):
 
 def restart(run: ActiveRun, step: Step, files: RenderedFiles = RENDERED) -> str:
     """Restart a server if the others are a quorum (R4). Then wait for healthy checks in a row, and write once."""
-    _prepare_gates(run, step)
+    prepare_gates(run, step)
     return _Restart(run, step, files).carry_out()
 
 
@@ -151,7 +106,7 @@ class _Restart:
             if not step.definition:
                 raise
             raise recreation_steps.with_rollback(error, step, run.judged_survey) from None
-        return _result_text(run, step, health, downtime, handed_over=outage.handed_over)
+        return result_text(run, step, health, downtime, handed_over=outage.handed_over)
 
     def _continue_after_reboot(self) -> _Outage:
         """An earlier attempt has stopped the server and rebooted its host."""
@@ -267,7 +222,7 @@ class _Restart:
     def _blocker_of_stop(self, readiness: ReadinessGate, health: Health) -> GateResult | None:
         """During a change of members, an election may change the order, and servers need time to join again."""
         run = self._run
-        if run.plan.other_members is not None and _reordered(run, self._step, health):
+        if run.plan.other_members is not None and reordered_plan(run, self._step, health):
             raise OrderOutdated
         return blocker_during_change(health, self._step.server, run.plan) or readiness(health)
 
@@ -344,7 +299,7 @@ class _Restart:
 
         if not step.definition:
             restarted = "rebooted" if step.reboots else "restarted"
-            run.server_state = f"{step.host} was {restarted}{_change_text(step)}"
+            run.server_state = f"{step.host} was {restarted}{change_text(step)}"
         if outage.began_at is None:
             return "was restarted before"
         down_s = round(run.clock.monotonic() - outage.began_at, 1)
@@ -422,41 +377,6 @@ def _record_changed_members(run: ActiveRun, step: Step, health: Health) -> None:
         run.ledger.remove_member(server_id)
 
 
-def _result_text(run: ActiveRun, step: Step, health: Health, downtime: str, *, handed_over: bool) -> str:
-    parts = []
-    leader = leader_in(health)
-    if handed_over and leader is not None:
-        parts.append(f"{member_name(health.topology, leader)} leads")
-    if release := _new_release(run, step, health):
-        parts.append(release)
-    if step.reboots:
-        parts.append("host rebooted")
-    parts.append(downtime)
-    if health.topology.change is None or health.topology.change.is_only_extra_left:
-        parts.append(agreement_text(live_of(health), len(not_serving(health.topology))))
-    return "; ".join(parts)
-
-
-def _new_release(run: ActiveRun, step: Step, health: Health) -> str:
-    """`runs 3.9.5` if the release has changed, also if a hook has changed it; otherwise empty."""
-    if step.release:
-        return f"runs {step.release}"
-    before = Release.read(releases_before(run.plan, step.number).get(step.server, ""))
-    now = running_releases(health.topology).get(step.server)
-    return f"runs {now} instead of {before}" if before and now and now != before else ""
-
-
-def _change_text(step: Step) -> str:
-    """` with 3.9.5`, or ` with the new zoo.cfg`: what a restart changes; empty if it changes nothing."""
-    if step.release:
-        return f" with {step.release}"
-    if step.settings:
-        return f" with {', '.join(step.settings)}"
-    if step.files:
-        return f" with the new {', '.join(step.files)}"
-    return ""
-
-
 def _may_hand_over(run: ActiveRun, health: Health, step: Step) -> bool:
     """Whether the leader hands over leadership, also if it leads only since now. Only if the plan changes configurations."""
     if step.definition:
@@ -511,93 +431,3 @@ def _restore_vote(run: ActiveRun, step: Step) -> None:
             outcome = run.reconfigurer.join(meant, live, seat=seat)
             await_reconfig(run, step, outcome)
         present = planned_server_in_config(run.plan, run.ledger.live(), step.server)
-
-
-STEPS = {StepKind.RESTART: StepHandler(restart, undo_restart)}
-
-
-class RollingHandler(Handler):
-    """For plans that restart members one at a time and keep the configuration."""
-
-    puts_files_back = True
-    """Whether a server gets its former files back before `start_stopped` starts it."""
-
-    def prepare(self, run: ActiveRun, step: Step) -> Step:
-        return reorder_leader_last(run, step) if step.kind is StepKind.RESTART else step
-
-    def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
-        if step.kind is not StepKind.RESTART:
-            return ""
-        try:
-            if run.ensemble.host(step.host).service.is_active():
-                return ""
-            return restart_as_before(run, step, on_abort=False, restores_files=self.puts_files_back) or ""
-        except (ZkprovError, GateFailed):
-            return ""
-
-    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
-        restart_step = owning_step(run.plan, step)
-        if undone is None and restart_step.kind is StepKind.RESTART:
-            # its restart remains, but a former leader must not remain an observer
-            return_vote(run, restart_step)
-        return super().record_abort(run, step, undone)
-
-    def state_after_failure(self, run: ActiveRun, step: Step) -> str:
-        return "; ".join(filter(None, (run.server_state, self.progress_text(run, step))))
-
-    def progress_text(self, run: ActiveRun, step: Step) -> str:
-        """The members that were restarted, and those that were not."""
-        restarts = restart_steps(run.plan)
-        present = owning_step(run.plan, step).number
-        parts = []
-        if done := [turn.host for turn in restarts if turn.number < present]:
-            verb = "rebooted" if any(turn.reboots for turn in restarts) else "restarted"
-            parts.append(f"{verb}: {', '.join(done)}")
-        if waiting := [turn.host for turn in restarts if turn.number >= present]:
-            parts.append(f"not yet: {', '.join(waiting)}")
-        return "; ".join(parts)
-
-    def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
-        if step.kind is not StepKind.RESTART:
-            return super().state_after_abort(run, step, live)
-        member = live.get(step.server)
-        meant = run.plan.server(step.server)
-        lacks_vote = member is not None and meant.votes and not member.votes
-        vote = (Suggestion(f"zkprov set-role {step.host} participant"),) if lacks_vote else ()
-        if not run.ensemble.probes.ask(step.host).serving:
-            see_log = manual_step(log_advice(run.ensemble.inventory_host(step.host), run.ensemble.inventory.path))
-            again = Suggestion(f"zkprov restart --only {step.host}")
-            text = "does not serve, and is an observer now" if lacks_vote else "does not serve"
-            return ServerState(text, needs=(see_log, again, *vote))
-        if lacks_vote:
-            return ServerState("is an observer now", needs=vote)
-        return ServerState(f"serves{_change_text(step)}")
-
-
-class RestartHandler(RollingHandler):
-    """For plans that only restart members."""
-
-    def prepare(self, run: ActiveRun, step: Step) -> Step:
-        run.gates.check_survey = lambda health: recreation_steps.check_definitions(run.plan, health)
-        return super().prepare(run, step)
-
-    def summary(self, run: ActiveRun) -> Summary:
-        if run.plan.other_members is None:
-            return Summary()
-        health = check_health(run.judged_survey)
-        is_statefulset = statefulset_of(run.ensemble.inventory.path) is not None
-        return Summary(next=tuple(after_finished_change(run.plan, health, is_statefulset=is_statefulset)))
-
-    def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
-        members = topology_of(run.judged_survey).members
-        down = {facts.name for facts in members if not facts.serving}
-        # a change of members cannot leave out a server
-        if not down - {step.host} or run.plan.other_members is not None:
-            return ()
-
-        present = owning_step(run.plan, step).number
-        waiting = [turn.host for turn in restart_steps(run.plan) if turn.number >= present and turn.host not in down]
-        if not waiting:
-            return (ABORT,)
-        restart_rest = ["zkprov", "restart", "--only", ",".join(waiting), *change_options(run.plan.options)]
-        return ABORT, Suggestion(" ".join(restart_rest))

@@ -22,8 +22,8 @@ from zkprov.model.exit_codes import ExitCode
 from zkprov.model.release.release import DefinedRelease, Release
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
+from zkprov.operations.restart.handler import RollingHandler
 from zkprov.operations.restart.releases import allowed_releases, present_releases
-from zkprov.operations.restart.steps import RollingHandler
 from zkprov.operations.upgrade.release_switch import commands_to_one_release
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step, releases_before, target_release

@@ -1,0 +1,115 @@
+"""The handlers of plans that restart members: their order, and what remains after a failure or an abort."""
+
+from __future__ import annotations
+
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.health import check_health
+from zkprov.engine.abort import ServerState
+from zkprov.engine.handler import Handler, StepHandler, Summary
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.steps.server_start import log_advice
+from zkprov.model.cluster.members import Members
+from zkprov.model.errors import ZkprovError
+from zkprov.model.inventory.statefulset_source import statefulset_of
+from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step
+from zkprov.operations.restart import recreation_steps
+from zkprov.operations.restart.plan import restart_steps
+from zkprov.operations.restart.static_change import after_finished_change
+from zkprov.operations.restart.steps import restart
+from zkprov.operations.restart.texts import change_text
+from zkprov.operations.restart.traits import change_options
+from zkprov.operations.restart.turns import reorder_leader_last
+from zkprov.operations.restart.undo import restart_as_before, return_vote, undo_restart
+from zkprov.plan.restarts import owning_step
+from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import StepKind
+
+STEPS = {StepKind.RESTART: StepHandler(restart, undo_restart)}
+
+
+class RollingHandler(Handler):
+    """For plans that restart members one at a time and keep the configuration."""
+
+    puts_files_back = True
+    """Whether a server gets its former files back before `start_stopped` starts it."""
+
+    def prepare(self, run: ActiveRun, step: Step) -> Step:
+        return reorder_leader_last(run, step) if step.kind is StepKind.RESTART else step
+
+    def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
+        if step.kind is not StepKind.RESTART:
+            return ""
+        try:
+            if run.ensemble.host(step.host).service.is_active():
+                return ""
+            return restart_as_before(run, step, on_abort=False, restores_files=self.puts_files_back) or ""
+        except (ZkprovError, GateFailed):
+            return ""
+
+    def record_abort(self, run: ActiveRun, step: Step, undone: str | None) -> Members:
+        restart_step = owning_step(run.plan, step)
+        if undone is None and restart_step.kind is StepKind.RESTART:
+            # its restart remains, but a former leader must not remain an observer
+            return_vote(run, restart_step)
+        return super().record_abort(run, step, undone)
+
+    def state_after_failure(self, run: ActiveRun, step: Step) -> str:
+        return "; ".join(filter(None, (run.server_state, self.progress_text(run, step))))
+
+    def progress_text(self, run: ActiveRun, step: Step) -> str:
+        """The members that were restarted, and those that were not."""
+        restarts = restart_steps(run.plan)
+        present = owning_step(run.plan, step).number
+        parts = []
+        if done := [turn.host for turn in restarts if turn.number < present]:
+            verb = "rebooted" if any(turn.reboots for turn in restarts) else "restarted"
+            parts.append(f"{verb}: {', '.join(done)}")
+        if waiting := [turn.host for turn in restarts if turn.number >= present]:
+            parts.append(f"not yet: {', '.join(waiting)}")
+        return "; ".join(parts)
+
+    def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
+        if step.kind is not StepKind.RESTART:
+            return super().state_after_abort(run, step, live)
+        member = live.get(step.server)
+        meant = run.plan.server(step.server)
+        lacks_vote = member is not None and meant.votes and not member.votes
+        vote = (Suggestion(f"zkprov set-role {step.host} participant"),) if lacks_vote else ()
+        if not run.ensemble.probes.ask(step.host).serving:
+            see_log = manual_step(log_advice(run.ensemble.inventory_host(step.host), run.ensemble.inventory.path))
+            again = Suggestion(f"zkprov restart --only {step.host}")
+            text = "does not serve, and is an observer now" if lacks_vote else "does not serve"
+            return ServerState(text, needs=(see_log, again, *vote))
+        if lacks_vote:
+            return ServerState("is an observer now", needs=vote)
+        return ServerState(f"serves{change_text(step)}")
+
+
+class RestartHandler(RollingHandler):
+    """For plans that only restart members."""
+
+    def prepare(self, run: ActiveRun, step: Step) -> Step:
+        run.gates.check_survey = lambda health: recreation_steps.check_definitions(run.plan, health)
+        return super().prepare(run, step)
+
+    def summary(self, run: ActiveRun) -> Summary:
+        if run.plan.other_members is None:
+            return Summary()
+        health = check_health(run.judged_survey)
+        is_statefulset = statefulset_of(run.ensemble.inventory.path) is not None
+        return Summary(next=tuple(after_finished_change(run.plan, health, is_statefulset=is_statefulset)))
+
+    def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
+        members = topology_of(run.judged_survey).members
+        down = {facts.name for facts in members if not facts.serving}
+        # a change of members cannot leave out a server
+        if not down - {step.host} or run.plan.other_members is not None:
+            return ()
+
+        present = owning_step(run.plan, step).number
+        waiting = [turn.host for turn in restart_steps(run.plan) if turn.number >= present and turn.host not in down]
+        if not waiting:
+            return (ABORT,)
+        restart_rest = ["zkprov", "restart", "--only", ",".join(waiting), *change_options(run.plan.options)]
+        return ABORT, Suggestion(" ".join(restart_rest))

@@ -1,0 +1,49 @@
+"""What a restart has done, in words."""
+
+from __future__ import annotations
+
+from zkprov.checks.changes.leader_handover import leader_in
+from zkprov.checks.changes.lost_quorum import not_serving
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.health import Health
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.texts import member_name
+from zkprov.engine.steps.reconfiguration import agreement_text, live_of
+from zkprov.model.release.release import Release
+from zkprov.plan.restarts import releases_before
+from zkprov.plan.step import Step
+
+
+def result_text(run: ActiveRun, step: Step, health: Health, downtime: str, *, handed_over: bool) -> str:
+    parts = []
+    leader = leader_in(health)
+    if handed_over and leader is not None:
+        parts.append(f"{member_name(health.topology, leader)} leads")
+    if release := _new_release(run, step, health):
+        parts.append(release)
+    if step.reboots:
+        parts.append("host rebooted")
+    parts.append(downtime)
+    if health.topology.change is None or health.topology.change.is_only_extra_left:
+        parts.append(agreement_text(live_of(health), len(not_serving(health.topology))))
+    return "; ".join(parts)
+
+
+def _new_release(run: ActiveRun, step: Step, health: Health) -> str:
+    """`runs 3.9.5` if the release has changed, also if a hook has changed it; otherwise empty."""
+    if step.release:
+        return f"runs {step.release}"
+    before = Release.read(releases_before(run.plan, step.number).get(step.server, ""))
+    now = running_releases(health.topology).get(step.server)
+    return f"runs {now} instead of {before}" if before and now and now != before else ""
+
+
+def change_text(step: Step) -> str:
+    """` with 3.9.5`, or ` with the new zoo.cfg`: what a restart changes; empty if it changes nothing."""
+    if step.release:
+        return f" with {step.release}"
+    if step.settings:
+        return f" with {', '.join(step.settings)}"
+    if step.files:
+        return f" with the new {', '.join(step.files)}"
+    return ""

@@ -1,0 +1,50 @@
+"""Decides before each restart whose turn it is, and what the gates may leave out until then."""
+
+from __future__ import annotations
+
+from zkprov.checks.changes.leader_handover import leader_in
+from zkprov.checks.health import Health
+from zkprov.engine.journal.event_kinds import StepsReordered
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.operations.restart import reboot as reboot_steps
+from zkprov.operations.restart.plan import leader_last
+from zkprov.operations.restart.releases import allowed_releases, runs_new_release
+from zkprov.operations.restart.restarted import is_resumed, was_restarted
+from zkprov.plan.excused import excused_ids
+from zkprov.plan.plan import Plan
+from zkprov.plan.step import Step
+
+
+def reorder_leader_last(run: ActiveRun, step: Step) -> Step:
+    """The step to run now, after the present leader was moved to the end of the restarts."""
+    if step.reboots and is_resumed(run, step):
+        reboot_steps.await_host(run, step)
+    prepare_gates(run, step)
+    health = run.gates.wait_until_passed()
+    run.gates.keep_last()
+
+    reordered = reordered_plan(run, step, health)
+    if reordered is None:
+        return step
+    run.plan = reordered
+    titles = [other.title for other in reordered.steps_from(step.number)]
+    run.events.emit(StepsReordered(leader=leader_in(health), steps=titles))
+    return reordered.step_numbered(step.number)
+
+
+def reordered_plan(run: ActiveRun, step: Step, health: Health) -> Plan | None:
+    """The plan with servers that are locked out first, and the leader last. None if the order stays."""
+    change = health.topology.change
+    plan = leader_last(run.plan, step.number, leader_in(health), first=change.locked_out if change else frozenset())
+    if plan == run.plan or runs_new_release(run, step, health) or was_restarted(run, step, health):
+        return None
+    return plan
+
+
+def prepare_gates(run: ActiveRun, step: Step) -> None:
+    """Before the step, members that were down already need not answer, nor one that an earlier attempt may have stopped."""
+    excused = excused_ids(run.plan, step.number)
+    if is_resumed(run, step):
+        excused |= {step.server}
+    run.gates.always_excused = excused
+    run.gates.releases = allowed_releases(run, step)

@@ -18,7 +18,7 @@ from ansible.module_utils.zkprov.process.java import heap_of, java_of, memory_kb
 from ansible.module_utils.zkprov.process.service import at_rest, expect_server
 from ansible.module_utils.zkprov.process.systemd import systemctl, systemd_version, unit_state
 from ansible.module_utils.zkprov.server.data_folders import holds_data
-from ansible.module_utils.zkprov.software.releases import current, has_release
+from ansible.module_utils.zkprov.software.releases import current, is_installed
 from ansible.module_utils.zkprov_failure import check_no_container, failing_on_problem
 from ansible.module_utils.zkprov_owned import differs
 
@@ -76,7 +76,7 @@ def read_host(params: "dict[str, Any]") -> "dict[str, Any]":
         "unit_sha1": sha1_of(f"/etc/systemd/system/{params['unit']}.service"),
         "folders": folder_changes(params, foreign),
         "at_rest": at_rest(f"{params['config_dir']}/zoo.cfg", params["unit"]),
-        "release_there": bool(params["release"]) and has_release(params["install_dir"], params["release"]),
+        "release_there": bool(params["release"]) and is_installed(params["install_dir"], params["release"]),
         "current": current(params["install_dir"]),
         "data": [
             folder for folder in dict.fromkeys((params["data_dir"], params["data_log_dir"])) if holds_data(folder)

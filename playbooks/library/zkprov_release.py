@@ -20,12 +20,12 @@ import urllib.request
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.files.file_changes import PrivateFolder, remove_tree, sync_folder
+from ansible.module_utils.zkprov.files.file_changes import PrivateFolder, own_folder, remove_tree, sync_folder
 from ansible.module_utils.zkprov.files.safe_files import Place, entries, is_there
 from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.fence import check_fence
 from ansible.module_utils.zkprov.process.service import at_rest
-from ansible.module_utils.zkprov.software.releases import folder_of, has_release
+from ansible.module_utils.zkprov.software.releases import folder_of, has_release, needs_repair, releases
 from ansible.module_utils.zkprov.software.releases import point_current_to as point_to
 from ansible.module_utils.zkprov_failure import failing_on_problem
 
@@ -136,6 +136,22 @@ def members_of(archive: "tarfile.TarFile", top: str) -> "list[tarfile.TarInfo]":
     return members
 
 
+def open_folders(top: str) -> None:
+    """Sets the mode of all folders. Apache's archives have no entry for some, which would keep the mode of the umask."""
+    for folder, _, _ in os.walk(top):
+        own_folder(folder, 0o755, None)
+
+
+def repair(install_dir: str, check: bool) -> bool:
+    """Sets the modes of each release that needs it. Returns whether there is one."""
+    folders = [folder_of(install_dir, release) for release in releases(install_dir, has_release)]
+    wrong = [folder for folder in folders if needs_repair(folder)]
+    if not check:
+        for folder in wrong:
+            open_folders(folder)
+    return bool(wrong)
+
+
 def unpack(path: str, params: "dict[str, Any]") -> None:
     top = os.path.basename(place_of(params))
     try:
@@ -148,6 +164,7 @@ def unpack(path: str, params: "dict[str, Any]") -> None:
                 lib = f"{unfinished.path}/{top}/lib"
                 if not os.path.isdir(lib) or not any(file.endswith(".jar") for file in os.listdir(lib)):
                     raise Problem("unhealthy", f"the archive has no {top}/lib with jars", "set another zkprov_archive")
+                open_folders(f"{unfinished.path}/{top}")
                 os.sync()
                 with Place(place_of(params), follow=False) as (folder, name):
                     if is_there(place_of(params)):
@@ -184,8 +201,10 @@ def install(module: Any) -> "dict[str, Any]":
     params = module.params
     if not params["release"]:
         raise Problem("unhealthy", "no release is set", "set zkprov_release")
+    repaired = repair(params["install_dir"], module.check_mode)
     if has_release(params["install_dir"], params["release"]):
-        return {"changed": params["current"] and point(params, module.check_mode), "release": params["release"]}
+        switched = params["current"] and point(params, module.check_mode)
+        return {"changed": repaired or switched, "release": params["release"]}
     if not params["archive"]:
         text = f"ZooKeeper {params['release']} is not in {params['install_dir']}"
         raise Problem(

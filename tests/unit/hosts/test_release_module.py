@@ -6,8 +6,10 @@ import base64
 import hashlib
 import importlib.util
 import io
+import os
 import tarfile
 import threading
+from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from types import ModuleType
@@ -16,7 +18,9 @@ from typing import Any, NamedTuple
 import ansible.module_utils
 import pytest
 
+from tests.support.umask import UMASKS, modes_below, umask
 from zkprov.remote.server import new_server
+from zkprov.remote.software.releases import releases
 from zkprov.resources import resource_folder
 
 TOP = "apache-zookeeper-3.9.5-bin"
@@ -109,6 +113,54 @@ def test_a_release_is_installed_while_another_one_runs(
     assert (tmp_path / "opt" / "current").resolve().name == "apache-zookeeper-3.8.6-bin"
     with pytest.raises(module.Problem, match="no release is set"):
         install(module, {**p, "release": ""})
+
+
+@pytest.mark.parametrize("mask", UMASKS, ids=oct)
+def test_a_release_gets_the_same_modes_with_any_umask(module: ModuleType, tmp_path: Path, mask: int) -> None:
+    p = parameters(tmp_path, tarball(tmp_path / "a.tgz", (f"{TOP}/docs/api/x", "x")))
+    with umask(mask):
+        install(module, p)
+    assert set(modes_below(tmp_path / "opt" / TOP).values()) == {0o755}
+
+
+def installed_with(folder_mode: int, module: ModuleType, tmp_path: Path) -> dict[str, Any]:
+    """Installs a release whose folders have this mode. Returns the parameters of a second attempt, without an archive."""
+    install(module, parameters(tmp_path, tarball(tmp_path / "a.tgz")))
+    for folder in (TOP, f"{TOP}/lib"):
+        (tmp_path / "opt" / folder).chmod(folder_mode)
+    return parameters(tmp_path, None)
+
+
+@pytest.mark.parametrize("mode", [0o750, 0o700, 0o777], ids=oct)
+def test_a_second_attempt_repairs_the_modes(module: ModuleType, tmp_path: Path, mode: int) -> None:
+    p = installed_with(mode, module, tmp_path)
+    assert module.install(Task(p, check_mode=True))["changed"] is True
+    assert releases(p["install_dir"]) == [], "a plan must install it"
+    assert [install(module, p)["changed"] for _ in range(2)] == [True, False]
+    assert set(modes_below(tmp_path / "opt" / TOP).values()) == {0o755}
+    assert releases(p["install_dir"]) == ["3.9.5"]
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        pytest.param(lambda top: (top / "lib/zookeeper.jar").chmod(0o640), id="mode"),
+        pytest.param(lambda top: (top / "conf").symlink_to("lib"), id="link inside"),
+        pytest.param(lambda top: top.symlink_to(top.rename(top.with_name("own"))), id="link to it"),
+        pytest.param(
+            lambda top: os.chown(top, -1, 1), id="group", marks=pytest.mark.skipif(os.geteuid(), reason="needs root")
+        ),
+    ],
+)
+def test_the_operators_release_keeps_its_modes(
+    module: ModuleType, tmp_path: Path, change: Callable[[Path], object]
+) -> None:
+    p = installed_with(0o750, module, tmp_path)
+    change(tmp_path / "opt" / TOP)
+    before = modes_below(tmp_path / "opt")
+    assert install(module, p)["changed"] is False
+    assert modes_below(tmp_path / "opt") == before
+    assert releases(p["install_dir"]) == ["3.9.5"]
 
 
 @pytest.mark.parametrize(

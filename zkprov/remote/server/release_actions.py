@@ -8,7 +8,7 @@ from ..files.zoo_cfg import zoo_cfg_in_use
 from ..process.fence import check_fence
 from ..process.programs import answer_of
 from ..process.service import expect_server
-from ..software.releases import check_java_version, check_starts_current, current, has_release, releases, switch
+from ..software.releases import check_java_version, check_starts_current, current, is_installed, releases, switch
 
 
 def run_act(arguments: Dict[str, Any]) -> Any:
@@ -28,7 +28,7 @@ def run_act(arguments: Dict[str, Any]) -> Any:
         check_starts_current(install_dir, arguments["unit"])
     if act == "has_release":
         check_java_version(zoo_cfg, arguments["release"], arguments["least_java"])
-        return has_release(install_dir, arguments["release"])
+        return is_installed(install_dir, arguments["release"])
     return releases(install_dir) if act == "releases" else current(install_dir)
 
 

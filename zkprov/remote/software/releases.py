@@ -18,7 +18,7 @@ from .jar_places import places_of_unit
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import List
+    from typing import Callable, List
 
 
 FOLDER = re.compile(r"apache-zookeeper-([0-9][A-Za-z0-9.-]*)-bin")
@@ -32,10 +32,29 @@ def has_release(install_dir: str, release: str) -> bool:
     return any(name.endswith(".jar") for name in entries(folder_of(install_dir, release) + "/lib"))
 
 
-def releases(install_dir: str) -> "List[str]":
+def needs_repair(top: str) -> bool:
+    """Whether zkprov has unpacked the release in `top`, and its folders have the mode of a umask instead of 755.
+
+    A release with a link, another owner or another mode of a file is the operator's.
+    """
+    if all(stat.S_IMODE(status_of(folder).st_mode) == 0o755 for folder in (top, top + "/lib")):
+        return False
+    paths = [os.path.join(above, name) for above, folders, files in os.walk(top) for name in folders + files]
+    for status in map(os.lstat, [top, *paths]):
+        has_our_mode = stat.S_ISDIR(status.st_mode) or status.st_mode in (stat.S_IFREG | 0o644, stat.S_IFREG | 0o755)
+        if not has_our_mode or (status.st_uid, status.st_gid) != (os.geteuid(), os.getegid()):
+            return False
+    return True
+
+
+def is_installed(install_dir: str, release: str) -> bool:
+    """Whether an installation of the release would have nothing to do."""
+    return has_release(install_dir, release) and not needs_repair(folder_of(install_dir, release))
+
+
+def releases(install_dir: str, test: "Callable[[str, str], bool]" = is_installed) -> "List[str]":
     matches = [FOLDER.fullmatch(name) for name in entries(install_dir)]
-    named = [match.group(1) for match in matches if match]
-    return sorted(release for release in named if has_release(install_dir, release))
+    return sorted(match.group(1) for match in matches if match and test(install_dir, match.group(1)))
 
 
 def current(install_dir: str) -> str:

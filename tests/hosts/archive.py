@@ -38,26 +38,29 @@ def archive(release: str = DEFAULT_RELEASE) -> tuple[Path, str]:
         f"{top}/conf/logback.xml": LOGBACK.encode(),
         f"{top}/conf/zoo_sample.cfg": _SAMPLE.encode(),
     }
+    # Apache's archives have no entry for the top folder or for lib/.
+    folders = [f"{top}/bin", f"{top}/conf"]
     # Jars were compared with their recorded hashes by `provision`; their names tell which they are.
-    content = hashlib.sha256(repr([sorted(files.items()), [jar.name for jar in jars]]).encode()).hexdigest()[:16]
+    recipe = [folders, sorted(files.items()), [jar.name for jar in jars]]
+    content = hashlib.sha256(repr(recipe).encode()).hexdigest()[:16]
     path = cache_home().with_name("zkprov-tests") / "archives" / content / f"{top}.tar.gz"
     if not path.exists():
         path.parent.mkdir(parents=True, exist_ok=True)
         unfinished = path.with_name(f"{path.name}.{os.getpid()}")
-        _write(unfinished, top, files | {f"{top}/lib/{jar.name}": jar for jar in jars})
+        _write(unfinished, folders, files | {f"{top}/lib/{jar.name}": jar for jar in jars})
         unfinished.replace(path)
     with path.open("rb") as file:
         return path, hashlib.file_digest(file, "sha512").hexdigest()
 
 
-def _write(path: Path, top: str, files: dict[str, bytes | Path]) -> None:
+def _write(path: Path, folders: list[str], files: dict[str, bytes | Path]) -> None:
     # Jars are compressed already; and stored bytes are the same whatever zlib there is.
     with (
         path.open("wb") as raw,
         gzip.GzipFile("", "wb", compresslevel=0, fileobj=raw, mtime=0) as packed,
         tarfile.open(fileobj=packed, mode="w", format=tarfile.GNU_FORMAT) as tar,
     ):
-        for folder in (top, f"{top}/bin", f"{top}/conf", f"{top}/lib"):
+        for folder in folders:
             entry = tarfile.TarInfo(folder)
             entry.type = tarfile.DIRTYPE
             entry.mode = 0o755

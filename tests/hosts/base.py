@@ -44,12 +44,26 @@ for unit in console-getty.service getty.target apt-daily.timer apt-daily-upgrade
 done
 rm -rf "$1"/etc/ssh/ssh_host_* "$1"/etc/apt/sources.list* "$1"/etc/apt/apt.conf.d/99mmdebstrap "$1"/var/lib/apt/lists
 """
+# As the CIS benchmarks demand. /tmp stays a part of the disk. `Machine.shell` passes no PAM, and so keeps the umask of the tests.
+HARDENING = """
+sed -i '/^UMASK/d' "$1/etc/login.defs"
+echo 'UMASK 027' >>"$1/etc/login.defs"
+for file in common-session common-session-noninteractive; do
+  echo 'session optional pam_umask.so nousergroups' >>"$1/etc/pam.d/$file"
+done
+echo '/tmp /tmp none bind,noexec,nosuid,nodev 0 0' >>"$1/etc/fstab"
+echo 'Authorized users only. All activity may be monitored and reported.' >"$1/etc/issue.net"
+echo 'Banner /etc/issue.net' >"$1/etc/ssh/sshd_config.d/banner.conf"
+echo 'Defaults use_pty' >"$1/etc/sudoers.d/use-pty"
+chmod 440 "$1/etc/sudoers.d/use-pty"
+"""
 OPTIONS = (
     *("--mode=root", "--variant=minbase", "--dpkgopt=force-unsafe-io"),
     *(f"--dpkgopt=path-exclude=/usr/share/{unread}/*" for unread in ("doc", "man", "locale")),
     f"--include={','.join(PACKAGES)}",
     f"--essential-hook={BEFORE}",
     f"--customize-hook={AFTER}",
+    f"--customize-hook={HARDENING}",
 )
 # Of apt's configuration here, what decides how packages are reached; the rest is this machine's own affair.
 _HOW_REACHED = re.compile(r"Acquire::(https?|ftp|socks|Check-|Retries|Allow|ForceIPv)", re.IGNORECASE)

@@ -58,6 +58,7 @@ def test_the_archive_has_the_layout_of_apaches(
         assert all((entry.uid, entry.mtime) == (0, 0) for entry in tar)
     assert {name.partition("/")[0] for name in names} == {"apache-zookeeper-3.9.7-bin"}
     assert {"apache-zookeeper-3.9.7-bin/lib/zookeeper-3.9.7.jar", "apache-zookeeper-3.9.7-bin/conf"} <= set(names)
+    assert not {"apache-zookeeper-3.9.7-bin", "apache-zookeeper-3.9.7-bin/lib"} & set(names)
     kept = path.rename(path.with_suffix(".kept"))
     try:
         assert archive() == (path, sha512), "made anew it is the same"

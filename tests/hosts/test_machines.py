@@ -111,6 +111,16 @@ def test_users_log_in_with_their_own_sudo_rights(shared_machines: Machines) -> N
     assert "Permission denied" in refused.value.stderr
 
 
+def test_machines_are_hardened(shared_machines: Machines) -> None:
+    machine = shared_machines[0]
+    assert ssh(shared_machines, machine, "umask; sudo -n sh -c umask").split() == ["0027", "0027"]
+    assert "Always run commands in a pseudo-tty" in ssh(shared_machines, machine, "sudo -n sudo -V")
+    with pytest.raises(subprocess.CalledProcessError) as refused:
+        ssh(shared_machines, machine, "cp /bin/true /tmp/true && /tmp/true")
+    assert "Authorized users only" in refused.value.stderr
+    assert "/tmp/true: Permission denied" in refused.value.stderr
+
+
 def test_host_keys_are_the_ones_in_known_hosts(shared_machines: Machines, tmp_path: Path) -> None:
     exchanged = tmp_path / "known_hosts"
     keys = [line.partition(" ") for line in shared_machines.known_hosts.read_text().splitlines()]

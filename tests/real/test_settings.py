@@ -5,6 +5,7 @@ Independent settings share an ensemble. If one fails, halve its settings to find
 
 from __future__ import annotations
 
+import re
 import signal
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -16,6 +17,7 @@ import pytest
 
 from tests.real.conftest import MakeLab
 from tests.real.driver import QUICK, Done, Zkprov, client, edited_inventory, wait_for, word
+from zkprov.checks.changes.data_size import data_size
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.local.host import LocalHost
@@ -236,6 +238,24 @@ def test_status_add_node_and_restart(name: str, make_lab: MakeLab, tmp_path: Pat
 
     changed(zkprov("restart", *QUICK, timeout_s=300))
     assert healthy_status(zkprov)["ensemble"]["members"] == [1, 2, 3, 4]
+
+
+def test_the_size_and_the_times_are_measured_with_the_provider_for_prometheus(
+    make_lab: MakeLab, tmp_path: Path
+) -> None:
+    zkprov = ensemble_with(SETUPS["Prometheus"], make_lab, tmp_path)
+    with client(*zkprov.lab.founders) as session:
+        for number in range(12):
+            session.create(f"/large{number}", b"x" * 900_000)
+    # a new leader writes a snapshot, and a start loads one
+    changed(zkprov("restart", *QUICK, timeout_s=300))
+    with Ensemble(read_inventory(str(zkprov.inventory)), timeout_s=10) as ensemble:
+        survey = ensemble.survey()
+    reported = survey.by_name("zk1").mntr.value["zk_approximate_data_size"]
+    assert re.search(r"zk_approximate_data_size\t1\.08\d*E7", word(zkprov.lab.host(1), "mntr"))
+    assert 10_800_000 < int(reported) < 10_900_000
+    size = data_size(survey)
+    assert size.written_in_s and size.written_within_s and size.loaded_in_s, size
 
 
 def test_a_new_server_takes_the_settings_of_the_adminservers(make_lab: MakeLab, tmp_path: Path) -> None:

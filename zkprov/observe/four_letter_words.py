@@ -25,6 +25,8 @@ NOT_SERVING = "This ZooKeeper instance is not currently serving requests"
 OF_KEEPER = re.compile(r"ClickHouse Keeper version|This instance is not currently serving requests")
 """How ClickHouse Keeper begins its answer to `srvr`, with and without a quorum."""
 VALUE = re.compile(r"^(zk_[^\t\n]*)\t([^\n]*)\n", re.MULTILINE)
+WHOLE = re.compile(r"[0-9]{1,19}")
+DOUBLE = re.compile(r"-?[0-9]{1,7}\.[0-9]{1,20}(E1?[0-9])?")
 NOT_LISTED = re.compile(r"\A\w{4} is not executed because it is not in the whitelist\.\s*\Z")
 _INSTEAD = rb"not currently serving requests\n|not in the whitelist\.\n"
 LAST_LINES = {
@@ -87,7 +89,7 @@ def release_in(version: str) -> str:
 
 
 def parse_mntr(text: str) -> dict[str, str]:
-    """Keys and values as printed. Raises Incomplete or ValueError.
+    """Keys and values, as the default provider of metrics prints them. Raises Incomplete or ValueError.
 
     The answer has no end mark, so a cut between two lines is not noticed.
     """
@@ -96,7 +98,24 @@ def parse_mntr(text: str) -> dict[str, str]:
     values = {key: value.rstrip("\r") for key, value in VALUE.findall(text)}
     if not text.endswith("\n") or "zk_server_state" not in values:
         raise Incomplete("ends within a line" if values else "ends too early")
+    return _in_default_form(values)
+
+
+def _in_default_form(printed: dict[str, str]) -> dict[str, str]:
+    """The provider for Prometheus prints 12 as `12.0` or `1.2E1`. Of a summary, it has `NAME_count` and `NAME_sum`."""
+    values = {key: _without_empty_fraction(value) for key, value in printed.items()}
+    for name in (key[len("zk_") : -len("_sum")] for key in printed if key.endswith("_sum")):
+        count = values.get(f"zk_{name}_count", "")
+        total = values[f"zk_{name}_sum"]
+        if WHOLE.fullmatch(count) and WHOLE.fullmatch(total):
+            average = int(total) / max(int(count), 1)
+            values |= {f"zk_cnt_{name}": count, f"zk_sum_{name}": total, f"zk_avg_{name}": str(average)}
     return values
+
+
+def _without_empty_fraction(value: str) -> str:
+    is_whole = DOUBLE.fullmatch(value) and float(value).is_integer()
+    return str(int(float(value))) if is_whole else value
 
 
 def parse_conf(text: str, place: str = "conf") -> Conf:

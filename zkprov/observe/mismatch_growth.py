@@ -10,14 +10,13 @@ serves already then. So growth counts only after the server has answered a `sync
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from typing import NamedTuple, Protocol, TypeVar
 
 from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.survey.facts import MISMATCHES, Fact, FactOutcome
-from zkprov.observe.four_letter_words import ask, parse_mntr, parse_srvr
+from zkprov.observe.four_letter_words import WHOLE, ask, parse_mntr, parse_srvr
 from zkprov.observe.long_answers import LongAnswers
 from zkprov.observe.session import Session
 
@@ -28,9 +27,9 @@ ROUNDS = 3
 
 
 def mismatches_in(mntr: Mapping[str, str]) -> int | None:
-    """None if `mntr` has no such number. With the metrics provider for Prometheus, it has a decimal point."""
-    count = re.fullmatch(r"([0-9]{1,18})(\.0)?", mntr.get(MISMATCHES, "").strip())
-    return int(count[1]) if count else None
+    """None if `mntr` has no such number."""
+    count = mntr.get(MISMATCHES, "")
+    return int(count) if WHOLE.fullmatch(count) else None
 
 
 class _Sessions(Protocol):

@@ -268,7 +268,7 @@ def _word_answers(world: World, server: Server, words: Collection[str]) -> dict[
 def _log_counters(world: World, server: Server) -> dict[str, str]:
     logged = server.applied.zxid
     each_ms = round(1000 * world.logging_s.get(server.name, USUAL_LOGGING_S))
-    return {QUEUED: str(logged), LOGGED[0]: str(logged), LOGGED_MS[0]: str(logged * each_ms)}
+    return {QUEUED: str(logged), LOGGED: str(logged), LOGGED_MS: str(logged * each_ms)}
 
 
 def _counts_of_learners(leader: Server) -> dict[str, str]:

@@ -78,6 +78,20 @@ def test_srvr_with_windows_line_ends_is_parsed() -> None:
     assert parse_srvr(SRVR.replace("\n", "\r\n")) == parse_srvr(SRVR)
 
 
+@pytest.mark.parametrize(
+    ("printed", "read"),
+    [("44.0", "44"), ("1.23456789E8", "123456789"), ("-1.0", "-1"), ("0.25", "0.25"), ("NaN", "NaN"), ("3.9.7", "3.9.7")],
+)  # fmt: skip
+def test_mntr_has_whole_numbers_with_the_provider_for_prometheus(printed: str, read: str) -> None:
+    assert parse_mntr(f"{MNTR}zk_measured\t{printed}\n")["zk_measured"] == read
+
+
+def test_mntr_has_the_usual_names_for_a_summary_of_prometheus() -> None:
+    values = parse_mntr(f"{MNTR}zk_took_count\t4.0\nzk_took_sum\t10.0\nzk_idle_count\t0.0\nzk_idle_sum\t0.0\n")
+    assert [values[f"zk_{part}_took"] for part in ("cnt", "sum", "avg")] == ["4", "10", "2.5"]
+    assert values["zk_avg_idle"] == "0.0"
+
+
 def test_mntr_keeps_values_as_printed() -> None:
     values = parse_mntr(MNTR)
     assert values["zk_peer_state"] == "leading - broadcast"

@@ -101,8 +101,9 @@ def data_size(survey: Survey) -> DataSize | None:
     return msgspec.structs.replace(
         size,
         written_in_s=_longest_s(voters, "zk_avg_snapshottime"),
-        written_within_s=_longest_s(up_to_date, "zk_max_snapshottime"),
-        loaded_in_s=_longest_s(members, "zk_max_startup_snap_load_time"),
+        # the provider for Prometheus has no maximum
+        written_within_s=_longest_s(up_to_date, "zk_max_snapshottime", otherwise="zk_sum_snapshottime"),
+        loaded_in_s=_longest_s(members, "zk_max_startup_snap_load_time", otherwise="zk_avg_startup_snap_load_time"),
     )
 
 
@@ -154,9 +155,9 @@ def _snapshot_bytes(facts: ServerFacts) -> int:
     return facts.disk.value.history.snapshot_bytes or 0
 
 
-def _longest_s(servers: Iterable[ServerFacts], key: str) -> float | None:
+def _longest_s(servers: Sequence[ServerFacts], key: str, otherwise: str = "") -> float | None:
     """The longest time that `mntr` has under `key`. A server reports 0 ms until it has measured one."""
-    longest_ms = max(_reported(servers, key), default=0)
+    longest_ms = max(_reported(servers, key) or _reported(servers, otherwise), default=0)
     return longest_ms / 1000 if longest_ms else None
 
 

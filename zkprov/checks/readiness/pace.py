@@ -12,9 +12,8 @@ from typing import NamedTuple
 from zkprov.model.cluster.members import Members
 
 QUEUED = "zk_sync_processor_request_queued"
-LOGGED = ("zk_cnt_sync_processor_queue_and_flush_time_ms", "zk_sync_processor_queue_and_flush_time_ms_count")
-LOGGED_MS = ("zk_sum_sync_processor_queue_and_flush_time_ms", "zk_sync_processor_queue_and_flush_time_ms_sum")
-"""The names with the default provider of metrics, and with Prometheus."""
+LOGGED = "zk_cnt_sync_processor_queue_and_flush_time_ms"
+LOGGED_MS = "zk_sum_sync_processor_queue_and_flush_time_ms"
 SLOW_S = 0.2
 SLOW_FACTOR = 10
 """A voter is slow if it takes longer than `SLOW_S`, and this many times as long as the quorum."""
@@ -38,12 +37,9 @@ class Pace(NamedTuple):
 
 def log_counters(mntr: Mapping[str, str] | None) -> LogCounters | None:
     values = mntr or {}
-    logged = [values.get(default) or values.get(prometheus, "") for default, prometheus in (LOGGED, LOGGED_MS)]
-    texts = [values.get(QUEUED, ""), *logged]
     try:
-        # with Prometheus as the provider of metrics, they are written as 12.0
-        return LogCounters(*(int(float(text)) for text in texts))
-    except (ValueError, OverflowError):
+        return LogCounters(*(int(values[key]) for key in (QUEUED, LOGGED, LOGGED_MS)))
+    except (KeyError, ValueError):
         return None
 
 

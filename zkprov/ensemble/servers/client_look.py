@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Mapping, Sequence, Set
 from functools import partial
 
+from zkprov.checks.cluster.server_reports import number_in
 from zkprov.checks.cluster.time_limits import number_of, tick_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.connect.dial import MORE_S, Dialer
@@ -71,13 +72,13 @@ async def _read_clients(ensemble: EnsembleView, topology: Topology, dependents: 
 
     serving = [facts for facts in topology.members if facts.serving]
     # If there are local sessions, zkprov's own sessions for reading are among them.
-    has_local_sessions = any(_number(values, LOCAL) for values in metrics.values())
+    has_local_sessions = any(number_in(values, LOCAL) for values in metrics.values())
     return ClientSurvey(
         sessions=_connected_clients(answers, own_ids=ensemble.clients.own_session_ids()),
         unlisted={name: why for name, answer in answers.items() if (why := _why_unlisted(answer))},
         one_port=frozenset(server.name for server in servers if _lacks_a_port(server, answers[server.name])),
         systems=systems,
-        expired={name: count for name, values in metrics.items() if (count := _number(values, EXPIRED)) is not None},
+        expired={name: count for name, values in metrics.items() if (count := number_in(values, EXPIRED)) is not None},
         leader=leader.name if leader is not None else "",
         own_expired=0 if has_local_sessions else sessions.own_expired,
         has_local_sessions=has_local_sessions,
@@ -119,14 +120,6 @@ def _lacks_a_port(server: ServerFacts, answer: Fact[tuple[ClientSession, ...]]) 
     if server.conf.value is not None:
         return bool(number_of(server, "secureClientPort", 0) and number_of(server, "clientPort", 0))
     return server.disk.value is None or bool(number_of(server, "secureClientPort", 0))
-
-
-def _number(metrics: Mapping[str, str], name: str) -> int | None:
-    """The provider for Prometheus prints a count as `2.0`, or as `1.2E7`."""
-    try:
-        return int(float(metrics[name]))
-    except (KeyError, ValueError, OverflowError):
-        return None
 
 
 def _longest_session_s(server: ServerFacts) -> float:

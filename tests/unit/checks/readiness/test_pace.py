@@ -6,6 +6,7 @@ import pytest
 
 from tests.support.surveys import members
 from zkprov.checks.readiness.pace import QUEUED, LogCounters, keeping_pace, log_counters, pace_of
+from zkprov.observe.four_letter_words import parse_mntr
 
 LIVE = members([1, 2, 3])
 
@@ -43,6 +44,9 @@ def test_a_slow_a_stuck_and_an_idle_voter_are_told_apart():
 def test_counters_are_read_as_each_provider_writes_them():
     summary = "sync_processor_queue_and_flush_time_ms"
     assert log_counters({QUEUED: "3", f"zk_cnt_{summary}": "2", f"zk_sum_{summary}": "15"}) == (3, 2, 15)
-    assert log_counters({QUEUED: "3.0", f"zk_{summary}_count": "2.0", f"zk_{summary}_sum": "1.5E3"}) == (3, 2, 1500)
-    assert log_counters({QUEUED: "3.0", f"zk_{summary}_count": "NaN", f"zk_{summary}_sum": "1.0"}) is None
+    printed = (
+        f"zk_version\t3.9.7\nzk_server_state\tleader\n{QUEUED}\t3.0\nzk_{summary}_sum\t1.5E3\nzk_{summary}_count\t"
+    )
+    assert log_counters(parse_mntr(printed + "2.0\n")) == (3, 2, 1500)
+    assert log_counters(parse_mntr(printed + "NaN\n")) is None
     assert log_counters({QUEUED: "3"}) is None

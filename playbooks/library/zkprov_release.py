@@ -20,7 +20,13 @@ import urllib.request
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.files.file_changes import PrivateFolder, own_folder, remove_tree, sync_folder
+from ansible.module_utils.zkprov.files.file_changes import (
+    PrivateFolder,
+    create_file,
+    own_folder,
+    remove_tree,
+    sync_folder,
+)
 from ansible.module_utils.zkprov.files.safe_files import Place, entries, is_there
 from ansible.module_utils.zkprov.problem import Problem
 from ansible.module_utils.zkprov.process.fence import check_fence
@@ -62,7 +68,7 @@ def fetched(url: str, folder: str, name: str) -> str:
     """Downloads to `folder/name`, and returns that path. Python checks the certificates, and uses the environment's proxies."""
     path = os.path.join(folder, name)
     try:
-        with urllib.request.urlopen(request_for(url), timeout=60) as response, open(path, "wb") as out:  # noqa: S310
+        with urllib.request.urlopen(request_for(url), timeout=60) as response, create_file(path) as out:  # noqa: S310
             size = 0
             for part in iter(lambda: response.read(1 << 20), b""):
                 size += len(part)

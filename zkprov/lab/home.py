@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from zkprov.model.errors import BadInput
+from zkprov.remote.files.file_changes import make_folders
 from zkprov.system.file_locks import wait_for_lock
 
 INVENTORY_FILE = "inventory.yml"
@@ -45,8 +46,10 @@ def folder_of(name: str, home: Path | None) -> Path:
 
 @contextmanager
 def locked(folder: Path) -> Iterator[None]:
-    """Create the folder, and let one process at a time work in it."""
-    folder.mkdir(parents=True, exist_ok=True)
+    """Create the folder, and let one process at a time work in it. A missing parent, such as the cache, becomes private."""
+    if not folder.parent.exists():
+        make_folders(folder.parent)
+    folder.mkdir(mode=0o700, exist_ok=True)
     with (folder / ".lock").open("a") as lock:
         wait_for_lock(lock)
         yield

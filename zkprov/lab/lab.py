@@ -34,6 +34,7 @@ from zkprov.model.inventory.hosts import STOPPED, InventoryHost, ReleaseSource
 from zkprov.model.inventory.sources import ensemble_options
 from zkprov.model.limits import PASSWORD_FILE, STATE_FILE
 from zkprov.model.suggestion import NARROW_GAP, Suggestion, suggestion_lines
+from zkprov.remote.files.file_changes import make_folders
 from zkprov.system.file_locks import try_lock
 from zkprov.system.waiting import Deadline, attempts
 
@@ -350,7 +351,7 @@ class Lab:
 
     def _make_folder(self) -> None:
         try:
-            self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            make_folders(self.folder)
         except OSError as error:
             raise NotHealthyError(
                 f"cannot be created: {error.strerror}",

@@ -49,6 +49,27 @@ def test_the_quick_search_for_imports_finds_what_the_parser_finds(name: str) -> 
     assert set(imported_modules(name)) <= set(MODULES)
 
 
+def creates_with_umask(call: ast.Call) -> bool:
+    name = ast.unparse(call.func)
+    if name == "open":
+        modes = [*call.args[1:2], *(keyword.value for keyword in call.keywords if keyword.arg == "mode")]
+        return any(set(ast.unparse(mode)) & set("wax") for mode in modes)
+    if name == "os.open":
+        return "O_CREAT" in ast.unparse(call)
+    return name in ("os.mkdir", "os.makedirs", "shutil.copyfile", "shutil.copytree")
+
+
+def test_files_and_folders_are_created_only_by_the_module_that_sets_their_modes() -> None:
+    sources = [*REMOTE.rglob("*.py"), *(resource_folder("playbooks") / "library").glob("*.py")]
+    creating = {
+        path.name
+        for path in sources
+        for node in ast.walk(ast.parse(path.read_text()))
+        if isinstance(node, ast.Call) and creates_with_umask(node)
+    }
+    assert creating == {"file_changes.py"}
+
+
 def test_each_module_that_reads_arguments_is_a_program() -> None:
     reading = {name for name in MODULES if "ARGUMENTS" in module_text(name)}
     assert reading - {"importer"} == set(PROGRAMS.values())

@@ -13,7 +13,15 @@ import stat
 import time
 from typing import Any, Dict, Iterator, List, Optional, Tuple
 
-from ..files.file_changes import append_file, discard, make_folder, make_folders, remove_file, remove_tree, write_file
+from ..files.file_changes import (
+    discard,
+    make_folder,
+    make_folders,
+    open_to_append,
+    remove_file,
+    remove_tree,
+    write_file,
+)
 from ..files.locks import try_lock
 from ..files.safe_files import Refused, entries, is_same_place, is_there, open_file, status_of
 from ..problem import Problem
@@ -39,13 +47,10 @@ def locked(folder: str) -> Iterator[None]:
     if not is_there(folder):
         make_folders(folder)
     check_private(folder)
-    descriptor = os.open(os.path.join(folder, ".lock"), os.O_CREAT | os.O_RDWR | os.O_NOFOLLOW, 0o600)
-    try:
-        if not wait_until(lambda: try_lock(descriptor), WAIT_S, interval_s=0.05):
+    with open_to_append(os.path.join(folder, ".lock")) as file:
+        if not wait_until(lambda: try_lock(file.fileno()), WAIT_S, interval_s=0.05):
             raise Problem("busy", "another backup is in progress here", "try again when it has ended")
         yield
-    finally:
-        os.close(descriptor)
 
 
 def check_private(folder: str) -> None:
@@ -174,7 +179,8 @@ def receive(request: Dict[str, Any]) -> None:
     with locked(request["dir"]):
         for folder in ("", *FOLDERS):
             make_folders(os.path.join(request["dir"], RECEIVED, folder).rstrip("/"))
-        append_file(os.path.join(request["dir"], RECEIVED, path), base64.b64decode(request["piece"]))
+        with open_to_append(os.path.join(request["dir"], RECEIVED, path)) as file:
+            file.write(base64.b64decode(request["piece"]))
 
 
 def drop_received(request: Dict[str, Any]) -> None:

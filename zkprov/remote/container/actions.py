@@ -8,7 +8,7 @@ import contextlib
 import json
 import os
 
-from ..files.file_changes import make_folders, own_folder, remove_file
+from ..files.file_changes import make_folders, open_to_append, own_folder, remove_file
 from ..files.locks import lock
 from ..files.records import text_in, write
 from ..files.safe_files import follow_no_links_in, status_of
@@ -203,8 +203,8 @@ def starter_of(control: str, container: "Dict[str, Any]") -> "Union[ByCompose, B
 @contextlib.contextmanager
 def alone(control: str) -> "Iterator[None]":
     """Waits for other acts on this container. The fence has a lock of its own, so that a new attempt can take it meanwhile."""
-    os.makedirs(control, mode=0o700, exist_ok=True)
-    with open(os.path.join(control, ".container-lock"), "a") as file:
+    make_folders(control)
+    with open_to_append(os.path.join(control, ".container-lock")) as file:
         lock(file.fileno())
         yield
 

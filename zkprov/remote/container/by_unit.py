@@ -5,7 +5,7 @@ import os
 import re
 import shlex
 
-from ..files.file_changes import remove_file
+from ..files.file_changes import make_folders, remove_file
 from ..files.records import write
 from ..problem import Problem
 from ..process.systemd import systemctl, unit_state
@@ -101,7 +101,7 @@ class ByUnit(object):
 
         try:
             if former:
-                os.makedirs(os.path.dirname(self._drop_in), mode=0o755, exist_ok=True)
+                make_folders(os.path.dirname(self._drop_in), 0o755)
                 write(self._drop_in, FORMER_IMAGE.format(self._command_with(image, former)).encode())
                 systemctl("daemon-reload")
             launch_unit(self._unit, unit_state(self._unit))

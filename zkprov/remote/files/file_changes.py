@@ -1,5 +1,6 @@
 """Creates, replaces, moves and removes files and folders, by the rules of `safe_files.py`.
 
+Each gets its mode whatever the umask, so all programs for hosts create through this module.
 `owner`: uid and gid of a new file or folder. It counts only if root runs this.
 """
 
@@ -93,12 +94,11 @@ def write_file(path: "Path", content: bytes, mode: int = 0o600, owner: "Owner" =
         _sync(folder, b".")
 
 
-def append_file(path: "Path", content: bytes) -> None:
-    """Appends to a file in a folder that only we can write to. Creates the file if necessary."""
+def open_to_append(path: "Path") -> "BinaryIO":
+    """Opens a file in a folder that only we can write to. Creates the file if necessary."""
     with Place(path, follow=False) as (folder, name):
         opened = os.open(name, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600, dir_fd=folder)
-        with os.fdopen(opened, "ab") as file:
-            file.write(content)
+        return os.fdopen(opened, "ab")
 
 
 def _sync(folder: int, name: bytes) -> None:

@@ -7,7 +7,7 @@ machine. The fence is the file `run` there.
 import contextlib
 import os
 
-from ..files.file_changes import remove_file, sync_folder
+from ..files.file_changes import make_folders, open_to_append, remove_file, sync_folder
 from ..files.locks import lock
 from ..files.records import text_in, write
 from ..problem import Problem
@@ -45,8 +45,8 @@ def check_fence(control: str, run: str, attempt: int) -> None:
 @contextlib.contextmanager
 def control_locked(control: str) -> "Iterator[None]":
     """Locks the control folder against other processes on this host. The lock ends with its process."""
-    os.makedirs(control, mode=0o700, exist_ok=True)
-    with open(os.path.join(control, ".lock"), "a") as file:
+    make_folders(control)
+    with open_to_append(os.path.join(control, ".lock")) as file:
         lock(file.fileno())
         yield
 

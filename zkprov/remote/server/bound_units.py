@@ -3,7 +3,7 @@
 import contextlib
 import os
 
-from ..files.file_changes import remove_file
+from ..files.file_changes import make_folders, remove_file
 from ..files.records import text_in, write
 from ..process.programs import run_program
 
@@ -22,7 +22,7 @@ def record_bound_units(unit: str, bound: "List[str]") -> None:
     if not bound:
         return
     running = [name for name in bound if is_running(name)]
-    os.makedirs(BOUND_RECORDS, mode=0o700, exist_ok=True)
+    make_folders(BOUND_RECORDS)
     write(os.path.join(BOUND_RECORDS, unit), " ".join(running).encode())
 
 

@@ -8,7 +8,7 @@ import contextlib
 import os
 import shlex
 
-from ..files.file_changes import remove_file, sync_folder
+from ..files.file_changes import make_folders, remove_file, sync_folder
 from ..files.records import text_in, write
 from ..files.start_paths import retired_drop_in_path
 from ..problem import Problem
@@ -35,7 +35,7 @@ def write_marker(control: str, for_repair: bool) -> bool:
     """Returns whether anything changed. A removal replaces the marker of a repair, but a repair replaces no marker."""
     if is_disabled(control) and (for_repair or not is_disabled_by_repair(control)):
         return False
-    os.makedirs(control, mode=0o700, exist_ok=True)
+    make_folders(control)
     write(marker_in(control), REPAIR.encode() if for_repair else b"")
     return True
 

@@ -7,6 +7,7 @@ import json
 import os
 import shlex
 
+from ..files.file_changes import make_folders
 from ..files.records import own_zoo_cfg, write
 from ..files.safe_files import follow_no_links_in
 from ..files.start_paths import retired_drop_in_path
@@ -62,7 +63,7 @@ def disable(control: str, unit: str, for_repair: bool = False) -> bool:
 def add_start_condition(unit: str, marker: str) -> None:
     """Gives the unit a drop-in with which it does not start while the file `marker` exists."""
     folder = f"/etc/systemd/system/{unit}.service.d"
-    os.makedirs(folder, mode=0o755, exist_ok=True)
+    make_folders(folder, 0o755)
     text = (
         "# Written by zkprov: a server that left is not started again while the file is there.\n"
         "[Unit]\n"

@@ -10,7 +10,7 @@ import os
 import re
 import stat
 
-from ..files.file_changes import discard, remove_file, remove_tree, sync_folder
+from ..files.file_changes import discard, make_folders, remove_file, remove_tree, sync_folder
 from ..files.records import record_in, text_in, write
 from ..files.safe_files import is_folder, is_same_place, is_there, open_file, read_whole, status_of
 from ..files.start_paths import (
@@ -128,7 +128,7 @@ def replace_files(kept: str, files: "Dict[str, str]", unit: str, charset: str = 
 def keep_former_files(kept: str, places: "Iterable[str]") -> None:
     """Copies the files to the folder `kept`, except those that this run has replaced before."""
     index = kept_files(kept)
-    os.makedirs(kept, mode=0o700, exist_ok=True)
+    make_folders(kept)
     for place in places:
         if place in index:
             continue

@@ -7,7 +7,7 @@ import signal
 import subprocess
 import time
 
-from ..files.file_changes import remove_file
+from ..files.file_changes import make_folders, remove_file
 from ..files.records import write
 from ..problem import Problem
 from ..process.programs import run_program
@@ -119,7 +119,7 @@ def expected_end(unit: str, state: "Dict[str, str]", exit_codes: "Sequence[str]"
     place = os.path.join(folder, "zkprov-stop.conf")
     # if this fails, the unit is reset after its end
     with contextlib.suppress(OSError, subprocess.TimeoutExpired):
-        os.makedirs(folder, mode=0o755, exist_ok=True)
+        make_folders(folder, 0o755)
         write(place, STOP_DROP_IN.format(" ".join(exit_codes)).encode(), 0o644)
         run_program(["systemctl", "daemon-reload"], RELOAD_S)
     try:

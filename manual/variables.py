@@ -72,7 +72,8 @@ OTHERS = {
     "zkprov_archive_keyring": ("absolute path", "none"),
     "zkprov_java_package": (
         "name of a package",
-        "`default-jre-headless` (Debian), `java-17-openjdk-headless` (RHEL 8 and 9), "
+        "`default-jre-headless` (Debian, Ubuntu), `openjdk-17-jre-headless` (if that is too old for the release), "
+        "`java-17-openjdk-headless` (RHEL 8 and 9), "
         "`java-21-openjdk-headless` (RHEL 10), `java-17-amazon-corretto-headless` (Amazon Linux)",
     ),
     "zkprov_stop_timeout": ("seconds", "`30`"),
@@ -253,7 +254,7 @@ SECTIONS = (
                 "keys."
             ),
             "zkprov_java": "This program starts the server. To install a server, zkprov needs Java 11 or later.",
-            "zkprov_java_package": "zkprov installs this package if the host has no Java.",
+            "zkprov_java_package": "If the host has no Java, zkprov installs this package with `apt-get`, `dnf` or `yum`.",
             "zkprov_classpath": (
                 "The server runs from these jars, and zkprov installs no release. An entry may end with `/*`."
             ),

@@ -23,6 +23,8 @@ from ansible.module_utils.zkprov_failure import check_no_container, failing_on_p
 from ansible.module_utils.zkprov_owned import differs
 
 OURS = "Written by zkprov"
+PACKAGE_MANAGERS = ("apt-get", "dnf", "yum")
+"""Those with which install.yml installs Java."""
 
 
 def free_mb(folder: str) -> int:
@@ -111,7 +113,12 @@ def missing_java(params: "dict[str, Any]", java: "dict[str, Any]") -> "list[tupl
     """With `java_comes`, the playbook installs Java if there is none."""
     remedy = f"install Java {params['least_java']} or later, or name it with zkprov_java"
     if not java["path"]:
-        return [] if params["java_comes"] else [(f"no executable {params['java']}", remedy)]
+        problem = f"no executable {params['java']}"
+        if not params["java_comes"]:
+            return [(problem, remedy)]
+        if any(map(shutil.which, PACKAGE_MANAGERS)):
+            return []
+        return [(f"{problem}, and zkprov installs Java only with {', '.join(PACKAGE_MANAGERS)}", remedy)]
     if java["major"] >= params["least_java"]:
         return []
     version = f"Java {java['major']}" if java["major"] else "no Java"

@@ -72,3 +72,8 @@ def test_amazon_linux_with_old_systemd(
     write_program(machine, "apt-get", 'echo "$@" >/root/apt; mv /usr/bin/hidden-java /usr/bin/java || true')
     Plays(str(operator.inventory), artifacts=tmp_path / "artifacts").play("install", "zk1")
     assert machine.shell("cat /root/apt").split()[-2:] == ["install", "default-jre-headless"]
+
+    machine.shell("""rm /etc/os-release; printf 'NAME="Ubuntu"\\nID=ubuntu\\nVERSION_ID="22.04"\\n' >/etc/os-release""")
+    machine.shell("mv /usr/bin/java /usr/bin/hidden-java")
+    Plays(str(operator.inventory), artifacts=tmp_path / "artifacts").play("install", "zk1", {"zkprov_least_java": 17})
+    assert machine.shell("cat /root/apt").split()[-2:] == ["install", "openjdk-17-jre-headless"]

@@ -32,8 +32,12 @@ zkprov_java: java
 # The oldest Java that runs the release; zkprov gives it for each release that it knows.
 zkprov_least_java: 11
 # Amazon Linux belongs to the family RedHat, but has its own Java. RHEL 10 has no Java 17.
+# The default of Debian 11, Ubuntu 20.04 and Ubuntu 22.04 is Java 11.
 zkprov_java_package: >-
   {{ 'java-17-amazon-corretto-headless' if ansible_facts['distribution'] == 'Amazon'
+  else 'openjdk-17-jre-headless' if zkprov_least_java | int > 11
+  and [ansible_facts['distribution'], ansible_facts['distribution_major_version']]
+  in [['Debian', '11'], ['Ubuntu', '20'], ['Ubuntu', '22']]
   else 'default-jre-headless' if ansible_facts['os_family'] == 'Debian'
   else '' if ansible_facts['os_family'] != 'RedHat'
   else 'java-21-openjdk-headless' if ansible_facts['distribution_major_version'] | int >= 10

@@ -69,16 +69,20 @@ OPTIONS = (
 _HOW_REACHED = re.compile(r"Acquire::(https?|ftp|socks|Check-|Retries|Allow|ForceIPv)", re.IGNORECASE)
 
 
-def base(*packages: str) -> Path:
+def base(*packages: str, codename: str = "", hook: str = "") -> Path:
     """The root file system, read-only by agreement; made now (40 s on two cores) if it is not in the cache. Raises `Missing`.
 
     `packages`: Debian packages that it has in addition
+    `codename`: another release than this machine's, from the same sources
+    `hook`: a script that runs last; `$1` is the root
     """
     if os.geteuid():
         raise Missing("test machines need root: run the suite `hosts` as root, or by sudo")
     install(TOOLS, "test machines")
-    codename = _codename()
+    codename = codename or _codename()
     options = (*OPTIONS, *(f"--include={package}" for package in packages))
+    if hook:
+        options += (f"--customize-hook={hook}",)
     recipe = json.dumps([codename, platform.machine(), options])
     name = hashlib.sha256(recipe.encode()).hexdigest()[:16]
     folder = cache_home().with_name("zkprov-tests") / "hosts"
@@ -112,7 +116,7 @@ def locked(path: Path) -> Iterator[None]:
 
 
 def _codename() -> str:
-    """Machines are of this one's own release, since its sources are sure to have that."""
+    """This machine's own release, which its sources are sure to have."""
     try:
         return platform.freedesktop_os_release()["VERSION_CODENAME"]
     except (OSError, KeyError):
@@ -126,9 +130,9 @@ def _make(unfinished: Path, codename: str, options: tuple[str, ...]) -> None:
     how_reached.touch(mode=0o600)
     how_reached.write_text("\n".join(_apt_configuration()) + "\n")
     sources = []
-    for suffix, text in _sources(Path("/etc/apt"), codename).items():
+    for suffix, text in _sources(Path("/etc/apt"), _codename()).items():
         sources.append(unfinished / f"here{suffix}")
-        sources[-1].write_text(text)
+        sources[-1].write_text(text.replace(_codename(), codename))
     if not sources:
         raise Missing(f"apt has no source of packages for {codename} here")
     target = unfinished / "root"

@@ -48,7 +48,7 @@ class Machines:
         return self._machines[which] if isinstance(which, str) else list(self)[which]
 
     def __enter__(self) -> Self:
-        root = base(*self._packages)
+        root = self._base()
         self.folder.mkdir(parents=True, exist_ok=True)
         with self._ending:
             place = self._ending.enter_context(claimed(self._names))
@@ -119,6 +119,10 @@ class Machines:
             self._prepare(machine)
             known.append(f"{machine.address},{machine.name} {public}")
         self.known_hosts.write_text("".join(known))
+
+    def _base(self) -> Path:
+        """For subclasses: the root file system that all machines share."""
+        return base(*self._packages)
 
     def _prepare(self, machine: Machine) -> None:
         """For subclasses: changes a machine that has its disk, before its first boot."""

@@ -89,6 +89,9 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     all_run(old, "3.8.6")
     old.made.machines[first.name].shell(f"rm -rf {NINE}")
 
+    # as an earlier zkprov has installed it with umask 027: the upgrade must repair that
+    old.made.machines[second.name].shell(f"chmod 750 {NINE} {NINE}/lib")
+
     zkprov = old.inventory()
     leader = next(h for h in hosts if mode(h) == "leader")
     was = epoch(hosts[0])

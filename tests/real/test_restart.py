@@ -28,7 +28,9 @@ from tests.real.driver import (
     word,
 )
 from tests.real.test_remove_node import leader_of
+from zkprov.ensemble.machines.local_reader import LocalReader, SharedSockets
 from zkprov.hosts.local.host import LocalHost
+from zkprov.hosts.local.processes import running_servers
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import await_settled, kill
 from zkprov.model.inventory.hosts import InventoryHost
@@ -233,3 +235,17 @@ def test_a_low_limit_of_connections_does_not_crowd_zkprov_out(make_lab: Any, tmp
     zkprov = Zkprov(lab, tmp_path / "runs")
     for _ in range(3):
         assert "without an answer" not in zkprov("status").expect(0, "SAFE").said
+
+
+def test_a_flag_that_java_rejects_is_rolled_back(make_lab: Any, tmp_path: Path) -> None:
+    """A lab's server has no file with its flags, so each start takes those of the inventory."""
+    lab = make_lab(3)
+    host = next(host for host in lab.founders if mode(host) == "follower")
+    flags = [*host.jvm_flags, "-XX:+NoSuchOption"]
+    inventory = edited_inventory(lab, tmp_path / "i.yml", host.name, zkprov_jvm_flags=flags)
+    zkprov = Zkprov(lab, tmp_path / "runs", inventory)
+    for options in (("--config",), ()):
+        done = zkprov("restart", host.name, *options, *QUICK, "--accept", "next-start")
+        done.expect(4, "Unrecognized VM option 'NoSuchOption'", "serves again", f"zkprov restart --only {host.name}")
+        assert mode(host) == "follower"
+    assert LocalReader(host, SharedSockets([host]), running_servers).disk().value.config_writable is True

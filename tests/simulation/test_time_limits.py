@@ -18,7 +18,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.engine.steps import server_start
 from zkprov.ensemble.write import reconfig
-from zkprov.model.errors import InterruptedRun
+from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.model.host.disk_facts import ProcessFacts, Sockets
 from zkprov.model.host.server_failure import FailureKind, ServerFailure
 from zkprov.model.inventory.dependents import Watch
@@ -54,6 +54,7 @@ class Start(Parts):
         self.ensemble.survey()
         self._sockets = sockets
         self._course = course
+        self.process_at: Callable[[float], str] = lambda _: "7@9"
         self.ensemble.surveys.data_size = lambda: size
         self.ensemble.probes.ask = self._probe
         self.ensemble.hosts.read_disk = self._read_disk
@@ -65,7 +66,7 @@ class Start(Parts):
     def _read_disk(self, name):
         outcome, bytes_read = self._course(self.elapsed_s)
         sockets = self._sockets if outcome is FactOutcome.NOT_SERVING else None
-        return disk_of(1, healthy(3).live, process=ProcessFacts("7@9", bytes_read, sockets))
+        return disk_of(1, healthy(3).live, process=ProcessFacts(self.process_at(self.elapsed_s), bytes_read, sockets))
 
     def wait(self) -> None:
         run = self.run(plan(options=Options(step_timeout_s=60.0)))
@@ -151,6 +152,44 @@ def test_a_sync_that_can_never_succeed_is_not_awaited():
     assert start.elapsed_s < 10
     assert failed.value.limit is None
     assert "-Djute.maxbuffer" in failed.value.gate.remedy
+
+
+def test_a_server_that_its_host_starts_again_and_again_is_not_awaited():
+    """Each new process reads its classes, which looks like progress."""
+    start = Start(LARGE, lambda time_s: (FactOutcome.REFUSED, int(time_s % 2 * 5 * MB)))
+    start.process_at = lambda time_s: f"{int(time_s / 2)}@9"
+    with pytest.raises(GateFailed, match="zk1: the server keeps crashing"):
+        start.wait()
+    assert start.elapsed_s < 10
+
+
+def test_an_exit_in_the_log_ends_the_wait_although_the_server_runs_again():
+    start = Start(LARGE, lambda time_s: (FactOutcome.TIMEOUT, int(time_s * 2 * MB)))
+    start.machines.failure = ServerFailure("IOException: no key", is_recent=True, has_exited=True)
+    with pytest.raises(GateFailed, match="zk1: the server exited after its start") as failed:
+        start.wait()
+    assert start.elapsed_s < 10
+    assert "zk1: its log says: IOException: no key" in failed.value.gate.lines
+
+
+def test_neither_a_forking_script_nor_an_exit_of_unknown_age_is_a_crash():
+    start = Start(LARGE, lambda time_s: (FactOutcome.TIMEOUT if time_s < 200 else FactOutcome.OK, int(time_s * 2 * MB)))
+    start.process_at = lambda time_s: "7@9" if time_s < 5 else "8@9"
+    start.machines.failure = ServerFailure("IOException: no key", has_exited=True)
+    start.wait()
+    assert start.elapsed_s >= 200
+
+
+def test_a_question_that_fails_is_no_sign_that_the_server_has_exited():
+    def fail():
+        raise NotHealthyError("systemctl show: Connection timed out")
+
+    parts = Parts()
+    host = parts.ensemble.host("zk1")
+    host.service.is_active = fail
+    process = server_start.ProcessWatch(host, parts.clock)
+    parts.world.advance(3)
+    assert not process.has_ended()
 
 
 class CountingHost(SimulatedHost):

@@ -350,9 +350,7 @@ class Executor(ActiveRun):
         if REPAIR_ZOO_CFG in failure.advice:
             # `adopt` cannot repair zoo.cfg while this run is unfinished
             return each_once(*self.handler.advice_before_repair(self), RESUME, ABORT, REPAIR_ZOO_CFG)
-        if failure.undone is not None and not alternatives:
-            return each_once(*failure.advice, RESUME, ABORT)
-        return each_once(*failure.advice, RESUME, *alternatives)
+        return each_once(*failure.advice, RESUME, *(alternatives or (ABORT,)))
 
     def _stop_after_failed_undo(self, failure: _Failure, error: RunError) -> Stop:
         """Stops the run after a second error, during the undo or after it."""

@@ -6,18 +6,17 @@ import contextlib
 import socket
 import ssl
 from collections.abc import Callable, Mapping, Sequence
-from pathlib import Path
 
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.certificates import context_for
-from zkprov.limited_read import read_tail
-from zkprov.model.disclosure import public_text
 from zkprov.model.errors import NotHealthyError, Remedy
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.limits import LOG_TAIL
+from zkprov.remote.read.server_error import first_cause
 from zkprov.system.waiting import Deadline, attempts
 
 _EVERY_S = 0.05
+STARTED_WITHIN_S = 300.0
+"""How far back the log of a server is read."""
 
 
 def await_one_leader(hosts: Sequence[InventoryHost], timeout_s: float, *, remedy: Remedy) -> None:
@@ -79,19 +78,8 @@ def _ask(port: int, request: bytes, enough: int, tls: ssl.SSLContext | None) -> 
 
 
 def check_runs(host: InventoryHost) -> None:
-    """Raises `NotHealthyError` with the last error in its log if the server has ended."""
+    """Raises `NotHealthyError` with the cause in its log if the server has ended."""
     if not LocalHost(host).service.is_active():
-        problem = f"the server ended: {_last_error(host)}"
+        cause = first_cause(host.log_dir, unit="", within_s=STARTED_WITHIN_S)
+        problem = "the server ended: " + cause.get("said", "its log names no cause")
         raise NotHealthyError(problem, place=host.name, remedy=f"see {host.log_dir}")
-
-
-def _last_error(host: InventoryHost) -> str:
-    for name in ("zookeeper.log", "out.log"):
-        try:
-            lines = read_tail(Path(host.log_dir) / name, LOG_TAIL).splitlines()
-        except OSError:
-            continue
-        errors = [line for line in lines if "ERROR" in line or "Exception" in line or "rror:" in line]
-        if candidates := errors or lines:
-            return public_text(candidates[-1].strip())[:300]
-    return "its log is empty"

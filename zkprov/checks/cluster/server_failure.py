@@ -19,10 +19,11 @@ REPEATS = 3
 
 
 def is_hopeless(failure: ServerFailure) -> bool:
-    """Whether waiting longer for a server that still runs is of no use."""
+    """Whether waiting longer for a server that still runs, or runs again, is of no use."""
     if not failure.is_recent:
         return False
-    return failure.kind is FailureKind.MEMORY or (failure.kind in _REPEATED and failure.times >= REPEATS)
+    is_repeated = failure.kind in _REPEATED and failure.times >= REPEATS
+    return failure.has_exited or is_repeated or failure.kind is FailureKind.MEMORY
 
 
 def evidence_of(failure: ServerFailure, host: InventoryHost) -> tuple[str, ...]:

@@ -78,11 +78,13 @@ class KubernetesApi:
         answer = self._request(f"list {resource.plural} {name}".rstrip(), resource.path_in(self.namespace), query)
         return self._object_in(answer, Permission("list", resource)).get("items") or []
 
-    def log(self, pod: str, container: str, *, previous: bool = False, lines: int = 200) -> str:
+    def log(self, pod: str, container: str, *, previous: bool = False, lines: int = 200, within_s: float = 0.0) -> str:
         """The end of a container's output, which may have secrets. `previous`: that before its last restart."""
         query = [("container", container), ("tailLines", str(lines)), ("limitBytes", str(POD_LOG.most))]
         if previous:
             query.append(("previous", "true"))
+        if within_s > 0:
+            query.append(("sinceSeconds", str(int(within_s) + 1)))
         answer = self._request(f"read the log of {pod}", self._path(Resource.POD, pod, "log"), query)
         self._check(answer, Permission("get", Resource.POD, "log"))
         return answer.body.decode(errors="replace")

@@ -154,7 +154,7 @@ class _Starter:
         planned_release = releases_before(run.plan, self._step.number).get(member.server.id, "")
         report_other_release(run, member.host, planned_release)
 
-        host.service.start()
+        host.service.start_as_before()
         self.any_runs = True
         self.notes.append(f"{member.host} was started")
 

@@ -169,6 +169,7 @@ class PlanRun(BaseRun):
         self.events = Events(plan.id, self.clock.now, context.readers)
         self.current_step = plan.steps[0]
         self.phase = Phase.BEFORE_STEP
+        self.step_began_at = self.clock.monotonic()
         self.not_undone: list[str] = []
         """What was not undone and why, in words. The result has it as evidence."""
         self.leader_watch = LeaderWatch(self)
@@ -248,6 +249,7 @@ class PlanRun(BaseRun):
 
     def _run_step(self, step: Step) -> None:
         self.move_to(step)
+        self.step_began_at = self.clock.monotonic()
         if step.kind not in PASSIVE and not step.begun:  # a step that has stopped its server must continue
             reboot_s = self.plan.options.reboot_timeout_s if step.reboots else 0.0
             check_login(self._context, self.step_limit_s, self.again, reboot_s=reboot_s)

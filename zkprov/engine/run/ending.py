@@ -13,7 +13,9 @@ from zkprov.engine.journal.event_kinds import RunEnded, StepFailed, WritesCounte
 from zkprov.engine.journal.events import Events
 from zkprov.engine.journal.result import Outcome, Result
 from zkprov.engine.journal.store import Journal
+from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.logged_causes import logged_causes
 from zkprov.engine.run.suggestions import RunError, suggestions_then
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
@@ -143,7 +145,7 @@ def _emit_last_events(events: Events, result: Result) -> None:
 # The words that all kinds of runs share
 
 
-def report_failure(run: EndingRun, error: RunError) -> Outcome:
+def report_failure(run: PlanRun, error: RunError) -> Outcome:
     """Emits the event for the failure of the current step. Returns what `describe_failure` does."""
     step = run.current_step
     gate_name = error.gate.name if isinstance(error, GateFailed) else ""
@@ -152,7 +154,7 @@ def report_failure(run: EndingRun, error: RunError) -> Outcome:
     return describe_failure(run, error)
 
 
-def describe_failure(run: EndingRun, error: RunError) -> Outcome:
+def describe_failure(run: PlanRun, error: RunError) -> Outcome:
     """Why the run stops at its current step. The rule of a gate is named, so that the operator finds it in the docs."""
     reason = str(error)
     evidence = []
@@ -162,6 +164,8 @@ def describe_failure(run: EndingRun, error: RunError) -> Outcome:
         if gate.rule and f"({gate.rule})" not in reason:
             reason += f" ({gate.rule})"
         evidence = [line for line in gate.lines if line != gate.summary]
+        if not error.is_explained:
+            evidence += map(str, logged_causes(run, gate))
         if error.limit is not None:
             evidence.append(str(error.limit))
 

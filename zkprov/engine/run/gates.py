@@ -45,13 +45,22 @@ class GateFailed(Exception):
 
     `limit`: the time limit, if that has ended the wait
     `more_time_helps`: whether a server was still at work then
+    `is_explained`: whether the logs of the servers were read already, or would not help; by default, if there is no `limit`
     """
 
-    def __init__(self, gate: GateResult, limit: TimeLimit | None = None, *, more_time_helps: bool = False) -> None:
+    def __init__(
+        self,
+        gate: GateResult,
+        limit: TimeLimit | None = None,
+        *,
+        more_time_helps: bool = False,
+        is_explained: bool | None = None,
+    ) -> None:
         super().__init__(gate.summary)
         self.gate = gate
         self.limit = limit
         self.more_time_helps = more_time_helps
+        self.is_explained = limit is None if is_explained is None else is_explained
 
     @property
     def exit_code(self) -> ExitCode:
@@ -255,12 +264,14 @@ class GateWaiter:
         expect: Members | None = None,
         excused: Set[int] = frozenset(),
         also: ExtraGate | None = None,
+        while_failing: Callable[[Health], None] = lambda _: None,
     ) -> Health:
         """Waits until all gates pass in `samples` surveys in a row.
 
         `expect`: the members that the configuration must have
         `excused`: members that need not answer now
         `also`: a gate that is asked when all others pass
+        `while_failing`: gets each survey in which a gate fails, and raises an error if more waiting is pointless
 
         Raises `GateFailed` when time runs out, or at once if the ensemble is unsafe.
         """
@@ -281,6 +292,7 @@ class GateWaiter:
                 self.failure = failure
                 failures.record(failure, health, began_at)
                 failures.check_worth_waiting(failure, health)
+                while_failing(health)
                 trigger_new_digest(self._ensemble, health)
                 self.pause(limit.pause_s(POLL_S))
                 continue

@@ -52,12 +52,14 @@ class StartMeter:
         self._meter = ProgressMeter(events, clock, name, limit.seconds) if events else None
         self._backlog = BacklogMeter(events, clock, limit) if events else None
         self._next_read = clock.monotonic() + FIRST_READ_S
+        self.process: ProcessFacts | None = None
+        """What the last call of `see` has read, if anything."""
 
     def see(self, facts: ServerFacts, survey: Survey | None = None) -> None:
         """Takes the server's answer to a probe, and the survey that was taken because it serves."""
         progress = self._progress
         has_new_phase = progress.see_port(facts.srvr.outcome)
-        process = None if facts.serving else self._read_process()
+        self.process = process = None if facts.serving else self._read_process()
         has_read_more = process is not None and progress.see_process(process)
         if has_new_phase or has_read_more:
             self._limit.renew()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
@@ -15,9 +16,9 @@ from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.start_meter import StartMeter, next_question_at
 from zkprov.engine.run.time_limit import TimeLimit, time_limit
-from zkprov.ensemble.surveys.host_files import read_failure
+from zkprov.ensemble.surveys.host_files import LOG_TIME_TOLERANCE_S, read_failure
 from zkprov.model.errors import NotHealthyError, UnreachableError
-from zkprov.model.host.server_failure import ServerFailure
+from zkprov.model.host.server_failure import MOST_CRASHES, ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.suggestion import Suggestions, manual_step
@@ -27,8 +28,10 @@ from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 if TYPE_CHECKING:
+    from zkprov.checks.health import Health
     from zkprov.engine.run.active_run import ActiveRun, BaseRun
     from zkprov.hosts.host import Host
+    from zkprov.model.host.disk_facts import ProcessFacts
     from zkprov.system.clock import Clock
 
 PROBE_INTERVAL_S = 0.02
@@ -43,8 +46,6 @@ PROCESS_CHECK_INTERVAL_S = 2.0
 """Shortest time between two checks of its process."""
 LOG_READ_INTERVAL_S = 5.0
 """Shortest time between two readings of the log of a server that does not serve yet."""
-LOG_TIME_TOLERANCE_S = 1.0
-"""How exact the times in a log are."""
 
 _GATE_OF_STEP = {StepKind.RESTART: Gate.RESTART, StepKind.RETURN: Gate.RETURN, StepKind.MOVE: Gate.MOVE}
 """The gate that fails if the server of such a step does not serve."""
@@ -65,7 +66,7 @@ def start_server(run: ActiveRun, step: Step, start: Callable[[], None]) -> float
     except UnreachableError:
         raise
     except NotHealthyError as error:
-        failure = read_failure(run.ensemble, step.host, run.clock.monotonic() - began + LOG_TIME_TOLERANCE_S)
+        failure = read_failure(run.ensemble, step.host, began)
         # the host's own message may quote that line of the log already
         if failure is not None and failure.said not in error.problem:
             host = run.ensemble.inventory_host(step.host)
@@ -137,19 +138,22 @@ def _await_gate(
         run.pause(watch.limit.pause_s(shortest_s))
 
 
-def serves_in_time(run: ActiveRun, host: Host, name: str) -> bool:
-    """Waits until a server that runs serves. Returns False if it exits, or when the time limit is over."""
-    limit = time_limit(run)
-    process = ProcessWatch(host, run.clock)
-    meter = StartMeter(run.ensemble, name, limit, run.events, run.judged_survey)
-    while True:
-        facts = run.ensemble.probes.ask(name)
-        if facts.serving:
-            return True
-        meter.see(facts)
-        if limit.is_over or process.has_ended():
-            return False
-        run.pause(limit.pause_s(CLOSED_PORT_INTERVAL_S))
+class ExitWatch:
+    """Ends a wait for the gates as soon as the server that a step has started, and that has served, has exited."""
+
+    def __init__(self, run: ActiveRun, name: str, since: float | None) -> None:
+        self._new_watch = partial(_StartWatchWithQuorum, run, run.ensemble.host(name), Gate.MEMBERS_ANSWER, since)
+        self._name = name
+        self._watch: StartWatch | None = None
+
+    def check(self, health: Health) -> None:
+        """Raises `GateFailed`."""
+        facts = health.topology.survey.by_name(self._name)
+        if facts is None or facts.serving or facts.disk.value is None:
+            self._watch = None
+            return
+        self._watch = self._watch or self._new_watch()
+        self._watch.check_alive(facts, facts.disk.value.process)
 
 
 class StartWatch:
@@ -171,6 +175,7 @@ class StartWatch:
         self._since = since
         self._retry_commands = then
         self._process = ProcessWatch(host, run.clock)
+        self._process_ids: set[str] = set()
         self._meter = StartMeter(run.ensemble, host.name, limit, run.meters.events, run.judged_survey)
         self._began = run.clock.monotonic()
         self._next_read = self._began + LOG_READ_INTERVAL_S
@@ -183,16 +188,26 @@ class StartWatch:
         """
         probed_at = self._run.clock.monotonic()
         self._meter.see(facts, survey)
-        if self._process.has_ended():
-            summary = f"{self._name}: the server exited after its start"
-            raise GateFailed(self._failed_gate(summary, self._read_cause(), failing_result))
-
-        hopeless = None if facts.serving else self._read_hopeless_failure()
-        if hopeless is not None:
-            raise GateFailed(self._failed_gate(f"{self._name} runs, but cannot serve", hopeless, failing_result))
+        self.check_alive(facts, self._meter.process, failing_result)
         # not the present time: it may have begun to serve while a slow host was asked
         if probed_at > self.limit.deadline:
             raise self._timeout_error(facts, failing_result)
+
+    def check_alive(
+        self, facts: ServerFacts, process: ProcessFacts | None, failing_result: GateResult | None = None
+    ) -> None:
+        """Like `check`, without the time limit. `process`: that of the server, if it was just read."""
+        if process is not None:
+            self._process_ids.add(process.id)
+        keeps_crashing = len(self._process_ids) - 1 > MOST_CRASHES
+        if keeps_crashing or self._process.has_ended():
+            what = "keeps crashing" if keeps_crashing else "exited after its start"
+            raise GateFailed(self._failed_gate(f"{self._name}: the server {what}", self._read_cause(), failing_result))
+
+        hopeless = None if facts.serving else self._read_hopeless_failure()
+        if hopeless is not None:
+            what = ": the server exited after its start" if hopeless.has_exited else " runs, but cannot serve"
+            raise GateFailed(self._failed_gate(self._name + what, hopeless, failing_result))
 
     def wait_until(self, is_ready: Callable[[ServerFacts], bool]) -> None:
         """Probes the server until it is ready. Raises like `check`."""
@@ -205,16 +220,16 @@ class StartWatch:
             # more time would not help, because a silent host is no sign that its server loads a snapshot
             summary = f"{self._name} does not answer, nor does its host"
             remedy = manual_step(f"make {self._name} reachable for zkprov")
-            return GateFailed(failed_gate(self.own_gate, summary, remedy=remedy), self.limit)
+            return GateFailed(failed_gate(self.own_gate, summary, remedy=remedy), self.limit, is_explained=True)
 
         summary = failing_result.summary if failing_result else self._meter.why_not_serving(facts)
         failed = self._failed_gate(summary, self._read_cause(), failing_result)
-        return GateFailed(failed, self.limit, more_time_helps=not facts.serving)
+        return GateFailed(failed, self.limit, more_time_helps=not facts.serving, is_explained=True)
 
     def _read_cause(self) -> ServerFailure | None:
         """The first failure in the server's log since before its start."""
-        within_s = self._run.clock.monotonic() - self._since + LOG_TIME_TOLERANCE_S
-        return read_failure(self._run.ensemble, self._name, within_s)
+        # the host counts back from the moment at which the question arrives
+        return read_failure(self._run.ensemble, self._name, self._since - self._process.answer_s)
 
     def _read_hopeless_failure(self) -> ServerFailure | None:
         """A failure in the log after which the server never serves. None also if it is too early to read the log again."""
@@ -222,8 +237,7 @@ class StartWatch:
         if now < self._next_read:
             return None
         # what the former process has logged must not end this wait
-        within_s = now - self._began - LOG_TIME_TOLERANCE_S
-        failure = read_failure(self._run.ensemble, self._name, within_s)
+        failure = read_failure(self._run.ensemble, self._name, self._began + 2 * LOG_TIME_TOLERANCE_S)
         self._next_read = next_question_at(self._run.clock, now, LOG_READ_INTERVAL_S)
         return failure if failure is not None and is_hopeless(failure) else None
 
@@ -240,7 +254,7 @@ class StartWatch:
         from_log = [Evidence(self._name, line) for line in evidence_of(cause, host)]
         failed = msgspec.structs.replace(failed, evidence=(*failed.evidence, *from_log))
         remedy = suggest_for_failure(cause, host, has_quorum=self.has_quorum, then=self._retry_commands)
-        return failed.with_next(remedy) if remedy else failed
+        return failed.with_next(remedy or (manual_step("correct that cause"), *failed.next))
 
 
 class _StartWatchWithQuorum(StartWatch):
@@ -264,6 +278,8 @@ class ProcessWatch:
         self._next_check = clock.monotonic() + PROCESS_CHECK_INTERVAL_S
         self.is_unreachable = False
         """Whether the host did not answer the last check."""
+        self.answer_s = 0.0
+        """How long it took to answer."""
 
     def has_ended(self) -> bool:
         """False also if it is too early to ask the host again."""
@@ -272,10 +288,13 @@ class ProcessWatch:
             return False
         self.is_unreachable = False
         try:
-            return not self._host.service.is_active()
-        except UnreachableError:
-            self.is_unreachable = True
-            return False  # a host that does not answer does not prove that the server has exited (R9)
+            is_active = self._host.service.is_active()
+        except NotHealthyError as error:
+            self.is_unreachable = isinstance(error, UnreachableError)
+            return False  # a question without an answer does not prove that the server has exited (R9)
+        else:
+            self.answer_s = self._clock.monotonic() - began
+            return not is_active
         finally:
             self._next_check = next_question_at(self._clock, began, PROCESS_CHECK_INTERVAL_S)
 

@@ -13,9 +13,11 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.texts import member_name
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.member_records import promoted_recently
+from zkprov.engine.steps.server_start import ExitWatch
 from zkprov.ensemble.ledger.members import ensure_ledger, has_unrecorded_voter
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan
+from zkprov.plan.restarts import owning_step
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -37,9 +39,12 @@ def settle(run: ActiveRun, step: Step) -> str:
     healthy_since = run.clock.monotonic()
     healthy_checks = 0
     unhealthy_s = 0.0
+    # a server that fails with its new release is rolled back, and every second before that is one without it
+    can_roll_back = owning_step(run.plan, step) != step
+    check_alive = ExitWatch(run, step.host, healthy_since).check if can_roll_back else lambda _: None
     while True:
         left_s = step.wait_s - (run.clock.monotonic() - healthy_since)
-        run.gates.wait_until_passed(expect=step.after)
+        run.gates.wait_until_passed(expect=step.after, while_failing=check_alive)
 
         if run.gates.failure is not None:
             unhealthy_s += run.gates.failing_s
@@ -66,7 +71,7 @@ def _unstable_error(last_failure: GateResult, unhealthy_s: float, limit_s: float
     unhealthy = short_duration(round(unhealthy_s, 1))
     limit = short_duration(limit_s)
     summary = f"{last_failure.summary}: not healthy for {unhealthy} of this wait; the limit is {limit} (--step-timeout)"
-    return GateFailed(msgspec.structs.replace(last_failure, summary=summary))
+    return GateFailed(msgspec.structs.replace(last_failure, summary=summary), is_explained=False)
 
 
 def season(run: ActiveRun, step: Step) -> str:

@@ -31,7 +31,6 @@ if TYPE_CHECKING:
 LATE_END_S = 1.0
 """containerd reports this much later that a server has closed a forwarded connection."""
 LOG_LINES = 2000
-ANY_AGE_S = 1e10
 """The times in a log are those of the container's time zone. Each log begins with its container, so all of it counts."""
 
 
@@ -95,7 +94,8 @@ class PodReader(HostReader):
         if existing is None:
             return None
         state = existing.state
-        logged = first_cause(self._pods.access.api, name, existing.container.name, has_restarted=state.restarts > 0)
+        api = self._pods.access.api
+        logged = first_cause(api, name, existing.container.name, within_s, has_restarted=state.restarts > 0)
         if logged is None and state.why:
             return ServerFailure(state.why, is_recent=True)
         return logged
@@ -113,13 +113,15 @@ class PodReader(HostReader):
         return last.reading.heap_flags if has_same_heap(last.pod, wanted) else None
 
 
-def first_cause(api: KubernetesApi, pod: str, container: str, *, has_restarted: bool) -> ServerFailure | None:
+def first_cause(
+    api: KubernetesApi, pod: str, container: str, within_s: float, *, has_restarted: bool
+) -> ServerFailure | None:
     """The first cause in the log, or else in that of the container before it; None if there is none, or no permission."""
     from zkprov.remote.read.server_error import cause_in, public_line
 
     for previous in (False, True) if has_restarted else (False,):
         try:
-            cause = cause_in(api.log(pod, container, previous=previous, lines=LOG_LINES), ANY_AGE_S)
+            cause = cause_in(api.log(pod, container, previous=previous, lines=LOG_LINES, within_s=within_s))
         except ApiError:
             continue
         if cause is not None:

@@ -21,6 +21,9 @@ from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import Fact, Survey
 
+LOG_TIME_TOLERANCE_S = 1.0
+"""How exact the times in a log are."""
+
 
 def read_stores(ensemble: Ensemble, survey: Survey, name: str) -> Stores:
     """The key and trust stores that the inventory names for a future server; empty without TLS."""
@@ -56,10 +59,13 @@ def read_capacities(ensemble: Ensemble, survey: Survey, names: Sequence[str]) ->
     return required(survey, "its heap and disk space", answers)
 
 
-def read_failure(ensemble: Ensemble, name: str, within_s: float) -> ServerFailure | None:
-    """The first cause of a failure that a server has logged within this time; None if there is none, or it cannot be read."""
+def read_failure(ensemble: Ensemble, name: str, since: float) -> ServerFailure | None:
+    """The first cause of a failure that a server has logged; None if there is none, or it cannot be read.
+
+    `since`: by the monotonic clock
+    """
     host = ensemble.inventory_host(name)
-    failure = ensemble.machines.first_failure(host, within_s)
+    failure = ensemble.machines.first_failure(host, ensemble.clock.monotonic() - since + LOG_TIME_TOLERANCE_S)
     if failure is None:
         return None
     # a log may quote a value without its name, as in `For input string: "…"`

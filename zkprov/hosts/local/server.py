@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import json
 import os
 import shutil
 import socket
@@ -23,6 +24,7 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
 from zkprov.model.limits import LOG_TAIL
 from zkprov.remote.files.file_changes import create_file, make_folders, remove_tree, write_file
+from zkprov.remote.files.records import record_in
 from zkprov.remote.files.safe_files import is_trusted, open_file, read_whole, status_of
 from zkprov.remote.logins.names import jaas_path
 from zkprov.remote.process.command_user import ServerFiles
@@ -31,6 +33,7 @@ from zkprov.resources import resource_folder
 from zkprov.system.environment import for_others, for_servers
 from zkprov.system.waiting import Deadline, attempts, wait_until
 
+FORMER_FLAGS = "former-flags"
 CLASS_CACHES = ("-XX:AOTCache=", "-XX:SharedArchiveFile=")
 
 # Servers that this process has started. It must wait for them, or they become zombies.
@@ -58,9 +61,10 @@ class LocalServer:
             with disk_of(self.host):
                 self._commands.start(self.host.start_command)
 
-    def start(self) -> None:
+    def start(self, flags: tuple[str, ...] | None = None) -> None:
+        """`flags`: in place of those of the inventory."""
         if not self.processes():
-            self._launch()
+            self._launch(self._written_flags(self.host.flags if flags is None else flags))
 
     def stop(self, timeout_s: float) -> None:
         if self.host.stop_command:
@@ -108,14 +112,22 @@ class LocalServer:
         running = next(map(own_flags, self.processes()), None)
         return running if running is not None and jaas_path(running) != jaas_path(self.host.flags) else None
 
-    def keep_flags(self) -> None:
-        """Write `flags_to_keep` into the file `jvm_flags`, if there are any."""
+    def keep_flags(self, run: str) -> None:
+        """Called before `run` stops the server. Records its flags for a rollback, and writes `flags_to_keep` into `jvm_flags`."""
+        running = next(map(own_flags, self.processes()), None)
         flags = self.flags_to_keep()
-        if flags is not None:
-            with disk_of(self.host):
+        with disk_of(self.host):
+            if running not in (None, self.host.flags) and self.former_flags(run) is None:
+                write_file(self._control / FORMER_FLAGS, json.dumps({run: running}).encode())
+            if flags is not None:
                 write_file(Path(self.host.config_dir, "jvm_flags"), "".join(f"{flag}\n" for flag in flags).encode())
 
-    def _launch(self) -> None:
+    def former_flags(self, run: str) -> tuple[str, ...] | None:
+        """The flags of the server that `run` has stopped; None if they were those of the inventory, or are unknown."""
+        flags = record_in(str(self._control / FORMER_FLAGS)).get(run)
+        return None if flags is None else tuple(flags)
+
+    def _launch(self, flags: tuple[str, ...]) -> None:
         if not Path(self._zoo_cfg).is_file():
             raise NotHealthyError(f"no {self._zoo_cfg}", place=self.host.name, remedy="configure the host first")
         self._check_owner()
@@ -125,14 +137,14 @@ class LocalServer:
         with disk_of(self.host):
             make_folders(log_dir)
             remove_tree(log_dir / "out.log")
-        child = self._spawn(self._command_line(software), log_dir)
+        child = self._spawn(self._command_line(software, flags), log_dir)
         process = self._await_process(child, log_dir)
         write_file(self._control / "server", msgspec.json.encode(process))
         local_releases.remember_release(self.host, self._control)
 
-    def _command_line(self, software: ReleaseSource) -> list[str]:
+    def _command_line(self, software: ReleaseSource, own: tuple[str, ...]) -> list[str]:
         flags = [
-            *self._flags(software),
+            *self._flags(software, own),
             f"-Dlogback.configurationFile={self._logging('logback.xml')}",
             f"-Dlog4j.configuration={self._logging('log4j.properties').as_uri()}",
             f"-Dzkprov.log.dir={Path(self.host.log_dir)}",
@@ -218,21 +230,20 @@ class LocalServer:
                     remedy=f"free it, or correct {variable} in the inventory",
                 )
 
-    def _flags(self, software: ReleaseSource) -> tuple[str, ...]:
+    def _flags(self, software: ReleaseSource, flags: tuple[str, ...]) -> tuple[str, ...]:
         """The JVM flags, without a class cache if it belongs to another release than `software`. Java would mix the classes of both."""
-        flags = self._written_flags()
         cached_classpath = self.host.classpath or local_releases.wanted_source(self.host).classpath
         if software.classpath == cached_classpath:
             return flags
         return tuple(flag for flag in flags if not flag.startswith(CLASS_CACHES))
 
-    def _written_flags(self) -> tuple[str, ...]:
-        """The flags in the file `jvm_flags` next to zoo.cfg, which a template writes, otherwise those of the inventory."""
+    def _written_flags(self, without_file: tuple[str, ...]) -> tuple[str, ...]:
+        """The flags in the file `jvm_flags` next to zoo.cfg, which a template writes, otherwise `without_file`."""
         try:
             with disk_of(self.host, but=FileNotFoundError), open_file(f"{self.host.config_dir}/jvm_flags") as file:
                 lines = read_whole(file).decode().splitlines()
         except FileNotFoundError:
-            return self.host.flags
+            return without_file
         return tuple(line.strip() for line in lines if line.strip() and not line.startswith("#"))
 
 

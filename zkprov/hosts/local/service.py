@@ -43,9 +43,13 @@ class LocalService(Service):
             raise NotHealthyError("a server is running here", place=self._host.name, remedy="stop it first")
 
     def prepare_start(self, release: str) -> None:
-        self._server.keep_flags()
+        self._server.keep_flags(self._transport.holder.run)
 
-    def start(self) -> None:
+    def start_as_before(self) -> None:
+        self.start(self._server.former_flags(self._transport.holder.run))
+
+    def start(self, flags: tuple[str, ...] | None = None) -> None:
+        """`flags`: in place of those of the inventory."""
         name = self._host.name
         if self._transport.holder != NO_HOLDER:
             self.enable_after_repair()
@@ -62,7 +66,7 @@ class LocalService(Service):
             make_folders(self._transport.control)
             with control_locked(self._transport.control):
                 self._check_fence()
-                self._server.start()
+                self._server.start(flags)
 
     def stop(self, timeout_s: float) -> None:
         self._check_fence()

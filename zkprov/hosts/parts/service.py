@@ -60,6 +60,10 @@ class Service(Protocol):
         A run takes the host's fence and passes its gates (R1, R5) before a start. So with the fence, `enable_after_repair` comes first.
         """
 
+    def start_as_before(self) -> None:
+        """`start`, for a rollback: without anything that a start takes from the present inventory. Most hosts take nothing."""
+        self.start()
+
     def run_hook_before_stop(self) -> bool:
         """Run the operator's hook before the stop of a running server. Returns whether it ran now.
 

@@ -11,15 +11,13 @@ from zkprov.containers.pods.pod_template import why_not_created
 from zkprov.hosts.parts.service import NO_INSTANCE, OtherManager, Service, StopPostponed
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.host.server_failure import MOST_CRASHES
 from zkprov.model.kubernetes.pod import read_pod, zookeeper_container
 from zkprov.model.kubernetes.pod_state import PodPhase, pod_state
 from zkprov.model.kubernetes.statefulset import ON_DELETE, StatefulSet, UpdateStrategy, read_statefulset
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import shell_command
-
-MOST_CRASHES = 2
-"""A new container may crash so often and still come up, for example while its own name does not resolve yet."""
 
 
 class PodService(Service):

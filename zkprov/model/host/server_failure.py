@@ -6,6 +6,12 @@ from enum import StrEnum
 
 import msgspec
 
+MOST_CRASHES = 2
+"""The process of a server may change so often, and the server still come up.
+
+A start script may fork, and a new container may crash while its own name does not resolve yet.
+"""
+
 
 class FailureKind(StrEnum):
     """The causes that `remote/read/failure_kinds.py` recognises."""
@@ -36,6 +42,7 @@ class ServerFailure(msgspec.Struct, frozen=True):
     `times`: how often this kind of error was logged
     `is_recent`: whether it is certain that it was logged in the time that was asked for
     `while_loading`: whether the server was reading its own data
+    `has_exited`: whether the server has announced its end with this error
     """
 
     said: str
@@ -44,3 +51,4 @@ class ServerFailure(msgspec.Struct, frozen=True):
     times: int = 1
     is_recent: bool = False
     while_loading: bool = False
+    has_exited: bool = False

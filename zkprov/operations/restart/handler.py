@@ -11,6 +11,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.steps.server_start import log_advice
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import ZkprovError
+from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step
 from zkprov.operations.restart import recreation_steps
@@ -21,7 +22,9 @@ from zkprov.operations.restart.texts import change_text
 from zkprov.operations.restart.traits import change_options
 from zkprov.operations.restart.turns import reorder_leader_last
 from zkprov.operations.restart.undo import restart_as_before, return_vote, undo_restart
+from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import owning_step
+from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -56,6 +59,9 @@ class RollingHandler(Handler):
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         return "; ".join(filter(None, (run.server_state, self.progress_text(run, step))))
+
+    def left_to_do(self, plan: Plan, live: Members, inventory: Inventory) -> Suggestions:
+        return (Suggestion(self.traits.command(plan), AGAIN),)
 
     def progress_text(self, run: ActiveRun, step: Step) -> str:
         """The members that were restarted, and those that were not."""
@@ -105,7 +111,7 @@ class RestartHandler(RollingHandler):
         down = {facts.name for facts in members if not facts.serving}
         # a change of members cannot leave out a server
         if not down - {step.host} or run.plan.other_members is not None:
-            return ()
+            return self._with_corrected_inventory(run.plan) if step.files else ()
 
         present = owning_step(run.plan, step).number
         waiting = [turn.host for turn in restart_steps(run.plan) if turn.number >= present and turn.host not in down]
@@ -113,3 +119,8 @@ class RestartHandler(RollingHandler):
             return (ABORT,)
         restart_rest = ["zkprov", "restart", "--only", ",".join(waiting), *change_options(run.plan.options)]
         return ABORT, Suggestion(" ".join(restart_rest))
+
+    def _with_corrected_inventory(self, plan: Plan) -> Suggestions:
+        """`resume` writes the same files again, and refuses another inventory."""
+        abort = Suggestion(ABORT.command, "instead, if the cause is in the inventory or a template")
+        return abort, Suggestion(self.traits.command(plan), "after that, when they are corrected")

@@ -16,6 +16,7 @@ from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered, HookDone, HostRebooted, HostRebooting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.steps.server_start import start_server
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.machine import this_machine
@@ -183,7 +184,7 @@ def await_server(run: ActiveRun, host: Host, step: Step) -> None:
     _await_boot(run, host, step, why_wait)
     if not host.service.is_active():
         run.events.emit(Acting(what=f"{step.host}: start, because it did not start with its host"))
-        host.service.start()
+        start_server(run, step, host.service.start)
 
 
 def _run_hook(run: ActiveRun, when: str, step: Step) -> None:

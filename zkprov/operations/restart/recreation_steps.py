@@ -87,7 +87,8 @@ def report_postponed(run: ActiveRun, host: Host, why: str, limit: TimeLimit) -> 
 def check_time_to_wait(host: Host, why: str, limit: TimeLimit) -> None:
     if limit.is_over:
         remedy = manual_step("wait until the stop is allowed, or change what forbids it; zkprov does not bypass it")
-        raise GateFailed(failed_gate(Gate.STOP, _must_wait(host, why), remedy=remedy), limit, more_time_helps=True)
+        gate = failed_gate(Gate.STOP, _must_wait(host, why), remedy=remedy)
+        raise GateFailed(gate, limit, more_time_helps=True, is_explained=True)
 
 
 def _must_wait(host: Host, why: str) -> str:
@@ -136,7 +137,8 @@ def with_rollback(error: GateFailed, step: Step, before: Survey) -> GateFailed:
     made_from = Evidence(step.host, f"was created from {recreation.source}, with the image {recreation.image}")
     gate = msgspec.structs.replace(error.gate, evidence=(*error.gate.evidence, made_from))
     suggestions = (*gate.next, RESUME, *_rollback(recreation.source, step, is_other_release=gate.gate == Gate.RELEASE))
-    return GateFailed(gate.with_next(suggestions), error.limit, more_time_helps=error.more_time_helps)
+    error.gate = gate.with_next(suggestions)
+    return error
 
 
 def _rollback(source: str, step: Step, *, is_other_release: bool) -> Suggestions:

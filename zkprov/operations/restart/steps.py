@@ -28,7 +28,7 @@ from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fe
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
 from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import await_reconfig, check_one_quorum, live_of
-from zkprov.engine.steps.server_start import await_serving, start_server
+from zkprov.engine.steps.server_start import ExitWatch, await_serving, start_server
 from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.hosts.parts.service import STOP_S, StopPostponed
 from zkprov.model.cluster.server import Role, Server
@@ -78,6 +78,8 @@ class _Restart:
         self._host = run.ensemble.host(step.host)
         self._instance = ""
         """The container that the step replaces, if its host tells containers apart."""
+        self._started_at: float | None = None
+        """When this attempt started the server, if that was later than the beginning of its stop."""
         # reading the unit takes longer than a survey may be old, so it comes first
         self._unit = unit_of(run.ensemble, run.ensemble.inventory_host(step.host)) if UNIT in step.files else ""
 
@@ -274,7 +276,7 @@ class _Restart:
         run = self._run
         step = self._step
         run.events.emit(Acting(what=f"{step.host}: start"))
-        start_server(run, step, self._host.service.start)
+        self._started_at = start_server(run, step, self._host.service.start)
         if others_are_quorum and (step.files or step.settings):
             # `resume` must know that it runs with its new files, also if zkprov is killed while it loads its data
             with contextlib.suppress(NotHealthyError):
@@ -290,9 +292,8 @@ class _Restart:
             run.server_state = f"{step.host} has a new container"
         has_later_restarts = step.number < restart_steps(run.plan)[-1].number
         may_be_locked_out = run.plan.other_members is not None and has_later_restarts
-        if not await_serving(
-            run, self._host, step, outage.began_at, self._is_locked_out if may_be_locked_out else None
-        ):
+        since = self._started_at or outage.began_at
+        if not await_serving(run, self._host, step, since, self._is_locked_out if may_be_locked_out else None):
             return "runs, but can join only after another election"
         if step.writes_drop_in:
             self._host.layout.confirm(run.holder)
@@ -316,7 +317,10 @@ class _Restart:
         run.gates.always_excused = excused_ids(run.plan, step.number + 1)
         run.gates.releases = allowed_releases(run, msgspec.structs.replace(step, number=step.number + 1))
         _restore_vote(run, step)
-        health = run.gates.wait_until_passed(samples=run.plan.options.samples, expect=step.after)
+        exit_watch = ExitWatch(run, step.host, self._started_at or outage.began_at)
+        health = run.gates.wait_until_passed(
+            samples=run.plan.options.samples, expect=step.after, while_failing=exit_watch.check
+        )
         run.gates.keep_last()
         self._prove_effects(health, outage)
 

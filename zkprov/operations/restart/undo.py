@@ -13,9 +13,11 @@ from zkprov.checks.health import check_health
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
-from zkprov.engine.steps.server_start import serves_in_time
+from zkprov.engine.steps.server_start import await_serving, start_server
 from zkprov.engine.steps.undo import give_vote_back, planned_server_in_config
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
@@ -147,8 +149,9 @@ def _undo_changes(
         # all hosts, because only the others know the address of a member whose own line has 0.0.0.0
         survey = run.ensemble.survey(clients=False)
 
+    since = run.clock.monotonic()
     runs = host.service.is_active() or _try_start(run, host, step, survey, on_abort=on_abort)
-    if not runs or not serves_in_time(run, host, step.host):
+    if not runs or not _serves_again(run, host, step, since):
         return None
     done = f"{step.host} " + " and ".join([*restored, "serves again"])
     with contextlib.suppress(ZkprovError):
@@ -210,13 +213,23 @@ def _try_start(run: ActiveRun, host: Host, step: Step, survey: Survey, *, on_abo
         return False
     report_other_release(run, step.host, releases_before(run.plan, step.number).get(step.server, ""))
     try:
-        host.service.start()
+        start_server(run, step, host.service.start_as_before)
     except NotHealthyError as error:
         if not on_abort:
             raise
         _report_not_undone(run, step, error.problem)
         return False
     return True
+
+
+def _serves_again(run: ActiveRun, host: Host, step: Step, since: float) -> bool:
+    try:
+        return await_serving(run, host, step, since)
+    except Outage:
+        raise
+    except GateFailed as failure:
+        run.report_not_undone("the rollback failed: " + "; ".join(failure.gate.lines))
+        return False
 
 
 def _why_not_stopped(run: ActiveRun, step: Step, survey: Survey, *, files_written: bool) -> str:

@@ -141,7 +141,8 @@ def _await_listening(run: ActiveRun, step: Step, to: Server) -> None:
         if not silent:
             return
     summary = f"{step.host} does not listen at {_describe_endpoints(silent)}"
-    raise GateFailed(failed_gate(Gate.PLACE, summary, remedy=log_advice(run.ensemble.inventory_host(step.host))))
+    remedy = log_advice(run.ensemble.inventory_host(step.host))
+    raise GateFailed(failed_gate(Gate.PLACE, summary, remedy=remedy), is_explained=False)
 
 
 def _describe_endpoints(endpoints: Iterable[HostPort]) -> str:

@@ -29,6 +29,10 @@ def is_active(zoo_cfg: str, unit: str) -> bool:
     if servers(zoo_cfg):
         return True
     state = unit_state(unit)
+    if state.get("SubState") == "exited":
+        # the unit of an init script stays active whatever becomes of the server; the largest number means "unknown"
+        tasks = state.get("TasksCurrent", "")
+        return tasks.isdigit() and 0 < int(tasks) < 2**63
     is_up = state.get("ActiveState") in ("active", "activating", "deactivating", "reloading")
     return is_up and state.get("SubState") != "auto-restart"
 

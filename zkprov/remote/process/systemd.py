@@ -24,6 +24,7 @@ STATE_PROPERTIES = (
     "ExecStop",
     "SuccessExitStatus",
     "BoundBy",
+    "TasksCurrent",
 )
 
 

@@ -23,7 +23,7 @@ ENTRY = re.compile(
 )
 """The first line of an entry, as log4j and logback write it for ZooKeeper and Kafka. Groups: level, message."""
 EXCEPTION = re.compile(
-    r"(?:Caused by: |Exception in thread \".*?\" )?(?:[\w$]+\.)+(?:\w+\$)*(\w*(?:Exception|Error))(?:: (.*))?"
+    r"(?:\t|Caused by: |Exception in thread \".*?\" )?(?:[\w$]+\.)+(?:\w+\$)*(\w*(?:Exception|Error))(?:: (.*))?"
 )
 NO_START = re.compile(
     r"Error\b|Unrecognized |Invalid |Conflicting |Exception in thread|.*\bFailed (?:at step|to locate|to execute)"
@@ -31,6 +31,13 @@ NO_START = re.compile(
     r"|# There is insufficient memory|.*killed by the OOM killer"
 )
 """What Java and systemd say if a server cannot be started, or is ended."""
+BESIDE_CAUSE = re.compile(
+    r"^(.+)\n(?=Error: Could not create the Java)|^Error occurred during initialization of .*\n(.+)", re.MULTILINE
+)
+"""Java prints why it does not start in any words, but next to a line that is always the same."""
+LAST_WORDS = re.compile(r".*: (?:Main process exited, code=|(?:command )?not found$|Permission denied$)")
+"""What systemd or a start script says about a program that has ended, or could not be run."""
+STOPPED = re.compile(r"status=(?:9/KILL|15/TERM|137|143)\b")
 ENDS = re.compile(r".*(?:exiting abnormally|Unable to (?:load|run|start))")
 FOLLOWS = re.compile(r"Exception when (?:following|observing) the leader")
 GENERAL = re.compile(
@@ -52,12 +59,16 @@ CLIENT_THREAD = re.compile(
 """These log what any program sends to the client, quorum or election port, such as an HTTP probe."""
 LOADS = re.compile(r"\.loadDataBase\(")
 MOST_ENTRY_LINES = 200
+ANY_AGE_S = float("inf")
+FUTURE_S = 60.0
+"""An entry whose time is further ahead has that of another time zone."""
 
 
 class Rank(IntEnum):
     """How much an entry of a log explains."""
 
     NOTHING = 0
+    LAST_WORDS = 1
     WARNING_WITH_EXCEPTION = 2
     ERROR = 3
     ERROR_WITH_EXCEPTION = 4
@@ -78,6 +89,7 @@ class LoggedError:
         self.is_dated = is_dated
         self.kind = failure_kind(entry)
         self.while_loading = bool(LOADS.search(entry))
+        self.has_exited = "exiting abnormally" in entry
         self.files = []  # type: List[str]
         self.times = 1
 
@@ -88,11 +100,13 @@ def first_cause(folder: str, unit: str, within_s: float, transactions: str = "",
     `unit`: may be empty. `within_s`: how long ago it may have been logged. `transactions`: the folder of transaction logs
     `output`: what the server's container has printed in that time
     """
-    texts = [(output, True), (read_journal(unit, within_s), True), *log_tails(folder, within_s)]
+    # these two have only lines of that time, whatever the time zone of the server is
+    texts = [(text, ANY_AGE_S, True) for text in (output, read_journal(unit, within_s))]
+    texts += [(text, within_s, is_new) for text, is_new in log_tails(folder, within_s)]
     cause = None  # type: Optional[LoggedError]
     is_new = False
-    for text, is_new_text in texts:
-        candidate = cause_in(text, within_s)
+    for text, most_age_s, is_new_text in texts:
+        candidate = cause_in(text, most_age_s)
         if candidate is not None and (cause is None or candidate.rank > cause.rank):
             cause = candidate
             is_new = is_new_text
@@ -109,6 +123,7 @@ def first_cause(folder: str, unit: str, within_s: float, transactions: str = "",
         "times": cause.times,
         "is_recent": is_new or cause.is_dated,
         "while_loading": cause.while_loading,
+        "has_exited": cause.has_exited,
     }
 
 
@@ -166,17 +181,17 @@ def log_tails(folder: str, within_s: float) -> Iterator[Tuple[str, bool]]:
             continue
 
 
-def cause_in(text: str, within_s: float) -> Optional[LoggedError]:
+def cause_in(text: str, within_s: float = ANY_AGE_S) -> Optional[LoggedError]:
     """The error that explains most. Of several known ones it is the first, because the others follow from it."""
     best = None  # type: Optional[LoggedError]
     bad_snapshot = None  # type: Optional[Tuple[str, LoggedError]]
-    now = time.time()
-    for lines in entries_in(text):
-        age_s = age_of_last_line(lines[0].lstrip("[").encode(), now)
-        if age_s > within_s:
+    soon = time.time() + FUTURE_S
+    for lines in entries_in(BESIDE_CAUSE.sub(_as_error, text)):
+        before_soon_s = age_of_last_line(lines[0].lstrip("[").encode(), soon)
+        if before_soon_s - FUTURE_S > within_s:
             best = bad_snapshot = None  # lines without a time before this one are old too
             continue
-        error = error_of(lines, is_dated=age_s >= 0)
+        error = error_of(lines, is_dated=before_soon_s > 0)
         if error is None:
             continue
         snapshot = BAD_SNAPSHOT.search(lines[0])
@@ -185,7 +200,8 @@ def cause_in(text: str, within_s: float) -> Optional[LoggedError]:
         elif best is not None and error.kind and error.kind == best.kind:
             best.times += 1
             best.rank = max(best.rank, error.rank)
-        elif best is None or error.rank > best.rank or (error.rank == best.rank and not best.kind):
+            best.has_exited = best.has_exited or error.has_exited
+        elif best is None or error.rank > best.rank or (error.rank == best.rank > Rank.LAST_WORDS and not best.kind):
             best = error
     if best is not None and best.kind == "snapshot" and bad_snapshot is not None:
         path, first = bad_snapshot
@@ -193,6 +209,12 @@ def cause_in(text: str, within_s: float) -> Optional[LoggedError]:
         best.kind = first.kind or best.kind
         best.files = [path]
     return best
+
+
+def _as_error(match: Any) -> str:
+    """A match of `BESIDE_CAUSE`, as a line that `NO_START` recognises."""
+    cause = str(match[1] or match[2])
+    return cause + "\n" if NO_START.match(cause) else "Error: " + cause + "\n"
 
 
 def error_of(lines: List[str], is_dated: bool) -> Optional[LoggedError]:
@@ -224,7 +246,7 @@ def entries_in(text: str) -> Iterator[List[str]]:
     """The lines of each entry, with its stack trace. A line that belongs to no entry is one of its own."""
     entry = []  # type: List[str]
     for line in (whole[:4096] for whole in text.splitlines()):
-        if ENTRY.match(line) or NO_START.match(line):
+        if ENTRY.match(line) or NO_START.match(line) or is_last_words(line):
             if entry:
                 yield entry
             entry = [line]
@@ -232,6 +254,11 @@ def entries_in(text: str) -> Iterator[List[str]]:
             entry.append(line)
     if entry:
         yield entry
+
+
+def is_last_words(line: str) -> bool:
+    """zkprov's own stop of the former process, by a signal, is no cause."""
+    return bool(LAST_WORDS.match(line)) and not EXCEPTION.fullmatch(line) and not STOPPED.search(line)
 
 
 def short_exception(line: str) -> str:
@@ -245,7 +272,7 @@ def rank_plain_output(lines: List[str]) -> Tuple[Rank, str]:
     cause = short_exception(lines[-1])
     if HARMLESS.match(lines[0]) or HARMLESS.match(cause):
         return Rank.NOTHING, ""
-    return Rank.ENDS_SERVER, cause or lines[0]
+    return Rank.ENDS_SERVER if NO_START.match(lines[0]) else Rank.LAST_WORDS, cause or lines[0]
 
 
 def rank_entry(level: str, message: str, exceptions: List[str]) -> Tuple[Rank, str]:

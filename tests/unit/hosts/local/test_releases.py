@@ -83,11 +83,11 @@ class TestReleases:
         (tmp_path / "nine.jar").touch()
         flags = ("-Xmx80m", "-XX:AOTCache=/eight.aot", "-XX:SharedArchiveFile=/eight.jsa")
         cached = LocalHost(msgspec.structs.replace(two.host, jvm_flags=flags))
-        assert cached._server._flags(cached._server.software()) == flags
+        assert cached._server._flags(cached._server.software(), flags) == flags
         cached.fence.take(FenceHolder("r1"))
         cached.releases.install("3.9.5", FenceHolder("r1"))
         cached.releases.switch("3.9.5", FenceHolder("r1"))
-        assert cached._server._flags(cached._server.software()) == ("-Xmx80m",)
+        assert cached._server._flags(cached._server.software(), flags) == ("-Xmx80m",)
 
     def test_the_current_release_is_started(self, two: LocalHost, tmp_path: Path) -> None:
         configure(two, FILES, "r1")

@@ -115,11 +115,11 @@ def test_a_script_that_was_killed_gives_no_disk(pod: Pod, monkeypatch: pytest.Mo
 
 def test_finds_the_cause_in_the_log_before_the_last_restart() -> None:
     class Logs:
-        def log(self, _pod: str, _container: str, *, previous: bool, lines: int) -> str:
+        def log(self, _pod: str, _container: str, *, previous: bool, lines: int, within_s: float) -> str:
             error = (
                 "2026-01-01 10:00:00,000 [myid:1] - ERROR [main:Main@1] - Unexpected exception, exiting abnormally\n"
             )
             return error + "java.io.IOException: No space left on device\n" if previous else ""
 
-    assert first_cause(Logs(), "zk-0", "server", has_restarted=False) is None
-    assert first_cause(Logs(), "zk-0", "server", has_restarted=True).kind is FailureKind.DISK_SPACE
+    assert first_cause(Logs(), "zk-0", "server", 60, has_restarted=False) is None
+    assert first_cause(Logs(), "zk-0", "server", 60, has_restarted=True).kind is FailureKind.DISK_SPACE

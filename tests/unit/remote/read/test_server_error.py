@@ -50,6 +50,8 @@ Exception in thread "main" java.lang.NoClassDefFoundError: org/slf4j/LoggerFacto
 \tat org.apache.zookeeper.server.quorum.QuorumPeerMain.<clinit>(QuorumPeerMain.java:66)
 """
 SYSTEMD = "zookeeper.service: Failed to locate executable /opt/java: No such file or directory\n"
+NO_JAVA = "zkServer.sh: line 184: exec: java: not found"
+EXITED = "zookeeper.service: Main process exited, code=exited, status="
 # what a healthy member logs while the members change
 USUAL = f"""\
 {NOW},163 [myid:] - WARN  [RecvWorker:1:o.a.z.s.q.QuorumCnxManager$RecvWorker@1399] - Connection broken for id 1, my id = 4
@@ -73,6 +75,23 @@ java.lang.Exception: changes proposed in reconfig
         (JAVA, "Unrecognized VM option 'Nonsense'"),
         (CLASS, "NoClassDefFoundError: org/slf4j/LoggerFactory"),
         (SYSTEMD, SYSTEMD.strip()),
+        ("Error occurred during initialization of VM\nToo small maximum heap\n", "Error: Too small maximum heap"),
+        (
+            "Error occurred during initialization of boot layer\njava.lang.module.FindException: Module foo not found\n",
+            "Error: java.lang.module.FindException: Module foo not found",
+        ),
+        (
+            JAVA.replace("Unrecognized", "Missing +/- setting for"),
+            "Error: Missing +/- setting for VM option 'Nonsense'",
+        ),
+        (
+            "Error: LinkageError occurred while loading main class Main\n\tjava.lang.UnsupportedClassVersionError: Main\n",
+            "UnsupportedClassVersionError: Main",
+        ),
+        (f"{NO_JAVA}\n{EXITED}127/n/a\n", NO_JAVA),
+        (f"{EXITED}1/FAILURE\n", f"{EXITED}1/FAILURE"),
+        (f"{JAVA}{EXITED}1/FAILURE\n", "Unrecognized VM option 'Nonsense'"),
+        (f"{EXITED}143/n/a\n", ""),
         (USUAL, ""),
         (f"{NOW},300 [myid:] - ERROR {PEER} - Missing AuthenticationProvider for super\n", ""),
         ("", ""),
@@ -95,6 +114,20 @@ def test_finds_the_cause_in_the_files_of_the_log_folder(tmp_path: Path) -> None:
     said = first_cause(str(tmp_path), "", 60)["said"]
     assert said.startswith("Error: -Dx.password=(hidden) ssl.secret: (hidden)") and said.isprintable()
     assert len(said) == MOST
+
+
+@pytest.mark.parametrize(("zone_h", "is_recent"), [(0, True), (5, False)])
+def test_an_exit_is_recent_only_by_a_time_that_has_passed(tmp_path: Path, zone_h: int, is_recent: bool) -> None:
+    """A server in another time zone seems to log in the future, also what it logged hours ago."""
+    logged = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(time.time() + zone_h * 3600))
+    (tmp_path / "zookeeper.log").write_text(KAFKA.replace(NOW, logged))
+    cause = first_cause(str(tmp_path), "", 600)
+    assert (cause["has_exited"], cause["is_recent"]) == (True, is_recent)
+
+
+def test_the_output_of_a_container_counts_in_any_time_zone(tmp_path: Path) -> None:
+    output = KAFKA.replace(NOW, "2020-01-01 00:00:00")
+    assert first_cause(str(tmp_path), "", 60, output=output)["kind"] == "port"
 
 
 def real_log(name: str) -> str:

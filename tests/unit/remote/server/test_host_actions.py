@@ -263,6 +263,15 @@ def test_a_unit_that_ends_just_before_the_kill_counts_as_stopped(
             remote.service.stop(0.1)
 
 
+@pytest.mark.parametrize(("tasks", "is_active"), [("[not set]", False), (2**64 - 1, False), (0, False), (2, True)])
+def test_the_unit_of_an_init_script_runs_only_while_it_has_a_process(
+    remote: AnsibleHost, systemd: Systemd, tasks: object, is_active: bool
+) -> None:
+    systemd.acts("inactive")
+    (systemd.folder / "state").write_text(f"ActiveState=active\nSubState=exited\nTasksCurrent={tasks}\n")
+    assert remote.service.is_active() is is_active
+
+
 def test_a_server_that_was_started_by_hand_is_no_process_of_the_unit(
     remote: AnsibleHost, systemd: Systemd, server: Callable[[], None]
 ) -> None:

@@ -40,6 +40,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.release_notes import with_release_notes, with_setting_warnings
 from zkprov.plan.restarts import target_release
+from zkprov.plan.rules.backup import refuse_backup
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_unremovable
 from zkprov.plan.rules.readiness import refuse_silence, with_readiness
 from zkprov.plan.rules.server_settings import with_server_settings
@@ -60,6 +61,7 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
         partial(_check_silence, topology),
         partial(_check_kept_config, topology),
         partial(_check_removable, topology),
+        partial(_check_backup, topology),
         partial(check_archives, ensemble, observation.survey),
         partial(check_brokers, ensemble, topology),
         partial(check_capacity, ensemble, observation),
@@ -94,6 +96,10 @@ def _check_kept_config(topology: Topology, plan: Plan) -> Plan | Refusal:
 
 def _check_removable(topology: Topology, plan: Plan) -> Plan | Refusal:
     return refuse_unremovable(plan, topology.survey, traits_of(plan).command(plan)) or plan
+
+
+def _check_backup(topology: Topology, plan: Plan) -> Plan | Refusal:
+    return refuse_backup(plan, topology, traits_of(plan).command(plan)) or plan
 
 
 def _check_readiness(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | Refusal:

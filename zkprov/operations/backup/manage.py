@@ -10,7 +10,7 @@ from pathlib import Path
 
 import msgspec
 
-from zkprov.checks.changes.backups import Check, check_loaded_backup, named_source, newest_first
+from zkprov.checks.changes.backups import Check, check_loaded_backup, data_source, named_source, newest_first
 from zkprov.checks.health import Condition, Health
 from zkprov.engine.journal.progress import UNREAD, Meters
 from zkprov.ensemble.ensemble import Ensemble
@@ -24,6 +24,7 @@ from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
 from zkprov.operations.backup.steps import make_backup
 from zkprov.plan.plan import Refusal
+from zkprov.plan.rules.backup import refuse_without_snapshot
 
 SLOWEST_LOAD_BYTES_PER_S = 5_000_000
 """The time limit for loading a backup grows by a second for so many bytes."""
@@ -77,6 +78,10 @@ def create(
                 ),
             ),
         )
+
+    source = source or data_source(health, {host.name for host in ensemble.inventory.hosts})
+    if data_of is None and source is not None and (refusal := refuse_without_snapshot(health.topology, source.name)):
+        return refusal
 
     backup = make_backup(ensemble, health, by=by, now=ensemble.clock.now(), source=source, meters=meters)
     if not backup.backups:

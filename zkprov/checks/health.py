@@ -23,6 +23,7 @@ from zkprov.checks.gates.digests import digests_equal
 from zkprov.checks.gates.disk_space import enough_disk_space
 from zkprov.checks.gates.leaders import Leader, followers_elsewhere, leaders_of, one_leader
 from zkprov.checks.gates.ledger import ledger_read, ledger_rights
+from zkprov.checks.gates.members_to_check import NO_RESTARTS, Restarts
 from zkprov.checks.gates.membership import (
     members_answer,
     no_rogue,
@@ -130,6 +131,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
     credentials: bool | None = None,
     may_change: bool = False,
     readiness: Readiness | None = None,
+    restarts: Restarts = NO_RESTARTS,
 ) -> Health:
     """Ask every gate about a survey.
 
@@ -157,10 +159,10 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         no_rogue(topology, purpose),
         no_standalone(topology, purpose),
         members_answer(topology, purpose, excused),
-        same_config(topology, purpose, excused, may_change=may_change),
+        same_config(topology, purpose, excused, may_change=may_change, restarts=restarts),
         next_start(topology, excused, readiness.starts if readiness else None),
-        voting_as_planned(topology, purpose, excused),
-        synced(topology, purpose, earlier, excused),
+        voting_as_planned(topology, purpose, excused, restarts),
+        synced(topology, purpose, earlier, excused, restarts),
         same_history(topology, purpose, excused),
         digests_equal(topology, purpose, earlier),
         tolerates_failures(topology, purpose, excused, elsewhere),

@@ -44,7 +44,7 @@ from zkprov.model.errors import BusyError, InterruptedRun, StaleError, ZkprovErr
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import ABORT, RESUME, STATUS, Suggestion, Suggestions
-from zkprov.plan.excused import excused_ids
+from zkprov.plan.excused import excused_ids, restarts_from
 from zkprov.plan.plan import Plan
 from zkprov.plan.restarts import has_restarted_others, owning_step
 from zkprov.plan.run_state import State
@@ -159,6 +159,7 @@ class Executor(ActiveRun):
     def prepare(self, step: Step) -> Step:
         self.dependents.check_joiner(step)
         self.gates.always_excused = excused_ids(self.plan, step.number)
+        self.gates.restarts = restarts_from(self.plan, step.number, stops_now=False)
         step = self.handler.prepare(self, step)
         self.current_step = step
         self._move_sessions(step)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from zkprov.checks.gates.members_to_check import NO_RESTARTS, Restarts
+from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
 from zkprov.plan.step_kinds import BRINGING_BACK, StepKind
 
@@ -9,6 +11,15 @@ from zkprov.plan.step_kinds import BRINGING_BACK, StepKind
 def excused_ids(plan: Plan, number: int) -> frozenset[int]:
     """The ids of the servers that need not answer in step `number`."""
     return frozenset(plan.stay_down) | _not_back_yet(plan, number) | _excused_leavers(plan, number)
+
+
+def restarts_from(plan: Plan, number: int, *, stops_now: bool) -> Restarts:
+    """The restarts from step `number` on, if the plan only restarts. `stops_now`: whether that step is about to begin."""
+    steps = [step for step in plan.steps_from(number) if step.kind is StepKind.RESTART]
+    if plan.kind != PlanKind.RESTART or not steps:
+        return NO_RESTARTS
+    is_next = stops_now and steps[0].number == number
+    return Restarts(frozenset(step.server for step in steps), steps[0].server if is_next else None)
 
 
 def _not_back_yet(plan: Plan, number: int) -> set[int]:

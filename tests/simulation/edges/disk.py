@@ -133,7 +133,7 @@ def _with_process(disk: Disk, server: Server, host: InventoryHost) -> Disk:
         process=ProcessFacts(f"{server.pid}@{machine.boots}", 0, _sockets(server)),
         written_since=is_edited or has_written,
         written_by_server=has_written and machine.files.get(host.zoo_cfg) == server.written_zoo_cfg,
-        config_writable=True,
+        config_writable=machine.config_writable,
         peers=_peers(server),
     )
 

@@ -69,10 +69,11 @@ class Machine:
     `quorum_port_closed`: whether a firewall drops new connections to its quorum port
     `firewall_rejects`: whether that firewall rejects them instead. Only a test of the links sees the difference.
     `has_java`: False if its Java was removed, which a running server does not notice
+    `config_writable`: whether its server may write into the folder of zoo.cfg
     `start_fails`: whether its server ends at once, as without its jars
     `ignored_acts`: the acts of zkprov that succeed there and do nothing, by their names in points
     `is_written_off`: whether the operator has confirmed that it is destroyed
-    `last_failure`: why its last server ended by itself
+    `last_failure`: the error that its last server has logged
     """
 
     host: InventoryHost
@@ -98,6 +99,7 @@ class Machine:
     quorum_port_closed: bool = False
     firewall_rejects: bool = False
     has_java: bool = True
+    config_writable: bool = True
     start_fails: bool = False
     ignored_acts: frozenset[str] = frozenset()
     is_written_off: bool = False

@@ -92,6 +92,8 @@ def propose_config(server: Server, config: Members | None) -> None:
     if not server.reconfig_enabled:
         return
     server.proposed = config
+    if not server.machine.config_writable:
+        return
     if config is None:
         server.machine.files.pop(next_path(server.machine), None)
     else:
@@ -115,6 +117,9 @@ def activate_config(server: Server, config: Members) -> None:
     files = server.machine.files
     zoo_cfg = server.machine.host.zoo_cfg
     path = f"{zoo_cfg}.dynamic.{config.version_hex}"
+    if not server.machine.config_writable:
+        server.machine.last_failure = f"{path}.tmp (Permission denied)"
+        return
     files[path] = _text(config.lines)
     if zoo_cfg in files:
         files[zoo_cfg] = _pointing_at(files[zoo_cfg], path, has_client_part=own is not None and own.client is not None)

@@ -334,6 +334,7 @@ def _names_behind(health: Health) -> set[str]:
     """The servers that are not in sync, or are about to be stopped."""
     synced = health.gate(Gate.SYNCED)
     behind = {evidence.server for evidence in synced.evidence} if synced.verdict is Verdict.FAIL else set()
+    behind |= {warning.server for warning in synced.warnings}
     return behind | {facts.name for facts in health.topology.survey.servers if facts.why_ending}
 
 

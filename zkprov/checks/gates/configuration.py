@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence, Set
+from collections.abc import Iterable, Iterator, Sequence, Set
 
 import msgspec
 
@@ -19,14 +19,16 @@ from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.members_to_check import (
+    NO_RESTARTS,
     CheckedMember,
     Objections,
+    Restarts,
     members_to_check,
     not_asked,
     why_disk_unknown,
     why_unknown,
 )
-from zkprov.checks.gates.own_disk import how_to_find_server, suggest_correcting_id
+from zkprov.checks.gates.own_disk import how_to_find_server, suggest_correcting_id, why_not_its_disk
 from zkprov.checks.verdict import (
     WHY_NO_ANSWER,
     Evidence,
@@ -36,15 +38,19 @@ from zkprov.checks.verdict import (
     Undecided,
     failed_gate,
     gate_result,
+    listed,
 )
 from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
 from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.errors import Remedy
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.suggestion import NarrowSuggestion, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
 READ_DISKS = manual_step("make configuration and data of every member readable for zkprov (ansible_become)")
 READ_PODS = manual_step("let zkprov read the files of every member: it runs sh in each container")
+CANNOT_WRITE = "the server's user cannot write into the folder of zoo.cfg"
 DISCOVER = NarrowSuggestion("zkprov discover", "shows the variables that describe the servers and their containers")
 GIVE_CREDENTIALS = manual_step(
     "give zkprov credentials that the servers accept: "
@@ -53,7 +59,12 @@ GIVE_CREDENTIALS = manual_step(
 
 
 def same_config(
-    topology: Topology, purpose: Purpose, excused: Set[int] = frozenset(), *, may_change: bool = False
+    topology: Topology,
+    purpose: Purpose,
+    excused: Set[int] = frozenset(),
+    *,
+    may_change: bool = False,
+    restarts: Restarts = NO_RESTARTS,
 ) -> GateResult:
     """Whether every member has the live configuration in memory and on disk, and no `.next` is waiting.
 
@@ -71,12 +82,21 @@ def same_config(
         if facts is None or live is None:
             objections.unknown.append(not_asked(topology, server))
             continue
-        objections.add(_check_memory(facts, _expected(config_in_force(facts), live, change)))
-        if facts.disk.value is not None:
-            on_disk = _expected(config_on_disk(facts), live, change)
-            objections.extend(_check_disk(facts.name, server.id, facts.disk.value, on_disk))
-        else:
+        in_memory = config_in_force(facts)
+        gets_newer = server.id == restarts.stopping and in_memory is not None and 0 < in_memory.version < live.version
+        objections.add(_check_memory(facts, _expected(in_memory, live, change)), is_cured=gets_newer)
+
+        disk = facts.disk.value
+        if disk is None:
             objections.unknown.append(why_disk_unknown(topology, server, facts))
+            continue
+        is_cured = (
+            server.id in restarts.pending
+            and _has_missed_write(server, disk, live)
+            and disk.config_writable is not False
+        )
+        for objection in _check_disk(facts.name, server.id, disk, _expected(config_on_disk(facts), live, change)):
+            objections.add(objection, is_cured=is_cured)
 
     if change is not None and not may_change and not objections.failed:
         return _change_in_progress(change, purpose)
@@ -97,7 +117,18 @@ def same_config(
         if_failed=_how_to_repair(topology, members),
         if_unknown=how_to_read,
         if_unanswered=how_to_read,
-    )
+    ).with_warnings(objections.cured)
+
+
+def _has_missed_write(server: Server, disk: Disk, live: Members) -> bool:
+    """Whether the only fault of a member's disk is an older dynamic configuration.
+
+    ZooKeeper does not repeat a write that has failed. But after a start, it gets the live configuration from the others.
+    """
+    if disk.acting is None or POINTER not in disk.settings or disk.problems or why_not_its_disk(disk, server):
+        return False
+    is_uncommitted = disk.next is not None and disk.next.members.version > live.version
+    return disk.acting.members.version < live.version and not is_uncommitted
 
 
 def _expected(found: Members | None, live: Members, change: ChangeByOne | None) -> Members:
@@ -194,6 +225,8 @@ def _differences_on_disk(server_id: int, disk: Disk, live: Members) -> Iterator[
         yield f"its zoo.cfg has lost its {POINTER} (R10): {consequence}"
     elif not disk.acting.members.same_config(live):
         yield f"{disk.acting.source} has {disk.acting.members.config_text}; the ensemble has {live.config_text}"
+        if disk.config_writable is False:
+            yield CANNOT_WRITE
 
     if disk.next is not None and disk.next.members.version > live.version:
         yield f"{disk.next.source}: {disk.next.members.config_text} is not committed yet"
@@ -242,7 +275,7 @@ def reverted(disk: Disk, live: Members) -> bool:
     return bool(live.version) and has_static_file(disk)
 
 
-def _how_to_repair(topology: Topology, members: Sequence[CheckedMember]) -> Suggestion:
+def _how_to_repair(topology: Topology, members: Sequence[CheckedMember]) -> Remedy:
     for server, facts in members:
         if facts is not None and (correct_id := suggest_correcting_id(facts.name, facts.disk.value, server)):
             return correct_id
@@ -251,7 +284,29 @@ def _how_to_repair(topology: Topology, members: Sequence[CheckedMember]) -> Sugg
     live = topology.live
     if live is not None and not live.version and any(_has_other_servers_on_disk(facts, live) for _, facts in members):
         return manual_step("write the correct server lines into every zoo.cfg before any server is restarted")
-    return Suggestion("zkprov check", "repeat it when no change or election is in progress")
+
+    repeat = Suggestion("zkprov check", "repeat it when no change or election is in progress")
+    outdated = {
+        facts.name: facts.disk.value
+        for server, facts in members
+        if live and facts and facts.disk.value and _check_memory(facts, live) is None
+        if _has_missed_write(server, facts.disk.value, live)
+    }
+    if not outdated:
+        return repeat
+    restart = Suggestion(f"zkprov restart --only {','.join(outdated)}", "lets it write the live configuration")
+    closed = [name for name, disk in outdated.items() if disk.config_writable is False]
+    return (open_config_folder(closed), restart) if closed else (repeat, restart)
+
+
+def members_that_cannot_write_config(topology: Topology, excused: Set[int] = frozenset()) -> list[str]:
+    """The members that could not write a new configuration to disk. ZooKeeper only logs that."""
+    members = (facts for _, facts in members_to_check(topology, excused) if facts is not None)
+    return [facts.name for facts in members if facts.disk.value and facts.disk.value.config_writable is False]
+
+
+def open_config_folder(names: Iterable[str]) -> Suggestion:
+    return manual_step(f"let the server's user write into the folder of zoo.cfg on {listed(names)}")
 
 
 def _has_other_servers_on_disk(facts: ServerFacts | None, live: Members) -> bool:
@@ -268,7 +323,7 @@ def unchangeable_config(topology: Topology) -> Members | None:
 
 
 def dynamic(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
-    """Whether the configuration is dynamic."""
+    """Whether the configuration is dynamic. For a change, each member must also be able to write a new one."""
     objections = Objections(topology)
     if topology.live and topology.live.version == 0:
         objections.add(Evidence("", "the configuration is static, and zkprov changes only dynamic ones (R12)"))
@@ -279,12 +334,18 @@ def dynamic(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset(
             objections.unknown.append(OutOfReach(facts.name, elsewhere))
         elif not facts.disk.value.reconfig_enabled:
             objections.add(Evidence(facts.name, "reconfigEnabled is not true in its zoo.cfg"))
+
+    remedy = Suggestion("zkprov adopt", "make the configuration dynamic")
+    closed = members_that_cannot_write_config(topology, excused)
+    if closed and purpose is Purpose.CHANGE and not objections.failed:
+        objections.extend(Evidence(name, CANNOT_WRITE) for name in closed)
+        remedy = open_config_folder(closed)
     return gate_result(
         Gate.DYNAMIC,
         objections.failed,
         objections.unknown,
         passed=f"config {_live_version(topology)} is dynamic",
         sources=("/zookeeper/config version", "reconfigEnabled on disk"),
-        if_failed=Suggestion("zkprov adopt", "make the configuration dynamic"),
+        if_failed=remedy,
         if_unknown=_how_to_read(topology.members),
     )

@@ -11,7 +11,14 @@ from zkprov.checks.cluster.server_reports import had_reached, leads, two_histori
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import Objections, members_to_check, not_asked, why_unknown
+from zkprov.checks.gates.members_to_check import (
+    NO_RESTARTS,
+    Objections,
+    Restarts,
+    members_to_check,
+    not_asked,
+    why_unknown,
+)
 from zkprov.checks.verdict import (
     COMPARE_SIDES,
     REPEAT,
@@ -23,7 +30,7 @@ from zkprov.checks.verdict import (
     names_in,
     unknown_from,
 )
-from zkprov.model.suggestion import manual_step
+from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import FactOutcome, Identity, ServerFacts, Survey
 
 MAX_BEHIND = 1000
@@ -43,7 +50,11 @@ ALLOW_READING = manual_step(
 
 
 def synced(
-    topology: Topology, purpose: Purpose, earlier: Survey | None = None, excused: Set[int] = frozenset()
+    topology: Topology,
+    purpose: Purpose,
+    earlier: Survey | None = None,
+    excused: Set[int] = frozenset(),
+    restarts: Restarts = NO_RESTARTS,
 ) -> GateResult:
     """Whether every member follows the leader's transactions.
 
@@ -63,10 +74,16 @@ def synced(
             if facts is None:
                 objections.unknown.append(not_asked(topology, server))
             elif facts is not leader:
-                objections.add(_check_follower(facts, leader, topology.survey, earlier))
+                is_cured = server.id == restarts.stopping and _is_behind(facts, leader)
+                objections.add(_check_follower(facts, leader, topology.survey, earlier), is_cured=is_cured)
         if joiner := joining_voter(topology):
             objections.add(_check_follower(joiner, leader, topology.survey, earlier))
 
+    remedy = [manual_step(f"check disk, load and network of {names_in(objections.failed)}")]
+    if len(leaders) == len(objections.failed) == 1:
+        name = objections.failed[0].server
+        if _is_behind(topology.survey.by_name(name), leaders[0]):
+            remedy.append(Suggestion(f"zkprov restart --only {name}", "if it stays behind"))
     return gate_result(
         Gate.SYNCED,
         objections.failed,
@@ -74,7 +91,16 @@ def synced(
         passed="all members are in sync with the leader",
         sources=("srvr zxid", "zabstate zxid"),
         required=purpose is Purpose.CHANGE,
-        if_failed=manual_step(f"check disk, load and network of {names_in(objections.failed)}"),
+        if_failed=remedy,
+    ).with_warnings(objections.cured)
+
+
+def _is_behind(facts: ServerFacts | None, leaders_facts: ServerFacts | None) -> bool:
+    """A follower that is ahead, or in another epoch, may have transactions that a restart would discard."""
+    follower = _position_of(facts)
+    leader = _position_of(leaders_facts)
+    return (
+        follower is not None and leader is not None and follower.epoch == leader.epoch and follower.zxid < leader.zxid
     )
 
 

@@ -21,6 +21,20 @@ class CheckedMember(NamedTuple):
     facts: ServerFacts | None
 
 
+class Restarts(NamedTuple):
+    """The restarts that a plan has yet to make. No gate refuses them for a fault that they cure.
+
+    `pending`: the ids of their servers
+    `stopping`: the one that stops next. It may have faults for which the others must not rely on it.
+    """
+
+    pending: frozenset[int] = frozenset()
+    stopping: int | None = None
+
+
+NO_RESTARTS = Restarts()
+
+
 class Objections:
     """Collects the evidence for a failure, and that for an unknown result.
 
@@ -30,10 +44,13 @@ class Objections:
     def __init__(self, topology: Topology) -> None:
         self.failed: list[Evidence] = []
         self.unknown: list[Unknown] = [] if topology.live else [NO_CONFIG]
+        self.cured: list[Evidence] = []
 
-    def add(self, objection: Evidence | None) -> None:
-        """Evidence that is no `Unknown` makes the gate fail."""
-        if isinstance(objection, Unknown):
+    def add(self, objection: Evidence | None, *, is_cured: bool = False) -> None:
+        """Evidence that is no `Unknown` makes the gate fail. `is_cured`: whether a planned restart ends that fault."""
+        if objection is not None and is_cured:
+            self.cured.append(objection)
+        elif isinstance(objection, Unknown):
             self.unknown.append(objection)
         elif objection is not None:
             self.failed.append(objection)

@@ -19,7 +19,15 @@ from zkprov.checks.cluster.shared_addresses import doubts_behind, other_ensemble
 from zkprov.checks.cluster.standalone import lone_standalone, suggest_conversion
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import NO_CONFIG, Objections, members_to_check, not_asked, why_unknown
+from zkprov.checks.gates.members_to_check import (
+    NO_CONFIG,
+    NO_RESTARTS,
+    Objections,
+    Restarts,
+    members_to_check,
+    not_asked,
+    why_unknown,
+)
 from zkprov.checks.verdict import (
     OPEN_SRVR,
     REPEAT,
@@ -135,7 +143,9 @@ def _may_run_standalone(facts: ServerFacts) -> bool:
     return not (reports_mode(facts) or facts.config.value or facts.zabstate.value)
 
 
-def voting_as_planned(topology: Topology, purpose: Purpose, excused: Set[int] = frozenset()) -> GateResult:
+def voting_as_planned(
+    topology: Topology, purpose: Purpose, excused: Set[int] = frozenset(), restarts: Restarts = NO_RESTARTS
+) -> GateResult:
     """Whether participants vote and observers do not. `Mode: follower` alone does not prove either.
 
     If another server's AdminServer answers, the result is unknown whatever other sources say,
@@ -152,9 +162,10 @@ def voting_as_planned(topology: Topology, purpose: Purpose, excused: Set[int] = 
         else:
             objections.add(_check_vote_by_mode(server, facts))
 
-    unable = _unable_to_lead(topology, excused)
+    unable = _unable_to_lead(topology, excused | restarts.pending)
+    cured = [evidence for evidence in _unable_to_lead(topology, excused) if evidence not in unable]
     if unable:
-        remedy = f"remove {EXTENDED_TYPES} on {names_in(unable)} and restart it manually, before the next election"
+        remedy = f"remove {EXTENDED_TYPES} on {names_in(unable)} and restart it, before the next election"
     else:
         remedy = f"read the server log on {names_in(objections.failed)}"
     return gate_result(
@@ -166,7 +177,7 @@ def voting_as_planned(topology: Topology, purpose: Purpose, excused: Set[int] = 
         required=purpose is Purpose.CHANGE,
         if_failed=manual_step(remedy),
         if_unknown=OPEN_SRVR,
-    )
+    ).with_warnings(cured)
 
 
 def _check_vote_by_zabstate(server: Server, name: str, zabstate: ZabState) -> Evidence | None:

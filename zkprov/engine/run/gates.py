@@ -9,6 +9,7 @@ from typing import NamedTuple, TypedDict
 from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.time_limits import QUICK_S, allowed_age_s, patience_s
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.members_to_check import NO_RESTARTS
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, failed_gate, first_stop
 from zkprov.engine.journal.event_kinds import GateBlocking, GatesPassed, HealthyCheck
@@ -96,6 +97,7 @@ class GateWaiter:
         """The gates that may fail."""
         self.always_excused: Set[int] = frozenset()
         """Servers that need not answer in any survey, such as those being removed (R8). A single wait can excuse more."""
+        self.restarts = NO_RESTARTS
         self.releases: Mapping[int, Set[str]] | None = None
         """The releases that each member may run during an upgrade; None if all must run the same."""
         self.changing_between: tuple[Members, ...] = ()
@@ -176,6 +178,7 @@ class GateWaiter:
             doubted_s=self._two_leaders_for_s(),
             excused=excused | self.always_excused,
             releases=self.releases,
+            restarts=self.restarts,
             may_change=bool(self.changing_between),
         )
         log_gates(health)
@@ -225,6 +228,7 @@ class GateWaiter:
             earlier=last,
             excused=self.always_excused,
             releases=self.releases,
+            restarts=self.restarts,
             may_change=bool(self.changing_between),
         )
 

@@ -39,6 +39,7 @@ from zkprov.observe.host.programs import Call, LocalRunner
 from zkprov.observe.host.reader import HostReader
 from zkprov.remote.files.disk_space import disk_space_at, last_failed_write
 from zkprov.remote.process import tcp_peers
+from zkprov.remote.process.server_owner import may_write
 from zkprov.remote.process.server_processes import bytes_read, java_started_at
 
 if TYPE_CHECKING:
@@ -112,7 +113,9 @@ class LocalReader(HostReader):
     def _with_process(self, disk: Disk, process: ServerProcess) -> Disk:
         since = java_started_at(process.pid, process.started)
         disk = with_write_times(disk, self.host.zoo_cfg, LocalFiles().written_s, since)
-        return replace(disk, process=self._sockets.process(process))
+        # trying it as another user needs a fork, which a process with threads cannot risk
+        writable = may_write(process.pid, self.host.zoo_cfg_dir, may_fork=False)
+        return replace(disk, process=self._sockets.process(process), config_writable=writable)
 
     def _with_server_on_other_file(self, disk: Disk) -> Disk:
         """If zoo.cfg is missing, add that a server runs on another file in its folder, such as zookeeper.properties."""

@@ -10,6 +10,7 @@ from zkprov.checks.changes.lost_quorum import lacks_quorum
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.time_limits import patience_s
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gates.members_to_check import NO_RESTARTS, Restarts
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.verdict import Purpose, Verdict, first_stop
 from zkprov.ensemble.ensemble import Ensemble
@@ -44,10 +45,17 @@ class Observation(NamedTuple):
         releases: Mapping[int, Set[str]] | None = None,
         *,
         may_change: bool = False,
+        restarts: Restarts = NO_RESTARTS,
     ) -> Health:
         """The health for a change. `check_health` explains the arguments, which must come from this observation."""
         return check_health(
-            self.survey, Purpose.CHANGE, earlier=self.earlier, excused=excused, releases=releases, may_change=may_change
+            self.survey,
+            Purpose.CHANGE,
+            earlier=self.earlier,
+            excused=excused,
+            releases=releases,
+            may_change=may_change,
+            restarts=restarts,
         )
 
     def status(self) -> Health:

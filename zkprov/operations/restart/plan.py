@@ -66,7 +66,7 @@ from zkprov.plan.plan import (
 )
 from zkprov.plan.provenance import Request
 from zkprov.plan.restarts import switches_sasl
-from zkprov.plan.rules.refusals import AGAIN, bring_back, members_that_cannot_write_config, refuse_unread_disk
+from zkprov.plan.rules.refusals import AGAIN, bring_back, refuse_unread_disk
 from zkprov.plan.rules.start_checks import OTHER_RELEASE
 from zkprov.plan.step import SWITCHING, Step
 from zkprov.plan.step_kinds import StepKind
@@ -363,8 +363,6 @@ def _why_no_handover(roll: RollingRestart, leader: Leaver) -> str:
         return "--no-handover"
     if OTHER_RELEASE in request.options.accepted:
         return "the members may run different releases then"
-    if members_that_cannot_write_config(health.topology):
-        return "a member cannot write a new configuration to disk"
     if too_large := why_election_is_better(data_size(health.topology.survey)):
         return too_large
     if leader.id is None:
@@ -534,6 +532,8 @@ def _restart_notes(roll: RollingRestart) -> Iterator[str]:
     release_gate = roll.draft.health.gate(Gate.RELEASE)
     if release_gate.stops:
         yield f"release: {release_gate.summary}"
+    for gate in (Gate.SAME_CONFIG, Gate.VOTING, Gate.SYNCED):
+        yield from (f"the restart must cure this: {fault}" for fault in roll.draft.health.gate(gate).warnings)
     if request.unrecorded:
         yield f"you have no right to write the ledger, which apply needs ({request.unrecorded}): see zkprov grant"
     yield from _notes_about_down_members(roll)

@@ -9,10 +9,11 @@ import msgspec
 
 from zkprov.checks.changes.data_size import data_size
 from zkprov.checks.changes.lost_quorum import lacks_quorum
-from zkprov.checks.changes.stop_or_remove import member_named
+from zkprov.checks.changes.stop_or_remove import Leaver, member_named
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.quorum_state import refusing_members
 from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gates.members_to_check import Restarts
 from zkprov.checks.health import Health
 from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.ensemble.ensemble import Ensemble
@@ -35,6 +36,7 @@ from zkprov.operations.restart.member_change import member_changes
 from zkprov.operations.restart.plan import (
     RestartRequest,
     excused_in_restart,
+    in_restart_order,
     leader_among,
     members_to_restart,
     plan_restart,
@@ -89,7 +91,16 @@ def _judge_before_hosts_are_read(servers: Sequence[str], options: Options, obser
     if topology.live is None or options.configure:  # only the files tell which members restart
         return observation.judge()
     asked = [member_named(topology, name) for name in _names_to_restart(observation, servers, options)]
-    return observation.judge(excused_in_restart(topology, asked, options), may_change=not options.reboot)
+    return _judge(observation, asked, options)
+
+
+def _judge(observation: Observation, asked: Sequence[Leaver], options: Options) -> Health:
+    ids = [member.id for member in in_restart_order(asked) if member.id is not None]
+    return observation.judge(
+        excused_in_restart(observation.topology, asked, options),
+        may_change=not (options.configure or options.reboot),
+        restarts=Restarts(frozenset(ids), stopping=next(iter(ids), None)),
+    )
 
 
 def _names_to_restart(observation: Observation, servers: Sequence[str], options: Options) -> tuple[str, ...]:
@@ -133,8 +144,7 @@ def _plan(
     asked = [member_named(topology, name) for name in request.names]
     request = with_missing_rights(ensemble, topology, request, restarts_leader=leader_among(asked) is not None)
 
-    health = observation.judge(excused_in_restart(topology, asked, options), may_change=only_restarts)
-    return plan_restart(health, ensemble.inventory, request)
+    return plan_restart(_judge(observation, asked, options), ensemble.inventory, request)
 
 
 def _await_change(ensemble: Ensemble, survey: Survey, limit: TimeLimit) -> Survey:

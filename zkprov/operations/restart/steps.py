@@ -49,7 +49,7 @@ from zkprov.operations.restart.static_change import blocker_during_change
 from zkprov.operations.restart.texts import change_text, result_text
 from zkprov.operations.restart.turns import prepare_gates, reordered_plan
 from zkprov.operations.start_checks import check_start
-from zkprov.plan.excused import excused_ids
+from zkprov.plan.excused import excused_ids, restarts_from
 from zkprov.plan.rules.start_checks import start_of_step
 from zkprov.plan.step import Step
 from zkprov.proof.prove import Proof
@@ -315,6 +315,7 @@ class _Restart:
         run = self._run
         step = self._step
         run.gates.always_excused = excused_ids(run.plan, step.number + 1)
+        run.gates.restarts = restarts_from(run.plan, step.number + 1, stops_now=False)
         run.gates.releases = allowed_releases(run, msgspec.structs.replace(step, number=step.number + 1))
         _restore_vote(run, step)
         exit_watch = ExitWatch(run, step.host, self._started_at or outage.began_at)

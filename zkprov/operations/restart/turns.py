@@ -10,7 +10,7 @@ from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.operations.restart.plan import leader_last
 from zkprov.operations.restart.releases import allowed_releases, runs_new_release
 from zkprov.operations.restart.restarted import is_resumed, was_restarted
-from zkprov.plan.excused import excused_ids
+from zkprov.plan.excused import excused_ids, restarts_from
 from zkprov.plan.plan import Plan
 from zkprov.plan.step import Step
 
@@ -47,4 +47,5 @@ def prepare_gates(run: ActiveRun, step: Step) -> None:
     if is_resumed(run, step):
         excused |= {step.server}
     run.gates.always_excused = excused
+    run.gates.restarts = restarts_from(run.plan, step.number, stops_now=True)
     run.gates.releases = allowed_releases(run, step)

@@ -13,7 +13,12 @@ from zkprov.checks.cluster.server_reports import expected_elsewhere, is_at_clien
 from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.configuration import dynamic
+from zkprov.checks.gates.configuration import (
+    CANNOT_WRITE,
+    dynamic,
+    members_that_cannot_write_config,
+    open_config_folder,
+)
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_new, why_not_start
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, Purpose, Verdict, first_stop
@@ -87,23 +92,15 @@ def name_open_run(refused: Refusal, run: OpenRun, repairs: Suggestions = ()) -> 
 
 def _refuse_closed_folder(topology: Topology, command: str) -> Refusal | None:
     """Refuse a change of the configuration if a member could not write the new one to disk."""
-    evidence = members_that_cannot_write_config(topology)
-    if not evidence:
+    names = members_that_cannot_write_config(topology)
+    if not names:
         return None
+    move = Suggestion("zkprov adopt", "or moves the file to a folder where it can, if root runs programs from this one")
     return Refusal(
         rule=Rule.DYNAMIC_CONFIG,
         headline="ZooKeeper cannot write its configuration next to zoo.cfg.",
-        evidence=evidence,
-        next=(Suggestion("zkprov adopt", "moves the file to a folder where it can"), Suggestion(command, AGAIN)),
-    )
-
-
-def members_that_cannot_write_config(topology: Topology) -> tuple[str, ...]:
-    """The members that could not write a new configuration to disk, in words. ZooKeeper only logs that."""
-    return tuple(
-        f"{member.name}: the server's user cannot create files there"
-        for member in topology.members
-        if member.disk.value is not None and member.disk.value.config_writable is False
+        evidence=tuple(f"{name}: {CANNOT_WRITE}" for name in names),
+        next=(open_config_folder(names), move, Suggestion(command, AGAIN)),
     )
 
 

@@ -62,7 +62,7 @@ def belongs_to(pid: "int | str", users: "Set[int] | None") -> bool:
         return True
 
 
-def may_write(pid: int, folder: "str | bytes") -> "bool | None":
+def may_write(pid: int, folder: "str | bytes", may_fork: bool = True) -> "bool | None":
     """Whether a process may make files in a folder. None if unknown: only root can find out for another user.
 
     A new process with the rights of that user tries it, so that access lists and read-only mounts count.
@@ -73,14 +73,24 @@ def may_write(pid: int, folder: "str | bytes") -> "bool | None":
         return None
     if os.geteuid() not in (0, owner.st_uid):
         return None
+    # a unit may see the folder on a read-only mount of its own, as with ProtectSystem
+    try:
+        as_seen = b"/proc/%d/root" % pid + os.path.realpath(os.fsencode(folder))
+        if os.statvfs(as_seen).f_flag & os.ST_RDONLY:
+            return False
+    except OSError:
+        pass
+    if os.geteuid() == owner.st_uid:
+        return os.access(folder, os.W_OK | os.X_OK)
+    if not may_fork:
+        return None
     child = os.fork()
     if child == 0:
         code = 2
         try:
-            if os.geteuid() != owner.st_uid:
-                os.setgroups(groups_of(owner))
-                os.setgid(owner.st_gid)
-                os.setuid(owner.st_uid)
+            os.setgroups(groups_of(owner))
+            os.setgid(owner.st_gid)
+            os.setuid(owner.st_uid)
             code = 0 if os.access(folder, os.W_OK | os.X_OK) else 1
         finally:
             os._exit(code)

@@ -17,7 +17,11 @@ from tests.support.surveys import (
     serving,
     woken,
 )
+from zkprov.checks.changes.stop_or_remove import voters_in_sync
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates import data_consistency
+from zkprov.checks.gates.members_to_check import Restarts
+from zkprov.checks.health import check_health
 from zkprov.checks.incidents.sides import sides_of
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
 from zkprov.model.survey.facts import Digests, FactOutcome, Identity, TopLevel, ZabState
@@ -73,6 +77,19 @@ class TestSynced:
         now = healthy(3, zxid=ZXID + 50).reading(2, zxid=ZXID - 2)
         earlier = msgspec.structs.replace(before.survey, began=now.survey.began - 1.5)
         assert of(data_consistency.synced, now, earlier=earlier).verdict is PASS
+
+    @pytest.mark.parametrize(
+        ("zxid", "stopping", "verdict"),
+        [(0x700001000, 2, PASS), (0x700001000, 1, FAIL), (0x700003000, 2, FAIL)],
+        ids=["behind", "another one stops first", "ahead"],
+    )
+    def test_only_a_follower_that_is_behind_may_restart_to_catch_up(
+        self, zxid: int, stopping: int, verdict: Verdict
+    ) -> None:
+        made = healthy(3, zxid=0x700002000).reading(2, zxid=zxid)
+        health = check_health(made.survey, CHANGE, restarts=Restarts(frozenset({1, 2}), stopping))
+        assert health.gate(Gate.SYNCED).verdict is verdict
+        assert voters_in_sync(health) == {1, 3}
 
     def test_a_follower_that_catches_up_passes(self) -> None:
         earlier = healthy(3).reading(3, zxid=ZXID - 700)

@@ -25,6 +25,8 @@ from tests.support.surveys import (
     VERSION,
     ZXID,
     FakeSurvey,
+    disk_of,
+    ensemble,
     healthy,
     members,
     outage,
@@ -36,8 +38,11 @@ from zkprov.checks.gates import data_consistency
 from zkprov.checks.gates import membership as gates
 from zkprov.checks.gates.digests import digests_equal
 from zkprov.checks.gates.ledger import ledger_read
+from zkprov.checks.gates.members_to_check import Restarts
+from zkprov.checks.gates.membership import voting_as_planned
 from zkprov.checks.health import check_health
 from zkprov.checks.verdict import Purpose
+from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.survey.facts import IN_WORDS, FactOutcome, Mode, Srvr, ZabState
 
 EVERY: dict[str, Gate] = {
@@ -245,3 +250,13 @@ class TestRelease:
     def test_an_unreported_release_stops_a_change(self, text: str) -> None:
         made = healthy(3).having(2, srvr=Srvr(Mode.FOLLOWER, ZXID, text, 0, 0), mntr=None)
         assert of(gates.release_allowed, made).stops
+
+
+def test_a_voter_that_cannot_lead_does_not_prevent_its_own_restart() -> None:
+    live = members((1, 2, 300))
+    made = ensemble(live, 1).having(
+        300, disk=disk_of(300, live, flags=flags_of(["-Dzookeeper.extendedTypesEnabled=true"]))
+    )
+    for pending, stops in ((2, True), (300, False)):
+        result = voting_as_planned(made.topology, Purpose.CHANGE, restarts=Restarts(frozenset({pending})))
+        assert (result.stops, bool(result.warnings)) == (stops, not stops)

@@ -47,6 +47,18 @@ def _lines() -> Iterator[str]:
     )
     for step in TABLE.steps:
         yield f"| {step.start} or a newer one of its line | {step.end} or a newer one of its line | {step.note} |"
+    yield from (
+        "",
+        "## Defaults that have changed",
+        "",
+        "The plan of an upgrade names each of these that a member does not set, if the member uses the feature. zkprov judges that",
+        "by `zoo.cfg` and the Java flags, and cannot see what clients use. The table leaves out the tuning of threads and caches.",
+        "",
+        "| release | setting | before | after | effect |",
+        "|---|---|---|---|---|",
+    )
+    for change in TABLE.defaults:
+        yield f"| {change.release} | `{change.setting}` | {change.before} | {change.after} | {change.effect} |"
 
 
 def _vulnerabilities() -> Iterator[str]:
@@ -75,7 +87,7 @@ def _vulnerabilities() -> Iterator[str]:
         "  `dpkg-query -W libzookeeper-java`, or ask your vendor.",
         "- Most advisories of 2026 name only 3.8 and 3.9. That does not show that other lines are free of these vulnerabilities.",
         "- Vulnerabilities of Java and of libraries such as Netty and Jetty are not listed.",
-        "- The fix for CVE-2026-24281 is a setting. Between servers, reverse lookups stay allowed until zoo.cfg has",
+        "- The fix for CVE-2026-24281 is a setting. Between servers, reverse lookups stay allowed before 3.10, until zoo.cfg has",
         "  `ssl.quorum.allowReverseDnsLookup=false`.",
     )
 

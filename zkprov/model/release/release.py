@@ -241,6 +241,30 @@ class OneStep(msgspec.Struct, frozen=True, rename={"start": "from", "end": "to"}
         return (self.start.line, self.end.line) == (old.line, new.line) and old >= self.start and new >= self.end
 
 
+class NewDefault(msgspec.Struct, frozen=True):
+    """A default that `release` has changed. `releases.toml` explains the fields."""
+
+    release: Release
+    setting: str
+    before: str
+    after: str
+    effect: str
+    needs_any: tuple[str, ...] = ()
+    needs_all: tuple[str, ...] = ()
+
+    def affects(self, settings: Mapping[str, str]) -> bool:
+        """Whether a server with these settings uses the feature, and leaves this setting to ZooKeeper."""
+        uses_feature = not self.needs_any or any(_holds(condition, settings) for condition in self.needs_any)
+        return self.setting not in settings and uses_feature and all(_holds(c, settings) for c in self.needs_all)
+
+
+def _holds(condition: str, settings: Mapping[str, str]) -> bool:
+    key, equals, wanted = condition.removeprefix("not ").partition("=")
+    value = settings.get(key, "").strip().lower()
+    is_met = value == wanted.lower() if equals else bool(value)
+    return is_met != condition.startswith("not ")
+
+
 class Table(msgspec.Struct, frozen=True):
     """The content of `releases.toml`, with the oldest line first.
 
@@ -252,6 +276,7 @@ class Table(msgspec.Struct, frozen=True):
     problems: tuple[Concern, ...]
     steps: tuple[OneStep, ...]
     vulnerabilities: tuple[Vulnerability, ...] = ()
+    defaults: tuple[NewDefault, ...] = ()
 
     @property
     def checked(self) -> datetime.date:
@@ -290,6 +315,25 @@ def concerns(release: Release) -> tuple[Concern, ...]:
         for concern in CONCERNS
         if concern.concerns(release) and not concern.unless and (concern.since or concern.fixed_in)
     )
+
+
+def new_defaults(old: Release, new: Release, settings: Mapping[str, str]) -> list[NewDefault]:
+    """The defaults that change what a server with these settings does, if it is upgraded in one step."""
+    changes: dict[str, NewDefault] = {}
+    for change in TABLE.defaults:
+        if old < change.release <= new and change.affects(settings):
+            before = changes.get(change.setting, change).before
+            changes[change.setting] = msgspec.structs.replace(change, before=before)
+    return [change for change in changes.values() if change.before != change.after]
+
+
+def changing_default(setting: str, release: Release | None) -> str:
+    """The default of a setting in a release, or else in the recommended one; empty if no release has changed it."""
+    changes = [change for change in TABLE.defaults if change.setting == setting]
+    reached = [change for change in changes if change.release <= (release or TABLE.best)]
+    if reached:
+        return reached[-1].after
+    return changes[0].before if changes else ""
 
 
 def why_refused(release: Release) -> Concern | None:

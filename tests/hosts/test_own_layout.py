@@ -168,6 +168,36 @@ def test_a_manually_installed_ensemble_grows_in_its_own_layout(
 
 
 @pytest.mark.timeout(400)
+def test_a_joiner_with_its_own_unit_becomes_a_member_only_with_the_members_properties(
+    dana: Callable[[int], Dana], zookeeper_archive: tuple[Path, str]
+) -> None:
+    she = dana(4)
+    joiner = she.machines[3]
+    drop_in = "/etc/systemd/system/zk-prod.service.d"
+
+    def set_options(machine: Machine, options: str) -> None:
+        text = f'[Service]\nEnvironment="JAVA_TOOL_OPTIONS={options}"'
+        machine.shell(f"mkdir -p {drop_in}; echo '{text}' >{drop_in}/options.conf; systemctl daemon-reload")
+
+    for machine in she.machines[:3]:
+        set_options(machine, "-Dzookeeper.extendedTypesEnabled=true -Djute.maxbuffer=4194304")
+    she.found(Layout("forking"), zookeeper_archive[0])
+    zkprov = she.inventory()
+    zkprov("plan", "add", "zk4").expect(0, "-Djute.maxbuffer=4194304, -Dzookeeper.extendedTypesEnabled=true")
+
+    Layout("simple").software(joiner, zookeeper_archive[0])
+    refused = zkprov("add-node", "zk4", *QUICK, timeout_s=200)
+    refused.expect(4, "must have jute.maxbuffer=4194304", "jute.maxbuffer is not set, but 4194304 on the members")
+    assert "server.4" not in live_config(she.hosts[0])
+
+    set_options(joiner, "-Djute.maxbuffer=4194304")
+    added = zkprov("add-node", "zk4", *QUICK, timeout_s=200).expect(0, "has the members {1,2,3,4}")
+    assert "extendedTypesEnabled=true" in settings(joiner), added
+    checked = zkprov("check").expect(0).said
+    assert "differ in zookeeper.extended" not in checked and "jute" not in checked and "Java flags" not in checked
+
+
+@pytest.mark.timeout(400)
 def test_each_wrong_variable_is_reported_with_its_correction(
     dana: Callable[[int], Dana], zookeeper_archive: tuple[Path, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -53,6 +53,7 @@ class Gate(StrEnum):
     NEWCOMERS = "newcomers"
     OWN_DISK = "its own disk"
     PLACE = "place"
+    PROPERTIES = "properties"
     QUORUM = "quorum"
     REBOOT = "reboot"
     RECONFIG = "reconfig"

@@ -11,6 +11,7 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import Newcomer, ledger_of, newcomers_in
 from zkprov.checks.cluster.overwritten import with_repair_advice
+from zkprov.checks.cluster.properties import with_property_warnings
 from zkprov.checks.cluster.quorum_state import QuorumState, quorum_state
 from zkprov.checks.cluster.releases import with_warnings
 from zkprov.checks.cluster.standalone import lone_standalone
@@ -153,13 +154,14 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         # only further restarts bring them back; the rules for a stop count them as down
         excused = excused | topology.change.locked_out
 
+    config = same_config(topology, purpose, excused, may_change=may_change, restarts=restarts)
     # in the order in which they are shown
     results = [
         one_leader(topology, purpose, doubted_s=doubted_s, earlier=earlier),
         no_rogue(topology, purpose),
         no_standalone(topology, purpose),
         members_answer(topology, purpose, excused),
-        same_config(topology, purpose, excused, may_change=may_change, restarts=restarts),
+        with_property_warnings(config, topology) if purpose is Purpose.LOOK else config,
         next_start(topology, excused, readiness.starts if readiness else None),
         voting_as_planned(topology, purpose, excused, restarts),
         synced(topology, purpose, earlier, excused, restarts),

@@ -18,6 +18,8 @@ from zkprov.model.security.login_names import is_login_flag
 from zkprov.observe.host.installed import NAMES
 from zkprov.remote.files.start_paths import drop_in_path
 from zkprov.remote.process.java import heap_of
+from zkprov.remote.read.jvm import describe_flags
+from zkprov.remote.secrets.harmless_names import PROPERTY_FLAGS
 
 DEFAULT_HEAP = heap_of(MEMORY_KB)
 
@@ -53,8 +55,11 @@ def jvm(machine: Machine) -> Jvm:
     if server is None:
         return Jvm(None, MEMORY_KB, has_foreign_unit(machine))
     logins = tuple(filter(is_login_flag, server.flags))
-    flags = tuple(flag for flag in server.flags if flag not in (f"-Xmx{DEFAULT_HEAP}", *logins))
-    return Jvm(flags, MEMORY_KB, has_foreign_unit(machine), logins=logins)
+    described = describe_flags(list(server.flags))
+    left_out = (f"-Xmx{DEFAULT_HEAP}", *logins)
+    flags = tuple(flag for flag in server.flags if flag not in left_out and not flag.startswith(PROPERTY_FLAGS))
+    digests = tuple(described["digests"])
+    return Jvm(flags, MEMORY_KB, has_foreign_unit(machine), digests, logins, described["properties"])
 
 
 def capacity(machine: Machine) -> HostCapacity:

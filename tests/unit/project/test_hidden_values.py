@@ -27,7 +27,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.kept_settings import kept_settings
 from zkprov.observe.host.disk import read_host
-from zkprov.operations.add_node.member_defaults import with_defaults
+from zkprov.operations.add_node.member_defaults import with_defaults, with_properties
 from zkprov.operations.configure.diff import WantedFiles, drift_of
 from zkprov.operations.discover.inventory_text import inventory_text
 from zkprov.operations.discover.plan import wrong_values
@@ -67,10 +67,10 @@ def test_a_disk_has_the_real_value_but_cannot_be_printed_with_it(tmp_path: Path)
 
 
 def test_a_joiner_gets_the_value_and_the_plan_only_the_name() -> None:
-    flag = f"-Dzookeeper.pin={CANARY}"
-    joiner, taken = with_defaults(host(4), {}, [{PIN: CANARY}] * 2, [Jvm((flag,))], Jvm())
-    assert (joiner.settings, joiner.jvm_flags) == ({PIN: CANARY}, (flag,))
-    assert taken == (f"-Dzookeeper.pin={HIDDEN}", f"{PIN}={HIDDEN}")
+    completed = with_defaults(host(4), {}, [{PIN: CANARY}] * 2, [], Jvm())
+    joiner, taken = with_properties(completed, {"zookeeper.pin": CANARY}, set(), has_own_start=False)
+    assert (joiner.settings, joiner.jvm_flags) == ({PIN: CANARY, "pin": CANARY}, ()), "ps would show a flag"
+    assert taken == (f"{PIN}={HIDDEN}", f"pin={HIDDEN}")
 
 
 def test_a_joiner_with_another_hidden_value_is_noted() -> None:

@@ -13,6 +13,7 @@ from zkprov.checks.cluster.server_reports import member_at
 from zkprov.checks.cluster.topology import ServerStanding, Topology
 from zkprov.model.cluster.members import Members, Seat
 from zkprov.model.cluster.server import Server
+from zkprov.model.config.system_properties import comparable_value
 from zkprov.model.config.zoo_cfg import why_not_settable
 from zkprov.model.disclosure import names_password, public_value
 from zkprov.model.inventory.hosts import InventoryHost
@@ -96,7 +97,7 @@ def settings_unlike_members(topology: Topology, name: str, settings: Mapping[str
     common = common_settings([disk.real_settings for disk in disks if disk.settings])
     differences = []
     for key, value in common.items():
-        if may_be_copied(key) and _normalized(settings.get(key)) != _normalized(value):
+        if may_be_copied(key) and comparable_value(settings.get(key)) != comparable_value(value):
             own = public_value(key, settings[key]) if key in settings else "not set"
             differences.append(f"{key} {own} (members: {public_value(key, value)})")
     if not differences:
@@ -108,7 +109,3 @@ def settings_unlike_members(topology: Topology, name: str, settings: Mapping[str
 def may_be_copied(key: str) -> bool:
     """Whether `zkprov_settings` can give a new server the members' value."""
     return not (_OWN.fullmatch(key) or names_password(key) or why_not_settable(key))
-
-
-def _normalized(value: str | None) -> str:
-    return ",".join(part.strip() for part in (value or "").split(",")).lower()

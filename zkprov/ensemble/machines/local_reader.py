@@ -16,8 +16,8 @@ from msgspec.structs import replace
 
 from zkprov.hosts.local import releases
 from zkprov.hosts.local.host import LocalHost
-from zkprov.hosts.local.processes import MAIN_CLASS, ServerProcess, command_line, own_flags
-from zkprov.model.config.jvm_flags import flags_of
+from zkprov.hosts.local.processes import ServerProcess, own_flags
+from zkprov.model.config.jvm_flags import Flags, flags_of
 from zkprov.model.errors import NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.host.certificates import Stores
 from zkprov.model.host.disk_facts import (
@@ -39,8 +39,9 @@ from zkprov.observe.host.programs import Call, LocalRunner
 from zkprov.observe.host.reader import HostReader
 from zkprov.remote.files.disk_space import disk_space_at, last_failed_write
 from zkprov.remote.process import tcp_peers
+from zkprov.remote.process.java_options import started_options
 from zkprov.remote.process.server_owner import may_write
-from zkprov.remote.process.server_processes import bytes_read, java_started_at
+from zkprov.remote.process.server_processes import bytes_read, java_started_at, read_server_command
 
 if TYPE_CHECKING:
     from zkprov.hosts.host import Host
@@ -92,8 +93,7 @@ class LocalReader(HostReader):
         host = self.host
         local_host = LocalHost(host)
         process = next(iter(local_host.processes(self._running)), None)
-        words = command_line(process) if process else ()
-        flags = flags_of(words[: words.index(MAIN_CLASS)]) if MAIN_CLASS in words else None
+        flags = _flags_of(process) if process else None
         fact = read_host(host, LocalFiles(walk=process is None, pid=process.pid if process else 0), flags)
         if fact.value is None:
             return fact
@@ -162,6 +162,15 @@ class LocalReader(HostReader):
             raise UnreachableError(f"{error.filename}: {error.strerror}", outcome=FactOutcome.DENIED) from None
         flags = () if change.new_flags else _present_flags(host)
         return self.ask(Call("next_start", start_arguments(host, change, software=software, flags=flags)), StartFacts)
+
+
+def _flags_of(process: ServerProcess) -> Flags | None:
+    """None if the process has ended."""
+    try:
+        command = read_server_command(process.pid)
+    except OSError:
+        return None
+    return flags_of(started_options(command)) if command else None
 
 
 def _present_flags(host: InventoryHost) -> tuple[str, ...]:

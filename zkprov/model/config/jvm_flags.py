@@ -15,6 +15,8 @@ import msgspec
 from zkprov.model.config.jaas import LOGIN_CONFIG
 from zkprov.model.config.zoo_cfg import BOOLEANS, INTEGERS
 from zkprov.model.disclosure import public_value
+from zkprov.model.security.login_names import setting_of
+from zkprov.remote.secrets.harmless_names import PROPERTY_FLAGS
 
 PREFIX = "-Dzookeeper."
 _LOGINS = f"-D{LOGIN_CONFIG}="
@@ -30,12 +32,14 @@ class Flags(msgspec.Struct, frozen=True):
     `idle`: the same for settings that have no effect as a flag
     `unseen`: why there may be more settings; empty if there are none
     `logins`: whether a file with SASL users (JAAS) is named
+    `properties`: all of ZooKeeper's system properties by their full names, such as `jute.maxbuffer`, secrets hidden
     """
 
     settings: dict[str, str] = {}
     idle: dict[str, str] = {}
     unseen: str = ""
     logins: bool = False
+    properties: dict[str, str] = {}
 
     @property
     def lack_logins(self) -> bool:
@@ -45,17 +49,17 @@ class Flags(msgspec.Struct, frozen=True):
 
 def flags_of(words: Sequence[str]) -> Flags:
     """Read the words before the main class, or `jvm_flags`. The last of equal flags counts, as in Java."""
-    settings = {}
-    idle = {}
+    settings: dict[str, str] = {}
+    idle: dict[str, str] = {}
+    properties = {}
     for word in words:
-        key, equals, value = word.removeprefix(PREFIX).partition("=")
-        if not word.startswith(PREFIX) or not equals:
+        name, equals, value = word.removeprefix("-D").partition("=")
+        if not word.startswith(PROPERTY_FLAGS) or not equals:
             continue
-        shown = public_value(key, value.strip())
-        if key in FROM_FILE or key.startswith("quorum.auth."):
-            idle[key] = shown
-        else:
-            settings[key] = shown
+        properties[name] = public_value(name, value.strip())
+        if key := setting_of(name):
+            has_effect = key not in FROM_FILE and not key.startswith("quorum.auth.")
+            (settings if has_effect else idle)[key] = properties[name]
 
     files = [word for word in words if word.startswith("@")]
     return Flags(
@@ -63,4 +67,5 @@ def flags_of(words: Sequence[str]) -> Flags:
         idle=idle,
         unseen=f"more are in {', '.join(files[:3])}" if files else "",
         logins=any(word.startswith(_LOGINS) for word in words),
+        properties=properties,
     )

@@ -20,6 +20,7 @@ class Jvm(msgspec.Struct, frozen=True):
     `own_unit`: whether the host has a unit that zkprov did not write, which decides the flags there
     `digests`: SHA-256 of all flags without passwords, also of those that suit only this host
     `logins`: the flags about logins, with their secrets hidden. `flags` has none of them
+    `properties`: name → value of ZooKeeper's own system properties, without passwords. `flags` has none of them either
     """
 
     flags: tuple[str, ...] | None = None
@@ -27,6 +28,7 @@ class Jvm(msgspec.Struct, frozen=True):
     own_unit: bool = False
     digests: tuple[str, ...] = ()
     logins: tuple[str, ...] = ()
+    properties: dict[str, str] = {}
 
     def runs_with(self, flag: str) -> bool:
         """Whether the server is known to have this flag."""
@@ -41,13 +43,6 @@ class Jvm(msgspec.Struct, frozen=True):
     def has_operator_unit(self) -> bool:
         """Whether the host has a unit that zkprov did not write. The host's answer names this `own_unit`."""
         return self.own_unit
-
-    @property
-    def max_buffer(self) -> str | None:
-        """`jute.maxbuffer` of the server; None if no server was seen."""
-        if self.flags is None:
-            return None
-        return max_buffer_in(self.flags) or DEFAULT_MAX_BUFFER
 
 
 def max_buffer_in(flags: tuple[str, ...]) -> str:

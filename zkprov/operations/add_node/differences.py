@@ -8,11 +8,12 @@ import msgspec
 
 from zkprov.checks.changes.inventory_mismatch import common_settings, may_be_copied
 from zkprov.model.config.secrets import ANOTHER
+from zkprov.model.config.system_properties import comparable_value
 from zkprov.model.config.zoo_cfg import OF_VOTERS
 from zkprov.model.disclosure import public_flag, public_value
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.operations.add_node.member_defaults import IGNORE_UNKNOWN, comparable_value
+from zkprov.operations.add_node.member_defaults import IGNORE_UNKNOWN
 from zkprov.operations.configure.diff import FLAGS, ZOO_CFG, flags_in
 from zkprov.plan.difference import Difference
 
@@ -46,7 +47,11 @@ def _of_settings(
 
 def _of_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> Iterator[Difference]:
     """The flags of the inventory with which no member is known to run."""
-    running = [jvm.flags for jvm in member_jvms if jvm.flags is not None]
+    running = [
+        (*jvm.flags, *(f"-D{name}={value}" for name, value in jvm.properties.items()))
+        for jvm in member_jvms
+        if jvm.flags is not None
+    ]
     common = common_settings([flags_in("\n".join(map(public_flag, flags))) for flags in running])
     heap = (f"-Xmx{host.heap}",) if host.heap and not host.is_local else ()
     for flag in (*heap, *host.jvm_flags):

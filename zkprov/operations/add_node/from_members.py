@@ -6,23 +6,32 @@ from collections.abc import Callable, Mapping, Sequence
 
 from zkprov.checks.changes.inventory_mismatch import common_settings, settings_unlike_members
 from zkprov.checks.cluster.observer_masters import PORT_SETTING
-from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.properties import Properties, joiner_properties, of_running_voters, properties_of, shared_by
+from zkprov.checks.cluster.topology import Topology, release_of
+from zkprov.checks.verdict import GateResult
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import read_jvms
-from zkprov.model.config.zoo_cfg import scan_zoo_cfg
+from zkprov.inventory.super_user import credential_of
+from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.config.system_properties import PREFIX, common_properties, comparable_value
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST, scan_zoo_cfg
 from zkprov.model.disclosure import without_passwords
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.jvm import Jvm
-from zkprov.model.inventory.hosts import MULTI_ADDRESS_FLAG, InventoryHost
+from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.model.release.release import Release
+from zkprov.model.security.login_names import setting_of
 from zkprov.observe.host.disk import ZOO_CFG
 from zkprov.operations.add_node.member_defaults import (
     EQUAL,
     describe_unequal_settings,
     starts_by_own_command,
     with_defaults,
+    with_properties,
 )
 from zkprov.operations.add_node.members_release import inherit_release_from_members, replace_host
-from zkprov.plan.rules.server_lines import with_several_addresses
+from zkprov.operations.configure.diff import FLAGS
+from zkprov.plan.plan import Plan
 
 
 def inherit_settings_from_members(
@@ -42,25 +51,79 @@ def inherit_settings_from_members(
     member_settings = _settings_to_share(disks, host, topology)
     jvms = read_jvms(ensemble, topology.survey, [name, *(facts.name for facts in members)])
     own_jvm = jvms.pop(name, Jvm())
-    member_jvms = tuple(jvms.values())
-
-    host, taken = with_defaults(host, _zoo_cfg_in(render()), member_settings, member_jvms, own_jvm)
     has_own_start = starts_by_own_command(host, own_jvm)
+
+    zoo_cfg = _zoo_cfg_in(render())
+    completed = with_defaults(host, zoo_cfg, member_settings, tuple(jvms.values()), own_jvm)
+    if not host.has_image:
+        shared = shared_by(of_running_voters(topology, jvms, without=name))
+        lacking = {key: value for key, value in shared.items() if not _has_line(zoo_cfg, setting_of(key), value)}
+        in_zoo_cfg = set(zoo_cfg).union(*member_settings)
+        completed = with_properties(completed, lacking, in_zoo_cfg, has_own_start=has_own_start)
+    host = completed.host
     if topology.live is not None and not has_own_start:
         host = host.able_to_read(topology.live)
     replace_host(ensemble, host)
 
-    notes += _notes_on_taken(name, taken)
-    if has_own_start and _needs_multi_address_flag(host, topology):
-        notes.append(f"{name} must have the flag {MULTI_ADDRESS_FLAG}, like the members: check its own start command")
-
     zoo_cfg = _zoo_cfg_in(render())  # now with what the host has taken
+    equal = {key: value for key, value in common_settings(member_settings).items() if key in EQUAL}
+    notes += _notes_on_taken(name, completed.taken)
     notes.append(_note_on_lacking(host, zoo_cfg, disks))
-    notes += describe_unequal_settings(host, zoo_cfg, member_settings, member_jvms, own_jvm)
-    # `unequal` has reported these settings already
-    reported = {key: value for key, value in common_settings(member_settings).items() if key in EQUAL}
-    notes.append(settings_unlike_members(topology, name, {**zoo_cfg, **reported}))
+    notes += describe_unequal_settings(name, zoo_cfg, equal)
+    notes.append(settings_unlike_members(topology, name, zoo_cfg | equal))
     return tuple(note for note in notes if note)
+
+
+def check_properties(
+    ensemble: Ensemble, topology: Topology, name: str, plan: Plan | None, files: Mapping[str, str] | None = None
+) -> GateResult:
+    """The gate `properties`, for a server that will get these `files`; without them, for a joiner that runs."""
+    host = ensemble.inventory_host(name)
+    jvms = read_jvms(ensemble, topology.survey, [name, *of_running_voters(topology, {}, without=name)])
+    voters = of_running_voters(topology, jvms, without=name)
+    has_own_start = host.has_image or starts_by_own_command(host, jvms.get(name, Jvm()))
+    facts = topology.survey.by_name(name)
+
+    release = Release.read(release_of(topology))
+    if files is None:
+        own = properties_of(facts, jvms.get(name)) if facts else Properties({}, unseen="it was not asked")
+    elif host.has_image:
+        disk = topology.survey.disk(name)
+        settings = disk.recreation.settings if disk and disk.recreation else {}
+        own = Properties(common_properties({}, settings), release, "its container decides that")
+    elif has_own_start:
+        own = Properties(common_properties({}, _zoo_cfg_in(files)), release, "its own unit or command decides that")
+    else:
+        flags = flags_of(files[FLAGS].splitlines()).properties
+        own = Properties(common_properties(flags, _zoo_cfg_in(files)), release)
+
+    later = _changed_on_members(plan)
+    if files is not None and _may_get_password_later(ensemble, host):
+        later.add(PREFIX + SUPER_DIGEST)
+    return joiner_properties(name, own, voters, later, has_own_start=has_own_start)
+
+
+def _may_get_password_later(ensemble: Ensemble, host: InventoryHost) -> bool:
+    """Whether the plan is made without credentials. Its run then needs the super user's password, and gives it to the server."""
+    return not (host.logs_in_as_super_user or host.super_dn or credential_of(ensemble.inventory))
+
+
+def _changed_on_members(plan: Plan | None) -> set[str]:
+    """The properties that a sync writes or removes on the members."""
+    if plan is None:
+        return set()
+    joiners = {joiner.host for joiner in plan.joiners}
+    names = set()
+    for difference in plan.differences:
+        if not joiners.issuperset(difference.hosts):
+            # a difference is that of a setting, or of a whole line
+            key = difference.what.partition(" ")[2] or (difference.old or difference.new).partition("=")[0]
+            names.add(key.removeprefix("-D") if key.startswith("-D") else PREFIX + key)
+    return names
+
+
+def _has_line(zoo_cfg: Mapping[str, str], key: str, value: str) -> bool:
+    return key in zoo_cfg and comparable_value(zoo_cfg[key]) == comparable_value(value)
 
 
 def _settings_to_share(disks: Sequence[Disk], host: InventoryHost, topology: Topology) -> list[dict[str, str]]:
@@ -79,12 +142,6 @@ def _shares_address(host: InventoryHost, topology: Topology) -> bool:
         return False
     others = [server for server in topology.live.servers if not host.is_server(server)]
     return any(address.host == host.address for server in others for address in server.addresses)
-
-
-def _needs_multi_address_flag(host: InventoryHost, topology: Topology) -> bool:
-    if host.further_addresses:
-        return True
-    return topology.live is not None and bool(with_several_addresses(topology.live))
 
 
 def _notes_on_taken(name: str, taken: Sequence[str]) -> list[str]:

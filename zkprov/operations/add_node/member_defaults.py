@@ -3,25 +3,34 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
 
 import msgspec
 
 from zkprov.checks.changes.inventory_mismatch import common_settings
 from zkprov.checks.security.joiner_logins import MemberLogins, is_decided_by_variable, lacking_logins
+from zkprov.model.config.jvm_flags import flags_of
+from zkprov.model.config.system_properties import comparable_value
 from zkprov.model.config.zoo_cfg import why_not_settable
 from zkprov.model.disclosure import HIDDEN, names_password, public_flag, public_value
-from zkprov.model.host.jvm import DEFAULT_MAX_BUFFER, MAX_BUFFER, Jvm, max_buffer_in
+from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.adopted_settings import adopted_whitelist
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.admin_access import COMMAND_URL, WITH_TLS
-from zkprov.model.security.login_names import is_login_flag, is_plain_value, jaas_path, login_properties
+from zkprov.model.security.login_names import (
+    is_login_flag,
+    is_login_setting,
+    is_plain_value,
+    jaas_path,
+    login_properties,
+    setting_of,
+)
 from zkprov.model.security.sasl import CONTEXTS, PROVIDER
 from zkprov.model.text.sizes import java_size
 
 EQUAL = ("tickTime", "initLimit", "syncLimit", "localSessionsEnabled")
-"""The settings that must be the same on all servers, besides `jute.maxbuffer` and those that the rules decide."""
+"""The settings that must be the same on all servers, besides the system properties and those that the rules decide."""
 IGNORE_UNKNOWN = "-XX:+IgnoreUnrecognizedVMOptions"
 """The new host may have another release of Java than the members."""
 _NEVER_TAKEN = re.compile(
@@ -30,8 +39,9 @@ _NEVER_TAKEN = re.compile(
 )
 """The settings that belong to a single server or to the configuration, or that are made from other variables.
 
-Those about logins are taken together with the operator's JAAS file.
+Those about logins are taken together with the operator's JAAS file, and the system properties by `with_properties`.
 """
+_NEED_KEY_STORE = (*WITH_TLS, "client.portUnification")
 _MAX_HEAP = "-Xmx"
 _HEAP_FLAGS = (_MAX_HEAP, "-Xms", "-Xmn")
 
@@ -86,6 +96,39 @@ def with_defaults(
     return CompletedHost(completed, tuple(taken))
 
 
+def with_properties(
+    completed: CompletedHost, shared: Mapping[str, str], in_zoo_cfg: Set[str], *, has_own_start: bool
+) -> CompletedHost:
+    """Gives the host the `shared` system properties that it has no value for. The gate `properties` names the rest.
+
+    `in_zoo_cfg`: the settings that stay lines of zoo.cfg, because a member or zkprov's template has them there
+    """
+    host = completed.host
+    flags = []
+    settings = {}
+    for name, value in shared.items():
+        key = setting_of(name)
+        if _is_decided(name, host) or HIDDEN in value or key in _NEED_KEY_STORE:
+            continue
+        # all users of a host can see a flag
+        may_be_flag = not has_own_start and is_plain_value(value) and public_value(name, value) == value
+        if may_be_flag and key not in in_zoo_cfg:
+            flags.append(f"-D{name}={value}")
+        elif key:
+            settings[key] = value
+
+    taken = (*completed.taken, *flags, *(f"{key}={public_value(key, value)}" for key, value in settings.items()))
+    host = msgspec.structs.replace(host, settings=settings | host.settings, jvm_flags=(*flags, *host.jvm_flags))
+    return CompletedHost(host, taken)
+
+
+def _is_decided(name: str, host: InventoryHost) -> bool:
+    """Whether the host has a value for this property, or gets one together with the members' logins."""
+    key = setting_of(name)
+    in_settings = key in (*host.settings, *host.posture_settings, *host.kept_settings)
+    return in_settings or name in flags_of(host.flags).properties or is_login_setting(key)
+
+
 def member_logins(member_settings: Sequence[Mapping[str, str]], member_jvms: Sequence[Jvm]) -> MemberLogins:
     return MemberLogins([jvm.logins for jvm in member_jvms if jvm.flags is not None], member_settings)
 
@@ -124,12 +167,6 @@ def _should_take(key: str, value: str, host: InventoryHost, zoo_cfg: Mapping[str
     return not _NEVER_TAKEN.fullmatch(key) and not why_not_settable(key)
 
 
-def comparable_value(value: str | None) -> str:
-    """A setting's value for a comparison: ZooKeeper ignores blanks after commas, and mostly upper case."""
-    parts = (value or "").split(",")
-    return ",".join(part.strip() for part in parts).lower()
-
-
 def starts_by_own_command(host: InventoryHost, own_jvm: Jvm) -> bool:
     """Whether the operator's own unit or command starts the server, so that zkprov cannot set its Java flags."""
     return own_jvm.has_operator_unit or bool(host.start_command)
@@ -153,14 +190,11 @@ def _java_options(host: InventoryHost, member_jvms: Sequence[Jvm], own_jvm: Jvm)
 
 
 def _offered_flags(host: InventoryHost, member_jvms: Sequence[Jvm]) -> list[str]:
-    """The flags that all members have. The inventory's own flags replace all but `jute.maxbuffer`, unless they are about logins."""
+    """The options of Java itself that all members have. The inventory's own flags replace them, unless they are about logins."""
     known = [jvm.flags for jvm in member_jvms if jvm.flags is not None]
-    if not known or max_buffer_in(host.jvm_flags):
+    if not known or not all(map(is_login_flag, host.jvm_flags)):
         return []
-    common = [flag for flag in dict.fromkeys(known[0]) if all(flag in flags for flags in known)]
-    if not all(map(is_login_flag, host.jvm_flags)):
-        return [flag for flag in common if flag.startswith(MAX_BUFFER)]
-    return common
+    return [flag for flag in dict.fromkeys(known[0]) if all(flag in flags for flags in known)]
 
 
 def _heap_to_take(host: InventoryHost, offered: Sequence[str], own_jvm: Jvm) -> str:
@@ -173,34 +207,10 @@ def _heap_to_take(host: InventoryHost, offered: Sequence[str], own_jvm: Jvm) -> 
     return heaps[0] if fits else ""
 
 
-def describe_unequal_settings(
-    host: InventoryHost,
-    zoo_cfg: Mapping[str, str],
-    member_settings: Sequence[Mapping[str, str]],
-    member_jvms: Sequence[Jvm],
-    own_jvm: Jvm,
-) -> Iterator[str]:
-    """A sentence for each setting that must be the same on all servers, but is not. The arguments are as for `with_defaults`."""
-    common = common_settings(member_settings)
+def describe_unequal_settings(name: str, zoo_cfg: Mapping[str, str], common: Mapping[str, str]) -> Iterator[str]:
+    """A sentence for each setting that must be the same on all servers, but is not. `common`: those of the members."""
     for key in EQUAL:
         if key in common and comparable_value(zoo_cfg.get(key)) != comparable_value(common[key]):
             own = public_value(key, zoo_cfg.get(key, "not set"))
-            theirs = public_value(key, common[key])
-            yield _describe_difference(host, key, own=own, theirs=theirs, variable="zkprov_settings")
-
-    buffers = {jvm.max_buffer for jvm in member_jvms if jvm.max_buffer}
-    if len(buffers) != 1:
-        return
-    (theirs,) = buffers
-    if starts_by_own_command(host, own_jvm):
-        if theirs != DEFAULT_MAX_BUFFER:
-            yield f"{host.name} must have the flag {MAX_BUFFER}{theirs}, like the members: check its own start command"
-        return
-    own = max_buffer_in(host.jvm_flags) or DEFAULT_MAX_BUFFER
-    if own != theirs:
-        yield _describe_difference(host, "jute.maxbuffer", own=own, theirs=theirs, variable="zkprov_jvm_flags")
-
-
-def _describe_difference(host: InventoryHost, key: str, *, own: str, theirs: str, variable: str) -> str:
-    difference = f"{key} must be the same on all servers, but {host.name} will have {own} (members: {theirs})"
-    return f"{difference}: correct {variable}"
+            values = f"{name} will have {own} (members: {public_value(key, common[key])})"
+            yield f"{key} must be the same on all servers, but {values}: correct zkprov_settings"

@@ -19,7 +19,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion
-from zkprov.operations.add_node.from_members import inherit_settings_from_members
+from zkprov.operations.add_node.from_members import check_properties, inherit_settings_from_members
 from zkprov.operations.add_node.logins import check_planned_logins
 from zkprov.operations.add_node.members_release import inherit_release_from_members, refuse_without_archive
 from zkprov.plan.parts import each_part
@@ -90,7 +90,8 @@ class _Checker:
         if refusal := refuse_without_archive(ensemble, self._topology.survey, name, self._command):
             return refusal
         # the gates judge the server with what it takes from the members
-        notes_on_files = self._render_files(part, step, server)
+        files, notes_on_files = self._render_files(part, step, server)
+        properties = check_properties(ensemble, self._topology, name, self._plan, files)
         logins = check_planned_logins(
             ensemble,
             self._topology,
@@ -98,7 +99,7 @@ class _Checker:
             gets_new_disk=step.kind is StepKind.RETURN,
             compares_members=not self._changes_security,
         )
-        if failed := self._first_failure((*self._gates(name, server), logins)):
+        if failed := self._first_failure((*self._gates(name, server), logins, properties)):
             return Refusal(
                 rule=Rule.ASK_EVERY_SERVER,
                 headline=f"{name} and the members are not ready for each other.",
@@ -115,17 +116,16 @@ class _Checker:
         self.notes.append(note_on_other_id(name, server, recreation))
         return refuse_unfit_container(ensemble.inventory_host(name), recreation, self._command)
 
-    def _render_files(self, part: Plan, step: Step, server: Server) -> tuple[str, ...]:
-        """Returns the notes on what the server takes from the members."""
+    def _render_files(self, part: Plan, step: Step, server: Server) -> tuple[dict[str, str], tuple[str, ...]]:
+        """Returns the server's files, and the notes on what it takes from the members."""
         ensemble = self._ensemble
         release = target_release(self._plan) or release_of(self._topology)
         render_server = render_joiner if step.kind is StepKind.START else render_member
         render = partial(render_server, ensemble, step.host, server, part.base, release, survey=self._topology.survey)
         if not self._plan.options.inherits_settings:
-            render()
-            return ()
+            return render(), ()
         taken = inherit_settings_from_members(ensemble, step.host, self._topology, render)
-        return (*taken, *inventory_mismatches(self._topology, ensemble.inventory.hosts))
+        return render(), (*taken, *inventory_mismatches(self._topology, ensemble.inventory.hosts))
 
     def _first_failure(self, gates: Sequence[GateResult]) -> GateResult | None:
         """The gates that let the plan continue may have warnings, and evidence of what they could not check."""

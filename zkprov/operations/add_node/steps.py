@@ -46,7 +46,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion, Suggestions
 from zkprov.model.survey.facts import Mode
 from zkprov.model.text.durations import short_duration
-from zkprov.operations.add_node.from_members import inherit_settings_from_members
+from zkprov.operations.add_node.from_members import check_properties, inherit_settings_from_members
 from zkprov.operations.add_node.logins import check_planned_logins, check_served_logins
 from zkprov.operations.add_node.members_release import inherit_release_from_members
 from zkprov.operations.add_node.undo import undo_joiner
@@ -99,10 +99,15 @@ def start_joiner(run: ActiveRun, step: Step) -> str:
     # from here on, the host's fence stops this attempt if another has taken the run over
     started_at = start_server(run, step, lambda: host.new_server.configure_and_start(dict(files), run.holder))
     follows, survey = await_follower(run, host, step, started_at)
-    logins = check_served_logins(run.ensemble, topology_of(survey), step.host)
-    _pass_gates(run, [logins])
-    if logins.verdict is Verdict.UNKNOWN:
-        run.gates.unchecked[logins.gate] = f"{logins.gate}: {logins.summary}"
+    topology = topology_of(survey)
+    gates = (
+        check_served_logins(run.ensemble, topology, step.host),
+        check_properties(run.ensemble, topology, step.host, run.whole_plan),
+    )
+    _pass_gates(run, gates)
+    for gate in gates:
+        if gate.verdict is Verdict.UNKNOWN:
+            run.gates.unchecked[gate.gate] = f"{gate.gate}: {gate.summary}"
     return follows
 
 

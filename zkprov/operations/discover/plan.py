@@ -12,12 +12,12 @@ import msgspec
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
+from zkprov.model.config.system_properties import comparable_value
 from zkprov.model.disclosure import HIDDEN, public_value, without_passwords
 from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL, adopted_settings
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost, variable_of
 from zkprov.model.security import sasl
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.operations.add_node.member_defaults import comparable_value
 from zkprov.operations.discover.containers import CONTAINER_FIELDS, container_gaps
 from zkprov.operations.discover.releases import missing_checksum, needed_releases, release_entries
 from zkprov.operations.discover.start_commands import COMMANDS, commands_of, why_no_commands

@@ -11,6 +11,7 @@ import msgspec
 
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, loopback
+from zkprov.model.config.system_properties import comparable_value
 from zkprov.model.config.zoo_cfg import RULES, SUPER_DIGEST, why_not_settable
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.host.certificates import LOCATIONS, client_tls, of_stores, quorum_tls
@@ -20,7 +21,6 @@ from zkprov.model.security import sasl
 from zkprov.model.security.tls_mode import SUPER_DN, TlsMode
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.model.survey.own_line import means_itself
-from zkprov.operations.add_node.member_defaults import comparable_value
 from zkprov.operations.discover.containers import container_values
 from zkprov.operations.discover.kerberos import kerberos_values, unwritable_flags
 from zkprov.operations.discover.matching import own_line_of

@@ -11,7 +11,7 @@ from zkprov.model.disclosure import public_flag, public_value
 from zkprov.model.inventory.adopted_settings import adopted_whitelist
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.recovery import Recovery, TakenSettings
-from zkprov.operations.add_node.from_members import inherit_settings_from_members
+from zkprov.operations.add_node.from_members import check_properties, inherit_settings_from_members
 from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.recover.release import keeping_release
 
@@ -33,6 +33,9 @@ def complete_first_host(ensemble: Ensemble, topology: Topology, recovery: Recove
     notes = inherit_settings_from_members(ensemble, name, topology, render)
     host = with_kept_settings(ensemble.inventory_host(name), topology.survey)
     replace_host(ensemble, host)
+    # a restore is not refused for them
+    properties = check_properties(ensemble, topology, name, None, render())
+    notes += tuple(f"{properties.gate}: {line}" for line in (*properties.evidence, *properties.warnings))
     return msgspec.structs.replace(
         recovery,
         release=host.release or recovery.release,

@@ -1,10 +1,10 @@
 """The Java process of a server in a container."""
 
-import os
 from typing import Any, Dict, List, NamedTuple, Optional
 
 from ..problem import Problem
 from ..process.java import memory_kb
+from ..process.java_options import started_options
 from .runtime import inspect_container
 from .server import server_in
 
@@ -26,5 +26,5 @@ def java_in(container: Dict[str, Any]) -> ContainedJava:
     server = server_in(inspected)
     if server is None:
         return ContainedJava(None, available_kb)
-    # `@FILE` would mean a file of the host here
-    return ContainedJava([os.fsdecode(word) for word in server.words[1:] if not word.startswith(b"@")], available_kb)
+    options = started_options(server, reads_files=False)
+    return ContainedJava([option for option in options if not option.startswith("@")], available_kb)

@@ -7,7 +7,6 @@ import os
 import time
 
 from ..files.start_paths import start_folder
-from ..secrets.disclosure import public_flag
 from .server_owner import belongs_to
 
 TYPE_CHECKING = False
@@ -178,13 +177,3 @@ def unit_of(pid: int) -> str:
     names = [name for group in groups for name in group.split("/") if name.endswith(".service")]
     # the last one, because a user's services are below that of their manager: user@0.service/app.slice/zk.service
     return names[-1] if names else ""
-
-
-def flags(words: "list[bytes]") -> "list[str]":
-    """The JVM flags for ZooKeeper, and the names of files (`@…`) that have more flags.
-
-    Only harmless values leave the host. A flag with a password leaves it with its name alone.
-    """
-    properties = (b"-Dzookeeper.", b"-Djava.security.auth.login.config=")
-    relevant = [word for word in words if word.startswith(b"@") or (word.startswith(properties) and b"=" in word)]
-    return [public_flag(word.decode("utf-8", "replace")) for word in relevant]

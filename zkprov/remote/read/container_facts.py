@@ -22,8 +22,9 @@ from ..files.safe_files import follow_no_links_in
 from ..files.zoo_cfg import properties
 from ..problem import Problem
 from ..process.java import memory_kb
+from ..process.java_options import public_flags, started_options
 from ..process.programs import answer_of
-from ..process.server_processes import ServerCommand, bytes_read, flags, java_started_at, list_server_commands
+from ..process.server_processes import ServerCommand, bytes_read, java_started_at, list_server_commands
 from ..process.tcp_peers import connected, established, sockets_of
 from ..start.ports import listeners_beside, open_by
 from .answer_budget import AnswerBudget
@@ -303,7 +304,7 @@ def describe(command: ServerCommand, here: bool) -> "Dict[str, Any]":
         "zoo_cfg": zoo_cfg_of(command),
         "path": zoo_cfg_of(command),
         "here": here,
-        "flags": flags(command.words[1:]),
+        "flags": public_flags(started_options(command, reads_files=False)),
         "bytes_read": bytes_read(command.pid),
         "sockets": sockets_of(command.pid) if here else None,
         "writes": may_write_config(command) if here else None,

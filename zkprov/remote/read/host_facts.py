@@ -17,11 +17,11 @@ from ..files.history import history_at
 from ..files.safe_files import Refused, list_folder, may_read, open_file, status_of
 from ..files.zoo_cfg import properties
 from ..process.command_user import ServerFiles, as_right_user
+from ..process.java_options import public_flags, started_options
 from ..process.server_owner import belongs_to, may_write, server_users
 from ..process.server_processes import (
     ServerCommand,
     bytes_read,
-    flags,
     full_path,
     is_contained,
     java_started_at,
@@ -40,10 +40,7 @@ if TYPE_CHECKING:
 
 BUDGET = 2_900_000
 """Bytes of all files together. In base64 and JSON, they stay below the limit for an answer."""
-MOST_FLAG_BYTES = 65536
 MOST_FENCE_BYTES = 100
-START_UNCERTAIN_S = 0.05
-"""The start of a process is known in clock ticks."""
 
 
 def main(wanted: "dict[str, Any]") -> "dict[str, Any]":
@@ -278,10 +275,9 @@ def running_servers(zoo_cfg: str, others: "list[str]", users: "set[int] | None")
             "here": here,
             "known": any(command.runs_on(other) for other in others),
             "unit": unit_of(command.pid),
-            "flags": flags(command.words[1:]),
         }
         if here:
-            server.update(facts_of_own_server(command, zoo_cfg, since))
+            server.update(facts_of_own_server(command, zoo_cfg))
         elif is_contained(command.pid):
             server.update(contained=True, mounts_ours=command.sees_as_its_own(zoo_cfg))
         servers.append(server)
@@ -290,16 +286,15 @@ def running_servers(zoo_cfg: str, others: "list[str]", users: "set[int] | None")
     return servers, not os.access("/proc/1/cmdline", os.R_OK)
 
 
-def facts_of_own_server(command: ServerCommand, zoo_cfg: str, since: float) -> "dict[str, Any]":
-    """The facts that are read only for the server on `zoo_cfg`. `since`: its start, in seconds since 1970."""
+def facts_of_own_server(command: ServerCommand, zoo_cfg: str) -> "dict[str, Any]":
+    """The facts that are read only for the server on `zoo_cfg`."""
     pid = command.pid
-    words = [flag for word in command.words[1:] for flag in as_started(word, pid, since)]
     started_with = full_path(pid, command.argument)
     real = encoded(real_path(zoo_cfg))
     # ZooKeeper writes next to the path that it was given, which may be a link
     folders = {os.path.dirname(path) for path in (started_with, real) if path.startswith(b"/")}
     return {
-        "flags": flags(words),
+        "flags": public_flags(started_options(command)),
         "bytes_read": bytes_read(pid),
         "sockets": sockets_of(pid),
         "writes": may_write_all(pid, folders),
@@ -313,24 +308,6 @@ def may_write_all(pid: int, folders: "set[bytes]") -> "bool | None":
     if False in answers:
         return False
     return None if None in answers else True
-
-
-def as_started(word: bytes, pid: int, since: float) -> "list[bytes]":
-    """The flags in the file that `@FILE` names, if it is plain and as old as the server. Otherwise the word itself."""
-    if not word.startswith(b"@/"):
-        return [word]
-    try:
-        if not may_read(word[1:], os.stat("/proc/%d" % pid)):
-            return [word]
-        with open_file(word[1:]) as file:
-            text = file.read(MOST_FLAG_BYTES)
-            written = os.fstat(file.fileno()).st_mtime
-    except (OSError, ValueError):
-        return [word]
-    flags_in_file = [flag for line in text.splitlines() for flag in line.partition(b"#")[0].split()]
-    has_quotes = any(sign in flag for flag in flags_in_file for sign in (b'"', b"'", b"\\"))
-    is_plain = len(text) < MOST_FLAG_BYTES and not has_quotes
-    return flags_in_file if is_plain and written < since + START_UNCERTAIN_S else [word]
 
 
 def as_json(value: "Any") -> str:

@@ -10,42 +10,51 @@ from typing import Any, Dict, List, Optional
 from ..files.records import text_in
 from ..files.start_paths import drop_in_path
 from ..files.zoo_cfg import zoo_cfg_in_use
-from ..logins.names import is_login_flag
+from ..logins.names import is_login_flag, properties_in
 from ..process.java import heap_of, memory_kb
-from ..process.java_command import OURS, command_of_server, expanded
+from ..process.java_command import OURS, expanded
+from ..process.java_options import started_options
+from ..process.server_owner import server_users
+from ..process.server_processes import servers_on
 from ..process.systemd import unit_state
 from ..secrets.disclosure import names_password, public_flag
+from ..secrets.harmless_names import PROPERTY_FLAGS
 
 # No paths, commands and host names: another host may lack them. No remote access to Java: it needs files and ports.
 SUITABLE = re.compile(
-    r"-X(?:mx|ms|mn|ss)\d+[kmgtKMGT]?|-XX:[+-]?\w+(?:=[\w.,%+-]+)?"
-    r"|-D(?:jute\.maxbuffer|java\.net\.prefer\w+|sun\.net\.[\w.]+|zookeeper\.[\w.]+)=[\w.,%+-]*"
+    r"-X(?:mx|ms|mn|ss)\d+[kmgtKMGT]?|-XX:[+-]?\w+(?:=[\w.,%+-]+)?|-D(?:java\.net\.prefer\w+|sun\.net\.[\w.]+)=[\w.,%+-]*"
 )
-UNSUITABLE = re.compile(
-    r"(?i)^-XX:[+-]?(?:\w*(?:File|Path|Archive|Cache|Recording|Options)\b|On|Exit)"
-    r"|^-Dzookeeper\.(?:log|jmx|root|console|tracelog|client|admin)"
-)
+UNSUITABLE = re.compile(r"(?i)^-XX:[+-]?(?:\w*(?:File|Path|Archive|Cache|Recording|Options)\b|On|Exit)")
 
 
 def flags_of_server(zoo_cfg: str, user: str, folders: List[str]) -> Optional[List[str]]:
-    """None if no server is seen on this zoo.cfg."""
-    server = command_of_server(zoo_cfg, user, folders)
+    """None if no server is seen on this zoo.cfg. A file that was changed since the start counts as it is now."""
+    server = next(servers_on(zoo_cfg, server_users(zoo_cfg, user, folders)), None)
     if server is None:
         return None
-    return [flag for word in server.arguments for flag in expanded(word)]
+    return [flag for option in started_options(server) for flag in expanded(option)]
 
 
 def suitable(flags: List[str]) -> List[str]:
     default = "-Xmx" + heap_of(memory_kb())
     fitting = [flag for flag in flags if SUITABLE.fullmatch(flag) and not UNSUITABLE.search(flag)]
-    return [flag for flag in fitting if flag != default and not names_password(flag) and not is_login_flag(flag)]
+    replaced = [flag for flag in fitting if flag.startswith("-Xmx")][:-1]
+    for flag in replaced:
+        fitting.remove(flag)
+    return [flag for flag in fitting if flag != default and not names_password(flag)]
 
 
 def describe_flags(flags: Optional[List[str]]) -> Dict[str, Any]:
-    """The fields `flags`, `digests` and `logins` of `zkprov.model.host.jvm.Jvm`."""
-    digests = [hashlib.sha256(os.fsencode(flag)).hexdigest() for flag in flags or () if not names_password(flag)]
+    """The fields `flags`, `digests`, `logins` and `properties` of `zkprov.model.host.jvm.Jvm`."""
+    digests = [hashlib.sha256(os.fsencode(flag)).hexdigest() for flag in flags or () if not _has_password(flag)]
     logins = [public_flag(flag) for flag in flags or () if is_login_flag(flag)]
-    return {"flags": flags and suitable(flags), "digests": digests, "logins": logins}
+    own = [flag for flag in flags or () if flag.startswith(PROPERTY_FLAGS) and not _has_password(flag)]
+    return {"flags": flags and suitable(flags), "digests": digests, "logins": logins, "properties": properties_in(own)}
+
+
+def _has_password(flag: str) -> bool:
+    name, _, value = flag.partition("=")
+    return names_password(name) or names_password(value)
 
 
 def has_own_unit(unit: str) -> bool:

@@ -18,7 +18,8 @@ from ..files.zoo_cfg import properties
 from ..logins.jaas import QUORUM_LEARNER, SERVER, JaasSyntaxError, kerberos_options, parse_jaas
 from ..logins.names import is_login_flag, jaas_path
 from ..process.java import find_java
-from ..process.server_processes import ServerCommand, flags, full_path, is_contained, list_server_commands
+from ..process.java_options import public_flags
+from ..process.server_processes import ServerCommand, full_path, is_contained, list_server_commands
 from ..process.started_by import (
     SOURCED_FILES,
     callers_variables,
@@ -203,7 +204,7 @@ def describe_settings(words: "list[bytes]", zoo_cfg: "str | None", members: "str
         "text": encoded_text(zoo_cfg),
         "members": encoded_text(members),
         "managed": manager_comment(zoo_cfg or ""),
-        "flags": flags(words[1:]),
+        "flags": public_flags([os.fsdecode(word) for word in words[1:]]),
         "super_digest": any(b"superDigest" in word for word in words),
         "heap": last_option_value(words, b"-Xmx").decode("utf-8", "replace"),
     }

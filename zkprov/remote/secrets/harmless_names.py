@@ -86,6 +86,11 @@ ZOOKEEPER_NAMES = frozenset(" ".join((_OF_SERVERS, _OF_THROTTLING, _OF_MONITORIN
 SETTING_NAMES = ZOOKEEPER_NAMES | frozenset((_OF_LOGGING + _OF_JAVA).split())
 """Lines of zoo.cfg and system properties, without the prefix `zookeeper.`."""
 
+PROPERTY_FLAGS = (
+    "-Dzookeeper.", "-Djute.", "-Dznode.container.", "-Dreadonlymode.", "-Dleader.", "-Dlearner.", "-Dfollower.",
+)  # fmt: skip
+"""How the flags for ZooKeeper's own system properties begin."""
+
 SETTING_FAMILIES = re.compile(
     r"""
     (server|group|weight)\.\d+ | (authProvider|superUser)\.\w+

@@ -3,6 +3,7 @@
 import os
 
 from ..files.safe_files import open_file
+from ..process.java_options import started_options
 from ..process.server_processes import read_server_command
 from .content import Damaged, Unchecked
 
@@ -90,10 +91,10 @@ def flags_of_server(pid: int) -> "dict[str, str]":
         command = read_server_command(pid)
     except OSError:
         return {}
-    words = [os.fsdecode(word) for word in command.words] if command else []
-    if any(word.startswith("@") for word in words):
+    options = started_options(command) if command else []
+    if any(option.startswith("@") for option in options):
         # imported only here, because that takes time
         from ..process.java_command import expanded
 
-        words = [flag for word in words for flag in expanded(word)]
-    return settings_in_flags(words)
+        options = [flag for option in options for flag in expanded(option)]
+    return settings_in_flags(options)

@@ -96,9 +96,9 @@ def _without_repetitions(remedies: list[str]) -> list[str]:
 
 
 def _about_warnings(health: Health) -> list[str]:
-    warnings = [str(warning) for gate in health.gates for warning in gate.warnings]
+    warnings = [str(warning) for gate in health.gates for warning in gate.warnings[:MOST_OF_A_KIND]]
     remedies = [gate.remedy for gate in health.gates if gate.gate == Gate.NEXT_START and gate.warnings and gate.remedy]
-    return warnings[:MOST_OF_A_KIND] + remedies
+    return warnings + remedies
 
 
 def _disks_of_others(survey: Survey) -> list[str]:

@@ -9,7 +9,13 @@ import pytest
 from tests.support.surveys import host
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.operations.add_node.member_defaults import IGNORE_UNKNOWN, describe_unequal_settings, with_defaults
+from zkprov.operations.add_node.member_defaults import (
+    IGNORE_UNKNOWN,
+    CompletedHost,
+    describe_unequal_settings,
+    with_defaults,
+    with_properties,
+)
 
 MEMBER = {
     "tickTime": "1000", "maxClientCnxns": "500", "dataDir": "/data", "clientPort": "12181", "reconfigEnabled": "true",
@@ -17,7 +23,7 @@ MEMBER = {
     "peerType": "participant", "4lw.commands.whitelist": "srvr, mntr", "extra": "/etc/only-there", "url": "http://(hidden)@proxy",
 }  # fmt: skip
 FILES = {"tickTime": "2000", "initLimit": "10", "4lw.commands.whitelist": "srvr,mntr"}
-FLAGS = ("-Xms1g", "-Xmx2g", "-XX:+UseG1GC", "-Djute.maxbuffer=4194304")
+FLAGS = ("-Xms1g", "-Xmx2g", "-XX:+UseG1GC")
 BIG = Jvm(memory_kb=8 << 20)
 
 
@@ -39,8 +45,8 @@ def test_the_common_heap_and_java_flags_are_taken() -> None:
     running = (Jvm(FLAGS), Jvm((*FLAGS, "-Xss1m")), Jvm())
     found, taken = with_defaults(over_ssh(), {}, [], running, BIG)
     assert found.heap == "2g"
-    assert found.jvm_flags == (IGNORE_UNKNOWN, "-Xms1g", "-XX:+UseG1GC", "-Djute.maxbuffer=4194304")
-    assert taken == ("heap 2g", "-Xms1g", "-XX:+UseG1GC", "-Djute.maxbuffer=4194304")
+    assert found.jvm_flags == (IGNORE_UNKNOWN, "-Xms1g", "-XX:+UseG1GC")
+    assert taken == ("heap 2g", "-Xms1g", "-XX:+UseG1GC")
     # on this machine, the heap is a flag like others
     found, _ = with_defaults(host(4), {}, [], running, BIG)
     assert "-Xmx2g" in found.jvm_flags
@@ -49,10 +55,9 @@ def test_the_common_heap_and_java_flags_are_taken() -> None:
 @pytest.mark.parametrize(
     ("entry", "own", "heap", "flags"),
     [
-        (over_ssh(heap="1g"), BIG, "1g", (IGNORE_UNKNOWN, "-XX:+UseG1GC", "-Djute.maxbuffer=4194304")),
-        (over_ssh(), Jvm(memory_kb=2 << 20), "", (IGNORE_UNKNOWN, "-XX:+UseG1GC", "-Djute.maxbuffer=4194304")),
-        (over_ssh(jvm_flags=("-Da=b",)), BIG, "", ("-Djute.maxbuffer=4194304", "-Da=b")),
-        (over_ssh(jvm_flags=("-Djute.maxbuffer=9",)), BIG, "", ("-Djute.maxbuffer=9",)),
+        (over_ssh(heap="1g"), BIG, "1g", (IGNORE_UNKNOWN, "-XX:+UseG1GC")),
+        (over_ssh(), Jvm(memory_kb=2 << 20), "", (IGNORE_UNKNOWN, "-XX:+UseG1GC")),
+        (over_ssh(jvm_flags=("-Da=b",)), BIG, "", ("-Da=b",)),
         (over_ssh(), Jvm(memory_kb=8 << 20, own_unit=True), "", ()),
     ],
 )
@@ -64,15 +69,38 @@ def test_the_inventory_and_the_host_limit_which_java_options_are_taken(
 
 
 def test_a_difference_in_a_setting_that_must_be_equal_is_reported() -> None:
-    members = [MEMBER, MEMBER]
-    running = (Jvm(FLAGS), Jvm(FLAGS))
-    entry = over_ssh(settings={"tickTime": "2000"}, jvm_flags=("-Djute.maxbuffer=9",))
-    assert list(describe_unequal_settings(entry, FILES, members, running, BIG)) == [
+    assert list(describe_unequal_settings("zk4", FILES, MEMBER)) == [
         "tickTime must be the same on all servers, but zk4 will have 2000 (members: 1000): correct zkprov_settings",
-        "jute.maxbuffer must be the same on all servers, but zk4 will have 9 (members: 4194304): correct zkprov_jvm_flags",
     ]
-    found, _ = with_defaults(over_ssh(), FILES, members, running, BIG)
-    assert not list(describe_unequal_settings(found, {"tickTime": "1000"}, members, running, BIG))
-    assert not list(describe_unequal_settings(over_ssh(), {}, [], (Jvm(()), Jvm()), BIG)), "the default is not named"
-    by_hand = list(describe_unequal_settings(over_ssh(), {}, [], running, Jvm(own_unit=True)))
-    assert by_hand == ["zk4 must have the flag -Djute.maxbuffer=4194304, like the members: check its own start command"]
+    assert not list(describe_unequal_settings("zk4", {"tickTime": "1000"}, MEMBER))
+
+
+SHARED = {"jute.maxbuffer": "4194304", "zookeeper.extendedTypesEnabled": "true"}
+AS_FLAGS = ("-Djute.maxbuffer=4194304", "-Dzookeeper.extendedTypesEnabled=true")
+
+
+def given(entry: InventoryHost, shared: dict[str, str], *in_zoo_cfg: str, own_start: bool = False) -> tuple[Any, Any]:
+    found, _ = with_properties(CompletedHost(entry, ()), shared, set(in_zoo_cfg), has_own_start=own_start)
+    return found.jvm_flags, found.settings
+
+
+def test_shared_properties_are_taken_beside_the_flags_of_the_inventory() -> None:
+    assert given(over_ssh(jvm_flags=("-Xss1m",)), SHARED) == ((*AS_FLAGS, "-Xss1m"), {})
+    assert given(over_ssh(jvm_flags=AS_FLAGS), SHARED) == (AS_FLAGS, {}), "a run takes them after its plan has"
+
+
+def test_a_value_in_the_inventory_is_not_replaced() -> None:
+    entry = over_ssh(jvm_flags=("-Djute.maxbuffer=9",), settings={"extendedTypesEnabled": "false"})
+    assert given(entry, SHARED) == (entry.jvm_flags, entry.settings)
+
+
+def test_a_property_becomes_a_line_of_zoo_cfg_where_a_flag_would_have_no_effect() -> None:
+    line = {"extendedTypesEnabled": "true"}
+    assert given(over_ssh(), SHARED, "extendedTypesEnabled") == (AS_FLAGS[:1], line)
+    assert given(over_ssh(), SHARED, own_start=True) == ((), line)
+    assert given(over_ssh(), {"zookeeper.ensembleAuthName": "a, b"}) == ((), {"ensembleAuthName": "a, b"})
+
+
+def test_passwords_and_what_needs_a_key_store_are_not_taken() -> None:
+    shared = {"zookeeper.plugin.password": "(hidden)", "zookeeper.client.portUnification": "true", "jute.pin": "1234"}
+    assert given(over_ssh(), shared) == ((), {})

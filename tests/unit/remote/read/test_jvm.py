@@ -8,10 +8,9 @@ import pytest
 
 from zkprov.remote.process.java import heap_of, memory_kb
 from zkprov.remote.process.java_command import expanded
-from zkprov.remote.read.jvm import flags_of_server, has_own_unit, suitable
+from zkprov.remote.read.jvm import describe_flags, flags_of_server, has_own_unit, suitable
 
-SUITABLE = ["-Xmx2g", "-Xms512m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Djute.maxbuffer=4194304",
-            "-Dzookeeper.extendedTypesEnabled=true", "-Djava.net.preferIPv4Stack=true"]  # fmt: skip
+SUITABLE = ["-Xmx2g", "-Xms512m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Djava.net.preferIPv4Stack=true"]
 OTHERS = [
     "-Dzookeeper.DigestAuthenticationProvider.superDigest=super:c4nary", "-Dzookeeper.ssl.keyStore.password=c4nary",
     "-Dzookeeper.log.dir=/var/log", "-Dzookeeper.root.logger=INFO", "-XX:HeapDumpPath=/tmp", "-XX:OnError=reboot",
@@ -22,7 +21,16 @@ OTHERS = [
 
 def test_keeps_only_flags_that_suit_another_host() -> None:
     default = "-Xmx" + heap_of(memory_kb())
-    assert suitable([*OTHERS, *SUITABLE, default]) == SUITABLE
+    assert suitable([default, *OTHERS, *SUITABLE]) == SUITABLE
+    assert suitable(["-Xmx7m", "-Xmx9m"]) == ["-Xmx9m"] and not suitable(["-Xmx7m", default]), "the last one counts"
+
+
+def test_all_properties_of_zookeeper_leave_the_host_except_passwords() -> None:
+    own = {"jute.maxbuffer": "9", "zookeeper.digest.enabled": "false", "zookeeper.fips-mode": "false"}
+    own |= {"zookeeper.4lw.commands.whitelist": "*", "readonlymode.enabled": "true", "zookeeper.plugin": "a b"}
+    hidden = ["-Dzookeeper.ssl.keyStore.password=c4nary", "-Dzookeeper.plugin.options=password:c4nary", "-Dapp.name=x"]
+    described = describe_flags([*hidden, *(f"-D{name}={value}" for name, value in own.items())])
+    assert described["properties"] == own and "c4nary" not in repr(described)
 
 
 def test_reads_flags_from_a_file(tmp_path: Path) -> None:

@@ -20,7 +20,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.remote.problem import Problem
-from zkprov.remote.process.server_processes import flags
+from zkprov.remote.process.java_options import public_flags
 from zkprov.remote.secrets.disclosure import is_harmless, names_password
 from zkprov.remote.secrets.disclosure_files import is_public_variable
 from zkprov.remote.secrets.harmless_names import SETTING_NAMES
@@ -86,13 +86,13 @@ def test_only_harmless_parts_of_flags_are_shown(flag: str, public: str) -> None:
 
 
 def test_only_harmless_flags_leave_a_host() -> None:
-    words = [b"-Dzookeeper.pin=x", b"-Dzookeeper.digest.enabled=false", b"-Dzookeeper.a.password=x", b"-Dpin=x"]
-    assert flags(words) == [
+    words = ["-Dzookeeper.pin=x", "-Dzookeeper.digest.enabled=false", "-Dzookeeper.a.password=x", "-Dpin=x"]
+    assert public_flags(words) == [
         f"-Dzookeeper.pin={HIDDEN}",
         "-Dzookeeper.digest.enabled=false",
         f"-Dzookeeper.a.password={HIDDEN}",
     ]
-    assert flags([b"-Dzookeeper.a.password:x"]) == []
+    assert public_flags(["-Dzookeeper.a.password:x"]) == []
     assert is_public_variable("JVMFLAGS", "-Xmx1g -XX:+UseG1GC -Djute.maxbuffer=9 -Dvendor.on=true")
     assert not is_public_variable("JVMFLAGS", "-Xmx1g -Dpin=x")
 

@@ -23,6 +23,7 @@ from zkprov.observe.host.disk import read_host, with_write_times
 from zkprov.observe.host.files import NotFetched, NotRead
 from zkprov.observe.host.pod.files import PodFiles
 from zkprov.observe.host.pod.script import STORE, Part, Section, run_script
+from zkprov.remote.process.java_options import with_variables
 
 _ROUNDS = 24
 _TICKS_PER_S = 100
@@ -95,7 +96,8 @@ def interpret_answer(pod: str, sections: Sequence[Section], expected: Expected) 
         return PodReading(search_domains=search_domains)
 
     host = _host_with_folders(pod, server.name, files)
-    disk = read_host(host, files, flags_of(server.text.split("\0")))
+    options = with_variables(server.text.split("\0"), by_part[Part.ENVIRONMENT].text)
+    disk = read_host(host, files, flags_of(options))
     started_s, java_started_s = _latest_starts_s(by_part[Part.STARTED].text)
     if disk.value is not None:
         value = msgspec.structs.replace(

@@ -1,0 +1,71 @@
+"""Each change that makes a server gives it the system properties of the members, or is refused."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.simulation.scene import Scene
+from zkprov.model.config.zoo_cfg import SUPER_DIGEST
+from zkprov.model.exit_codes import ExitCode
+
+TTL_FLAG = "-Dzookeeper.extendedTypesEnabled=true"
+MAX_BUFFER = "-Djute.maxbuffer=4194304"
+
+
+def members_with(*flags: str, line: str = "", checked: bool = True) -> Scene:
+    scene = Scene("healthy 3", "spare zk4", checked=checked)
+    for name in ("zk1", "zk2", "zk3"):
+        machine = scene[name]
+        machine.server.flags += flags
+        machine.files[machine.host.zoo_cfg] += line
+    return scene
+
+
+@pytest.mark.parametrize(
+    ("lines", "name"),
+    [
+        (["add zk4"], "zk4"),
+        (["replace zk1 zk4"], "zk4"),
+        (["crash zk1", "wipe zk1", "wait 5s", "replace zk1 --same-host"], "zk1"),
+    ],
+)
+def test_a_new_server_runs_with_the_flags_of_the_members(lines: list[str], name: str) -> None:
+    scene = members_with(TTL_FLAG, MAX_BUFFER)
+    outcomes = [scene.play(line) for line in lines]
+    assert outcomes[-1].exit_code == 0
+    assert {TTL_FLAG, MAX_BUFFER} <= set(scene[name].server.flags)
+
+
+def test_a_line_that_only_the_members_have_is_taken() -> None:
+    scene = members_with(line="ssl.quorum.hostnameVerification=false\nclientTcpKeepAlive=true\n")
+    assert scene.play("add zk4").exit_code == 0
+    assert {"ssl.quorum.hostnameVerification", "clientTcpKeepAlive"} <= scene["zk4"].server.settings.keys()
+
+
+def test_another_value_in_the_inventory_is_refused() -> None:
+    scene = members_with(TTL_FLAG)
+    scene.play("edit zk4 settings.extendedTypesEnabled=false")
+    refused = scene.play("add zk4")
+    assert refused.exit_code == ExitCode.NOT_HEALTHY and scene["zk4"].server is None
+    assert "zookeeper.extendedTypesEnabled is false, but true on the members" in " ".join(refused.render().split())
+
+
+def test_a_joiner_that_starts_without_a_property_does_not_become_a_member() -> None:
+    scene = members_with(MAX_BUFFER, checked=False)
+    scene.play("own unit zk4")
+    failed = scene.play("add zk4")
+    assert failed.exit_code == ExitCode.NOT_HEALTHY
+    assert "jute.maxbuffer is not set, but 4194304 on the members" in " ".join(failed.render().split())
+    assert 4 not in scene["zk1"].server.config.ids
+
+
+def test_a_sync_is_refused_only_for_a_property_that_the_members_keep() -> None:
+    assert members_with(TTL_FLAG).play("zkprov plan sync").exit_code == ExitCode.NOT_HEALTHY
+    changed = members_with(line="snapCount=50\n")
+    changed.play("edit all settings.snapCount=70")
+    assert changed.play("sync").exit_code == 0
+
+
+def test_a_plan_can_be_made_without_the_password_of_the_super_user() -> None:
+    assert members_with(line=f"{SUPER_DIGEST}=super:x\n").play("zkprov plan add zk4").exit_code == 0
+    assert members_with(line="plugin.password=x\n").play("zkprov plan add zk4").exit_code == ExitCode.NOT_HEALTHY

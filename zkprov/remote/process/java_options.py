@@ -1,0 +1,68 @@
+"""The options of a running Java: from its command line, its variables, and the files that these name.
+
+A source that cannot be read remains among the options as `@FILE`.
+"""
+
+import os
+import re
+
+from ..files.safe_files import may_read, open_file
+from ..secrets.disclosure import public_flag
+from ..secrets.harmless_names import PROPERTY_FLAGS
+from .server_processes import ServerCommand, java_started_at
+
+MOST_BYTES = 1_000_000
+START_UNCERTAIN_S = 0.05
+"""The start of a process is known in clock ticks."""
+_QUOTED = r""""([^"\n]*)"|'([^'\n]*)'"""
+
+
+def started_options(server: ServerCommand, reads_files: bool = True) -> "list[str]":
+    """The last of equal options counts. `reads_files`: False in a container, whose paths mean other files on the host."""
+    options = [os.fsdecode(word) for word in server.words[1:]]
+    environment = "/proc/%d/environ" % server.pid
+    try:
+        with open(environment, "rb") as file:
+            options = with_variables(options, os.fsdecode(file.read(MOST_BYTES)))
+    except OSError:
+        options.append("@" + environment)
+    return [flag for option in options for flag in _as_started(option, server)] if reads_files else options
+
+
+def with_variables(arguments: "list[str]", environment: str) -> "list[str]":
+    """Adds the options that Java takes from its variables. `environment`: as in /proc."""
+    variables = dict(entry.partition("=")[::2] for entry in environment.split("\0"))
+    options = _words(variables.get("JAVA_TOOL_OPTIONS", "")) + _words(variables.get("JDK_JAVA_OPTIONS", ""))
+    options += arguments + _words(variables.get("_JAVA_OPTIONS", ""))
+    return [re.sub(r"\A-XX:VMOptionsFile=", "@", option) for option in options]
+
+
+def _as_started(option: str, server: ServerCommand) -> "list[str]":
+    """The options in the file that `@FILE` names, if it has no escapes and is as old as the server. Otherwise the option itself."""
+    if not option.startswith("@"):
+        return [option]
+    try:
+        path = option[1:] if option.startswith("@/") else os.readlink("/proc/%d/cwd" % server.pid) + "/" + option[1:]
+        if not may_read(path, os.stat("/proc/%d" % server.pid)):
+            return [option]
+        with open_file(path) as file:
+            content = file.read(MOST_BYTES)
+            written = os.fstat(file.fileno()).st_mtime
+    except (OSError, ValueError):
+        return [option]
+    text = re.sub("(" + _QUOTED + ")|#.*", r"\1", os.fsdecode(content))
+    is_plain = len(content) < MOST_BYTES and "\\" not in text
+    is_unchanged = written < java_started_at(server.pid, server.started) + START_UNCERTAIN_S
+    return _words(text) if is_plain and is_unchanged else [option]
+
+
+def _words(text: str) -> "list[str]":
+    words = re.finditer("(?:" + _QUOTED + r"|\S)+", text)
+    return [re.sub(_QUOTED, r"\1\2", word.group()) for word in words]
+
+
+def public_flags(options: "list[str]") -> "list[str]":
+    """The flags for ZooKeeper, and the sources that were not read. Only harmless values leave the host."""
+    properties = (*PROPERTY_FLAGS, "-Djava.security.auth.login.config=")
+    relevant = [word for word in options if word.startswith("@") or (word.startswith(properties) and "=" in word)]
+    return [public_flag(os.fsencode(word).decode("utf-8", "replace")) for word in relevant]

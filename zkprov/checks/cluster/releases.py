@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Set
+import itertools
+from collections.abc import Iterator, Sequence, Set
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -11,7 +12,7 @@ import msgspec
 
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.verdict import Evidence, GateResult
+from zkprov.checks.verdict import Evidence, GateResult, listed
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory, InventoryHost, ReleaseSource
 from zkprov.model.release.release import (
@@ -20,6 +21,7 @@ from zkprov.model.release.release import (
     Concern,
     Release,
     nearest_secure,
+    new_defaults,
     release_in_archive_name,
     vulnerabilities,
     why_refused,
@@ -31,6 +33,8 @@ DIGEST_MD5 = "digest-md5"
 """The word with which an operator accepts that clients are rejected if they log in with DIGEST-MD5."""
 TRUST_EMPTY = "snapshot.trust.empty=true"
 """Lets a server start without a snapshot. It then writes one as soon as it is in sync (ZOOKEEPER-3781, from 3.5.10)."""
+ONLY_FLAGS = "znode.container."
+"""ZooKeeper reads these properties without its prefix, so a line of zoo.cfg has no effect."""
 HALF_A_YEAR = datetime.timedelta(days=183)
 
 
@@ -87,6 +91,29 @@ def vulnerabilities_text(release: Release) -> str:
         return ""
     noun = "vulnerability" if len(names) == 1 else "vulnerabilities"
     return f"known {noun} {', '.join(names)}"
+
+
+def new_default_notes(topology: Topology, path: Sequence[Release], written: Set[str] = frozenset()) -> Iterator[str]:
+    """A note for each default that changes for a member on this upgrade path, which begins with the running release.
+
+    `written`: the settings that the plan itself gives to the members
+    """
+    settings = {facts.name: _own_settings(facts.disk.value) for facts in topology.members}
+    for old, new in itertools.pairwise(path):
+        changes = {name: new_defaults(old, new, own) for name, own in settings.items()}
+        for change in dict.fromkeys(itertools.chain(*changes.values())):
+            names = [name for name in changes if change in changes[name]]
+            where = f" on {listed(names)}" if len(names) < len(changes) else ""
+            if change.setting not in written:
+                yield f"{new}: {change.setting} becomes {change.after} (was {change.before}){where}: {change.effect}"
+
+
+def _own_settings(disk: Disk | None) -> dict[str, str]:
+    """A member whose files were not read counts as one that sets nothing."""
+    if disk is None:
+        return {}
+    lines = {key: value for key, value in disk.effective.items() if not key.startswith(ONLY_FLAGS)}
+    return lines | (disk.flags.properties if disk.flags else {})
 
 
 class MissingSetting(NamedTuple):
@@ -175,7 +202,7 @@ def _other_release_in(source: ReleaseSource, host: InventoryHost, release: str) 
     """The release that the source is known to have instead, because only `zkprov_release` was changed; otherwise empty."""
     if in_name := release_in_archive_name(source.archive):
         return "" if in_name == release else in_name
-    same_jars = (name for name, listed in host.releases.items() if listed.classpath == source.classpath)
+    same_jars = (name for name, other in host.releases.items() if other.classpath == source.classpath)
     return next(same_jars, "") if source.classpath else ""
 
 

@@ -12,11 +12,12 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.changes.upgrade_path import path_to_changes, upgrade_path
-from zkprov.checks.cluster.releases import kerberos_servers, needs_setting, running_releases
+from zkprov.checks.cluster.releases import kerberos_servers, needs_setting, new_default_notes, running_releases
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Health
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.layout import Layout
+from zkprov.model.inventory.adopted_settings import ADMIN_ENABLED, WHITELIST
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import TABLE, Release, why_refused
 from zkprov.model.rules import Rule
@@ -168,7 +169,10 @@ def _meet_need(need: _Need, health: Health, inventory: Inventory, layouts: Mappi
         moves=need.unsuited,
         install=install,
         lines=missing_lines(need.hosts, need.unsuited, need.old, path),
-        notes=notes_about(need.hosts, need.unsuited, need.old, path),
+        notes=(
+            *notes_about(need.hosts, need.unsuited, need.old, path),
+            *new_default_notes(health.topology, (need.old, *path), written={WHITELIST, ADMIN_ENABLED}),
+        ),
     )
 
 

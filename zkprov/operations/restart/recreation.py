@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 import msgspec
 
 from zkprov.checks.changes.upgrade_path import may_upgrade
-from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.releases import new_default_notes, running_releases
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.model.config.zoo_cfg import POINTER
@@ -98,6 +98,7 @@ def container_notes(topology: Topology, steps: Sequence[Step], recreations: Mapp
     for old, new in sorted(paths, key=str):
         if old is not None and new is not None:
             yield from (f"{old} to {new}: {note}" for note in may_upgrade(old, new).notes)
+            yield from new_default_notes(topology, (old, new))
     if any(step.release for step in steps):
         yield "the release changes without a backup; take one first if you need it"
     if sources := sorted({recreation.source for recreation in recreations.values() if recreation.is_outdated}):

@@ -22,6 +22,7 @@ from zkprov.checks.cluster.releases import (
     TRUST_EMPTY,
     kerberos_servers,
     lacks_snapshot,
+    new_default_notes,
     running_releases,
     why_not_installable,
 )
@@ -165,6 +166,7 @@ def _switch_notes(
                 f"{name} lacks {chosen.image}: it is pulled, and its release is checked, before the first stop"
             )
     notes += request.notes(old)
+    notes += new_default_notes(health.topology, (old, *path))
     # servers also run the releases in between, and restart under load with them
     notes += [f"{release}: {concern}" for release in path for concern in concerns(release)]
     if not request.target.allows_membership_changes:

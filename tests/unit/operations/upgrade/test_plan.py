@@ -21,7 +21,7 @@ from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.cli.common.confirm import require_acceptance_of_unknown
 from zkprov.model.config.jvm_flags import Flags, flags_of
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
-from zkprov.model.release.release import Release
+from zkprov.model.release.release import Release, new_defaults
 from zkprov.model.security.sasl import PROVIDER
 from zkprov.operations.registry import traits_of
 from zkprov.operations.restart.plan import leader_last
@@ -268,3 +268,56 @@ def test_a_plan_warns_only_of_the_vulnerable_release_that_stays() -> None:
     assert "3.6.4" in {step.release for step in through_old_releases.steps}
     (warning,) = notes_about_releases(through_old_releases)
     assert warning.startswith("warning: 3.9.5 has")
+
+
+TLS = {"sslQuorum": "true", "secureClientPort": "2281"}
+NO_FIPS = {"fips-mode": "false"}
+ADMIN = {"admin.enableServer": "true"}
+NO_ADMIN = {"admin.enableServer": "false"}
+NEVER_USED = "znode.container.maxNeverUsedIntervalMs"
+CIPHERS = ["ssl.ciphersuites", "ssl.quorum.ciphersuites"]
+PROTOCOLS = ["ssl.protocol", "ssl.quorum.protocol"]
+PROMETHEUS = {"metricsProvider.className": "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider"}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "settings", "named"),
+    [
+        ("3.4.14", "3.5.10", {}, ["admin.enableServer", "4lw.commands.whitelist"]),
+        ("3.4.14", "3.5.10", NO_ADMIN | {"4lw.commands.whitelist": "*"}, []),
+        ("3.6.4", "3.8.6", TLS, []),
+        ("3.6.4", "3.8.6", {"root.logger": "INFO,CONSOLE"}, ["logging"]),
+        ("3.8.6", "3.9.7", NO_ADMIN, []),
+        ("3.8.6", "3.9.7", {}, ["admin.snapshot.enabled", "admin.restore.enabled"]),
+        ("3.8.6", "3.9.7", NO_ADMIN | TLS, ["fips-mode", *CIPHERS]),
+        ("3.8.6", "3.9.7", NO_ADMIN | TLS | NO_FIPS, [*PROTOCOLS, *CIPHERS]),
+        ("3.9.5", "3.9.7", {}, []),
+        ("3.9.5", "3.9.7", TLS, [*PROTOCOLS, *CIPHERS]),
+        ("3.9.5", "3.9.7", {"secureClientPort": "2281", "ssl.ciphersuites": "a"} | NO_FIPS, []),
+        ("3.9.7", "3.10.0", ADMIN | TLS, [NEVER_USED]),
+        ("3.9.7", "3.10.0", ADMIN | TLS | NO_FIPS, [NEVER_USED, "ssl.quorum.allowReverseDnsLookup"]),
+        ("3.9.7", "3.10.0", ADMIN | PROMETHEUS, [NEVER_USED, "metricsProvider.httpPort"]),
+    ],
+)
+def test_a_new_default_counts_if_the_feature_is_used_and_the_setting_is_not(
+    old: str, new: str, settings: dict[str, str], named: list[str]
+) -> None:
+    assert [change.setting for change in new_defaults(Release.parse(old), Release.parse(new), settings)] == named
+
+
+def test_the_plan_names_the_new_defaults_of_each_release_on_its_path() -> None:
+    notes = planned(on(healthy(3), "3.5.10"), "3.9.5").notes
+    assert any(note.startswith("3.6.4: digest.enabled becomes true (was false): ") for note in notes)
+    assert any(note.startswith("3.9.5: admin.restore.enabled becomes true") for note in notes)
+    assert not any("fips-mode" in note for note in notes)
+
+
+def test_a_new_default_is_named_for_the_members_that_do_not_set_it() -> None:
+    made = on(healthy(3), "3.9.6")
+    flags = {1: [f"-D{NEVER_USED}=0"], 2: [], 3: []}
+    for i in (1, 2, 3):
+        # ZooKeeper does not read this property from zoo.cfg
+        settings = {**SETTINGS, **ADMIN, NEVER_USED: "0"}
+        made = made.having(i, disk=disk_of(i, made.live, settings=settings, flags=flags_of(flags[i])))
+    (note,) = [note for note in planned(made, "3.10.0").notes if " becomes " in note]
+    assert note.startswith(f"3.10.0: {NEVER_USED} becomes 300000 (was 0) on zk2, zk3: a container znode")

@@ -3,7 +3,7 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo check test test-all test-containers test-kubernetes explore mutants soak series outcomes screens pictures pages lint docs wheel dist bench lock clean
+.PHONY: setup demo check test test-all test-containers test-kubernetes explore mutants soak series outcomes screens pictures pages trial lint docs wheel dist bench lock clean
 setup: $(STAMP)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
@@ -77,6 +77,10 @@ pictures: $(STAMP)
 # The pages that are made from the code: commands, variables, releases, copies of examples and the manual page.
 pages: $(STAMP)
 	@$(PY) -m manual
+
+# Compiles the Java program that tries a start on the hosts. It needs a JDK.
+trial: $(STAMP)
+	@$(PY) trial/build.py
 
 lint: $(STAMP)
 	@.ci/lint

@@ -24,8 +24,8 @@ from typing import NamedTuple
 
 import pexpect  # type: ignore[import-untyped]
 
-from zkprov.lab.home import cache_home
 from zkprov.reports.text import LOG_WIDTH
+from zkprov.system.user_folders import cache_home
 from zkprov.terminal.activity import LOG_MARK
 
 _EDIT_INVENTORY = " && sed -i '{}' .local/state/zkprov/labs/kafka_zk/inventory.yml"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from tests.debian import Missing, run
 from tests.hosts.base import locked
-from zkprov.lab.home import cache_home
+from zkprov.system.user_folders import cache_home
 
 
 def installed(suite: str, packages: Sequence[str]) -> Path:

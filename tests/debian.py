@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from tests.pace import patient
-from zkprov.lab.home import cache_home
+from zkprov.system.user_folders import cache_home
 
 LIMIT_S = 600
 APT_LOCK_S = 300

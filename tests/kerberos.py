@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from tests import debian
-from zkprov.lab.home import cache_home, locked
+from zkprov.lab.home import locked
+from zkprov.system.user_folders import cache_home
 
 TOOLS = {
     "/usr/sbin/krb5kdc": "krb5-kdc",

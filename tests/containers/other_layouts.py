@@ -14,7 +14,7 @@ from tests.containers.layouts import CONTAINER, HOME, Compose, PodmanUnit
 from tests.debian import run
 from tests.hosts.machine import Machine
 from tests.hosts.operator import BRIEF
-from zkprov.lab.home import cache_home
+from zkprov.system.user_folders import cache_home
 
 # Later releases of Compose need a newer Docker than Debian's.
 NEWER_PROGRAMS = ("docker-compose=2.40", "podman=5")

@@ -9,8 +9,8 @@ import os
 import tarfile
 from pathlib import Path
 
-from zkprov.lab.home import cache_home
 from zkprov.lab.provision import DEFAULT_RELEASE, provision
+from zkprov.system.user_folders import cache_home
 
 _README = "ZooKeeper {release} for tests: the jars of a release, without the scripts of one.\n"
 # As the release's own: to the console, which under systemd is the journal.

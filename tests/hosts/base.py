@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.debian import Missing, install, run
-from zkprov.lab.home import cache_home
+from zkprov.system.user_folders import cache_home
 
 # A program that must be here, and the Debian package that brings it.
 TOOLS = {

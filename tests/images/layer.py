@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from zkprov.lab.home import cache_home
+from zkprov.system.user_folders import cache_home
 
 _ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 

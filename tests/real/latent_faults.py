@@ -100,15 +100,15 @@ FAULTS = {
     "Java is gone": Fault(
         "the unit", "mv /usr/bin/java $KEPT", "mv $KEPT /usr/bin/java", "/usr/bin/java does not exist", Where.HOSTS
     ),
-    "Java refuses an option": Fault("the JVM", *_flag("-XX:+UseConcMarkSweepGC"), "refuses its options"),
+    "Java refuses an option": Fault("the JVM", *_flag("-XX:+UseConcMarkSweepGC"), "Unrecognized VM option"),
     "the unit has a mistyped heap": Fault(
-        "the JVM", *_edit("$UNIT", "sed -i s/-Xmx128m/-Xmx128mb/ $UNIT"), "refuses its options", Where.HOSTS
+        "the JVM", *_edit("$UNIT", "sed -i s/-Xmx128m/-Xmx128mb/ $UNIT"), "Invalid maximum heap size", Where.HOSTS
     ),
     "Java's security settings cannot be read": Fault(
         "the JVM",
         f"chmod 600 {JAVA_SECURITY}",
         f"chmod 644 {JAVA_SECURITY}",
-        "fails for the server's user",
+        "java.security",
         Where.HOSTS,
     ),
     "a jar is truncated": Fault(
@@ -134,7 +134,7 @@ FAULTS = {
     "zoo.cfg was overwritten": Fault("QuorumPeerConfig.parse", *_edit(ZOO_CFG, STATIC_LIST), "dynamicConfigFile"),
     "myid is another": Fault("QuorumPeer.start", *_edit("$DATA/myid", "echo 77 >$DATA/myid"), "its myid is 77"),
     "a class is missing": Fault(
-        "QuorumPeerMain.runFromConfig", *_setting("metricsProvider.className=a.Gone"), "has the class"
+        "QuorumPeerMain.runFromConfig", *_setting("metricsProvider.className=a.Gone"), "ClassNotFoundException: a.Gone"
     ),
     "dataLogDir was changed": Fault("FileTxnSnapLog", *_setting("dataLogDir=$DATA", "dataLogDir=$LOGS"), "/datalog"),
     # -- the start: the data

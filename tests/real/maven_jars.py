@@ -15,7 +15,7 @@ from jgo.maven import MavenContext
 
 from tests.debian import Missing
 from zkprov.lab.download import CheckedResolver, NoSuchFile
-from zkprov.lab.home import cache_home
+from zkprov.system.user_folders import cache_home
 
 SMALL_JVM = ("-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 _REPEATS = 3

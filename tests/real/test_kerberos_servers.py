@@ -87,8 +87,8 @@ def test_a_dead_keytab_is_refused_before_a_stop(make_kerberos_lab: MakeLab, tmp_
     zkprov("ok-to-stop", "zk1").expect(0)
 
     lab.realm.administer("ktadd", "-k", str(tmp_path / "rotated.keytab"), SERVICE)
-    zkprov("restart", *QUICK).expect(4, "would not start again", "cannot log in with")
-    zkprov("check").expect(4, "cannot log in with")
+    zkprov("restart", *QUICK).expect(4, "would not start again", "fails in a trial start", "LoginException")
+    zkprov("check").expect(4, "LoginException")
     assert zkprov("ok-to-stop", "zk1").code
     lab.realm.administer("ktadd", "-norandkey", "-k", str(lab.realm.keytab(SERVICE)), SERVICE)
     zkprov("plan", "restart").expect(0)

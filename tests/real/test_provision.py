@@ -13,10 +13,10 @@ import pytest
 from zkprov.hosts.local.processes import running_servers
 from zkprov.lab import provision
 from zkprov.lab.fleet import default_lab
-from zkprov.lab.home import cache_home
 from zkprov.lab.lab import Lab, fast_start_flags
 from zkprov.lab.provision import DEFAULT_RELEASE
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.system.user_folders import cache_home
 
 pytestmark = pytest.mark.real
 

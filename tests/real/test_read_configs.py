@@ -13,7 +13,6 @@ import pytest
 
 from tests.pace import patient
 from zkprov.lab.download import CheckedResolver
-from zkprov.lab.home import cache_home
 from zkprov.lab.provision import java, provision
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.dynamic_config import read_members
@@ -23,6 +22,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.observe.host.disk import read_host
+from zkprov.system.user_folders import cache_home
 
 pytestmark = pytest.mark.real
 RELEASES = ("3.5.10", "3.6.4", "3.7.2", "3.8.6", "3.9.7")

@@ -52,7 +52,7 @@ def test_no_key_of_a_keytab_is_written(
     zkprov("report", "last", "--output", "json").expect(0)
     zkprov("backup", "create").expect(0)
     lab.realm.administer("change_password", "-randkey", SERVICE)
-    zkprov("restart", *QUICK).expect(4, "cannot log in with")
+    zkprov("restart", *QUICK).expect(4, "fails in a trial start")
 
     # the transaction logs of the lab have the ledger
     files = [

@@ -25,13 +25,13 @@ from zkprov.inventory.read import read_inventory
 from zkprov.inventory.super_user import SETTING as SUPER_DIGEST
 from zkprov.inventory.super_user import hashed
 from zkprov.lab import certificates, founding
-from zkprov.lab.home import cache_home
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
 from zkprov.lab.sasl import SaslUse
 from zkprov.model.cluster.members import Seat
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.survey.facts import FactOutcome
+from zkprov.system.user_folders import cache_home
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("settings"), pytest.mark.timeout(400)]
 

@@ -70,6 +70,7 @@ def samples() -> list[Sample]:
     jks = converted(p12, "JKS")
     trust_p12 = trust_store(CA.pem)
     trust_jks = trust_store(CA.pem, store_type="JKS")
+    trust_out = ("openssl", "x509", "-trustout", "-addtrust", "serverAuth", "-in", "in", "-out", "out")
     wrong = "does not open"
     unset = "needs a password"
     return [
@@ -99,6 +100,7 @@ def samples() -> list[Sample]:
         Sample("trust.p12", trust_p12),
         Sample("trust.jks", trust_jks),
         Sample("trust.pem", CA.pem.encode()),
+        Sample("trust-trusted.pem", made_by(*trust_out, given=CA.pem)),
         Sample("trust-wrong.p12", trust_p12, wrong, "another"),
         Sample("trust-unset.p12", trust_p12, unset, ""),
         Sample("trust-unset.jks", trust_jks, unset, ""),

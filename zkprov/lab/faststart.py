@@ -15,12 +15,13 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 
 from zkprov.hosts.local.host import LocalHost
-from zkprov.lab.home import cache_home, locked, sha256_of
+from zkprov.lab.home import locked, sha256_of
 from zkprov.lab.provision import Software
 from zkprov.limited_read import read_text
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import STATE_FILE, TooLarge
+from zkprov.system.user_folders import cache_home
 
 _LEAST_JAVA = 25
 _WRITTEN_AFTER_S = 60.0

@@ -12,14 +12,10 @@ from pathlib import Path
 from zkprov.model.errors import BadInput
 from zkprov.remote.files.file_changes import make_folders
 from zkprov.system.file_locks import wait_for_lock
+from zkprov.system.user_folders import xdg_folder
 
 INVENTORY_FILE = "inventory.yml"
 RECORD_FILE = "lab.json"
-
-
-def cache_home() -> Path:
-    """`$XDG_CACHE_HOME/zkprov`, by default `~/.cache/zkprov`: downloads, shared by all labs."""
-    return _xdg("XDG_CACHE_HOME", ".cache")
 
 
 def state_home() -> Path:
@@ -27,7 +23,7 @@ def state_home() -> Path:
 
     Its links are resolved, because a server is found by the path of zoo.cfg on its command line.
     """
-    return Path(os.path.realpath(_xdg("XDG_STATE_HOME", ".local/state")))
+    return Path(os.path.realpath(xdg_folder("XDG_STATE_HOME", ".local/state")))
 
 
 def labs_home() -> Path:
@@ -58,11 +54,3 @@ def locked(folder: Path) -> Iterator[None]:
 def sha256_of(path: Path) -> str:
     with path.open("rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
-
-
-def _xdg(variable: str, default: str) -> Path:
-    # The XDG base directory specification says that a relative path in the variable is to be ignored.
-    base = Path(os.environ.get(variable, ""))
-    if not base.is_absolute():
-        base = Path.home() / default
-    return base / "zkprov"

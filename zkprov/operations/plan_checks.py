@@ -65,7 +65,7 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
         partial(check_archives, ensemble, observation.survey),
         partial(check_brokers, ensemble, topology),
         partial(check_capacity, ensemble, observation),
-        partial(check_starts, ensemble, topology),
+        partial(check_starts, ensemble, observation),
         partial(_check_readiness, ensemble, topology),
         partial(_check_server_settings, topology),
         partial(_check_clients, ensemble, observation),

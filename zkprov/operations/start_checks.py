@@ -2,37 +2,82 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from functools import partial
+
+import msgspec
+
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.start_obstacles import StartVerdict
+from zkprov.checks.health import Health
 from zkprov.checks.verdict import Evidence, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import GateBlocking
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.model.host.start_facts import StartFacts
+from zkprov.ensemble.surveys.observation import Observation
+from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.survey.facts import Fact
+from zkprov.operations.configure.diff import UNIT
+from zkprov.operations.configure.request import render_files, unit_of
 from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.rules.start_checks import PlannedStart, judge_planned, not_accepted, planned_starts, with_start_checks
+from zkprov.plan.rules.start_checks import (
+    PlannedStart,
+    judge_new_server,
+    judge_planned,
+    not_accepted,
+    planned_starts,
+    with_start_checks,
+)
 from zkprov.system.tasks import at_once
 
+HOOKS_BEFORE_FIRST_START = ("before-configure", "after-configure", "before-start")
 
-def check_starts(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | Refusal:
+
+def check_starts(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Refusal:
     """The plan, unless a server that it stops would not start again, or would start another release."""
     starts = planned_starts(plan)
     if not starts:
         return plan
-    readings = at_once(ensemble.tasks, lambda start: ensemble.hosts.read_next_start(start.host, start.change), starts)
+    topology = observation.topology
+    readings = at_once(ensemble.tasks, partial(read_planned_start, ensemble, observation.status()), starts)
     verdicts = {start: judge_planned(topology, start, facts) for start, facts in zip(starts, readings, strict=True)}
     return with_start_checks(plan, verdicts)
 
 
+def read_planned_start(ensemble: Ensemble, health: Health, start: PlannedStart) -> Fact[StartFacts]:
+    """Raises `BadInput` for a broken template, and `NotHealthyError` if the files cannot be rendered now."""
+    files = {}
+    if start.rendered:
+        host = ensemble.inventory_host(start.host)
+        files = render_files(ensemble, health, host, start.change.release).files
+        if UNIT in start.rendered:
+            files[UNIT] = unit_of(ensemble, host)
+    written = tuple((name, text) for name, text in files.items() if name in start.rendered)
+    return ensemble.hosts.read_next_start(start.host, msgspec.structs.replace(start.change, files=written))
+
+
+def try_new_server(ensemble: Ensemble, name: str, files: Mapping[str, str]) -> tuple[PlannedStart, StartVerdict]:
+    """The first start of a server with these files. A hook that runs before that start may still bring what it needs."""
+    start = PlannedStart(name, StartChange(files=tuple(files.items()), is_new=True))
+    if ensemble.inventory_host(name).has_image or any(map(ensemble.hosts.has_hook, HOOKS_BEFORE_FIRST_START)):
+        return start, StartVerdict()
+    return start, judge_new_server(ensemble.hosts.read_next_start(name, start.change))
+
+
 def check_start(run: PlanRun, topology: Topology, start: PlannedStart, facts: Fact[StartFacts]) -> None:
-    """Raises `GateFailed` if the server would not start as planned. What is unknown is reported, and stops nothing."""
-    verdict = not_accepted(judge_planned(topology, start, facts), run.plan)
+    """Raises `GateFailed` if the server would not start as planned."""
+    pass_start(run, start, judge_planned(topology, start, facts))
+
+
+def pass_start(run: PlanRun, start: PlannedStart, verdict: StartVerdict) -> None:
+    """Raises `GateFailed` for an obstacle that the operator has not accepted. What is unknown is reported, and stops nothing."""
+    verdict = not_accepted(verdict, run.plan)
     if verdict.obstacles:
         evidence = tuple(Evidence(start.host, line) for line in verdict.lines)
         summary = f"{start.host} {verdict.lines[0]}"
         raise GateFailed(failed_gate(Gate.NEXT_START, summary, evidence=evidence, remedy=verdict.next))
     if verdict.unknown:
-        summary = f"cannot determine whether {start.host} would start again: {verdict.unknown[0]}"
+        summary = f"cannot determine whether {start.host} would start: {verdict.unknown[0]}"
         run.events.emit(GateBlocking(gate=Gate.NEXT_START, verdict=str(Verdict.UNKNOWN), summary=summary))

@@ -86,7 +86,7 @@ def next_start(machine: Machine, change: StartChange) -> StartFacts:
     listeners = tuple(Listener("::", port, own=True) for port in open_ports(machine))
     if machine.compose is not None:
         return StartFacts(listeners=listeners, recreation=recreation(machine))
-    if unit_path(host) not in machine.files and not change.new_unit:
+    if unit_path(host) not in machine.files and "unit" not in dict(change.files):
         return StartFacts((Obstacle(StartPart.STARTER, f"there is no unit {host.unit}.service"),))
     if not machine.has_java:
         return StartFacts((Obstacle(StartPart.JAVA, f"{JAVA} does not exist"),), listeners=listeners)

@@ -33,7 +33,7 @@ from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.installed import Installed
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.links import Attempt, LinkReport, LinkTest, ListenerReport, ListenerState, Outcome, PortKind
-from zkprov.model.host.logins import LoginTrial
+from zkprov.model.host.logins import LoginFiles
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost
@@ -123,13 +123,13 @@ class SimulatedMachines:
             return Fact(NEXT_START, FactOutcome(error.outcome), detail=error.problem)
         return Fact(NEXT_START, FactOutcome.OK, host_software.next_start(machine, change))
 
-    def try_logins(self, host: InventoryHost) -> LoginTrial:
+    def login_files(self, host: InventoryHost) -> LoginFiles:
         """No KDC is simulated, so only the JAAS file is needed."""
         path = jaas_path(host.flags)
         exists = self._read("logins", host, lambda machine: path in machine.files)
         if exists is None:
-            return LoginTrial(unanswered=(f"the trial of its logins gave no result: {NO_ANSWER}",))
-        return LoginTrial(files=(path,), unreadable=() if exists else (f"{path} does not exist",))
+            return LoginFiles(unanswered=(f"the trial of its logins gave no result: {NO_ANSWER}",))
+        return LoginFiles(files=(path,), unreadable=() if exists else (f"{path} does not exist",))
 
     def stores(self, host: InventoryHost) -> Stores:
         found = self._read("stores", host, lambda machine: inventory_stores(host, MemoryFiles(machine.files)))

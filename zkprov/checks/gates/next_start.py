@@ -44,6 +44,8 @@ def next_start(
             suggestions += [CORRECT_LINES] if in_files else []
 
             on_host = (starts or {}).get(facts.name, StartVerdict())
+            if in_files:
+                on_host = on_host.without(StartPart.TRIAL)  # it has the same cause, without the line
             unknown += [Unanswered(facts.name, line) for line in on_host.only(StartPart.UNANSWERED).lines]
             suggestions += on_host.next
             on_host = on_host.without(StartPart.UNANSWERED)
@@ -67,7 +69,7 @@ def _result(
     sources: tuple[str, ...] = ("zoo.cfg and the files that it names",)
     if are_hosts_read:
         passed = f"{count} can start again"
-        sources += ("the unit or start command, and its files", "snapshots, transaction logs and epochs")
+        sources += ("the unit or start command, and a trial start", "snapshots, transaction logs and epochs")
 
     are_files_read = bool(members) and all(_has_own_files(facts) for _, facts in members)
     return gate_result(

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping
+from itertools import combinations
 from typing import NamedTuple
 
 import msgspec
@@ -15,10 +16,11 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.start_data import judge_data
 from zkprov.checks.verdict import WHY_NO_ANSWER
 from zkprov.model.cluster.server import WILDCARDS
+from zkprov.model.config.starting import integer
 from zkprov.model.host.capacity import heap_by, names_largest_heap
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.jvm import DEFAULT_MAX_BUFFER, max_buffer_in
-from zkprov.model.host.start_facts import JavaLimits, Listener, Obstacle, StartFacts, StartPart
+from zkprov.model.host.start_facts import JavaLimits, Obstacle, StartFacts, StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import NarrowSuggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Fact, ServerFacts
@@ -38,11 +40,32 @@ REMEDIES = {
     StartPart.RELEASE: manual_step("undo the change of the unit, the classpath or the link `current`"),
     StartPart.PORT: manual_step("stop that program; on the host, ss -ltnp shows its name"),
     StartPart.SETTINGS: manual_step("correct that setting (zoo.cfg, jvm_flags, java.env or the unit)"),
-    StartPart.LOGINS: manual_step("correct the keytab or the JAAS file on that host, or its way to the KDC"),
+    StartPart.LOGINS: manual_step("correct the keytab or the JAAS file on that host"),
     StartPart.LOGIN_FLAGS: manual_step("add that flag to zkprov_jvm_flags, or its setting to zkprov_settings"),
     StartPart.DATA: manual_step("correct the owner and the mode of these files, or their file system"),
+    StartPart.TRIAL: manual_step("correct what this message names, in the inventory or on that host"),
     StartPart.UNANSWERED: WHY_NO_ANSWER,
 }
+BEGINNINGS = {
+    StartPart.RELEASE: "would start another release",
+    StartPart.STARTER: "cannot be restarted by zkprov",
+    StartPart.DEFINITION: "cannot be restarted by zkprov",
+    StartPart.LOGIN_FLAGS: "would lose a flag that its logins need",
+    StartPart.HISTORY: "would not start again with its data",
+    StartPart.TRIAL: "fails in a trial start",
+    StartPart.UNANSWERED: "might not start again",
+}
+METRICS_PORT = "metricsProvider.httpPort"
+PORTS = {
+    "clientPort": ("client", "clientPortAddress"),
+    "secureClientPort": ("secure client", "secureClientPortAddress"),
+    "observerMasterPort": ("observer master", ""),
+    "admin.serverPort": ("admin", "admin.serverAddress"),
+    METRICS_PORT: ("metrics", "metricsProvider.httpHost"),
+    "com.sun.management.jmxremote.port": ("JMX", ""),
+    "com.sun.management.jmxremote.rmi.port": ("JMX", ""),
+}
+"""The name of a port → its purpose, and the setting with its address."""
 REPAIRED_BY_ADOPT = frozenset({StartPart.JAVA, StartPart.FILES, StartPart.JARS, StartPart.RELEASE})
 ADOPT = NarrowSuggestion("zkprov adopt", "writes its drop-in for the unit again")
 
@@ -104,19 +127,7 @@ def unread_start(why: str, *, is_unanswered: bool) -> StartVerdict:
 
 
 def sentence_of(obstacle: Obstacle) -> str:
-    match obstacle.part:
-        case StartPart.RELEASE:
-            return f"would start another release: {obstacle.text}"
-        case StartPart.STARTER | StartPart.DEFINITION:
-            return f"cannot be restarted by zkprov: {obstacle.text}"
-        case StartPart.LOGIN_FLAGS:
-            return f"would lose a flag that its logins need: {obstacle.text}"
-        case StartPart.HISTORY:
-            return f"would not start again with its data: {obstacle.text}"
-        case StartPart.UNANSWERED:
-            return f"might not start again: {obstacle.text}"
-        case _:
-            return f"would not start again: {obstacle.text}"
+    return f"{BEGINNINGS.get(obstacle.part, 'would not start again')}: {obstacle.text}"
 
 
 def judge_start(
@@ -158,7 +169,7 @@ def judge_start(
 
     disk = facts.disk.value if facts else None
     if disk is not None and any(listener.own for listener in on_host.listeners):
-        obstacles += _taken_ports(disk, on_host.listeners)
+        obstacles += _taken_ports(disk, on_host)
     elif facts is not None and facts.serving and not on_host.has_own_network:
         unknown.append("the sockets of the server's process cannot be seen")
 
@@ -191,15 +202,25 @@ def _other_release(on_host: StartFacts, starting: Collection[Release], expected:
     return []
 
 
-def _taken_ports(disk: Disk, listeners: Sequence[Listener]) -> Iterator[Obstacle]:
+def _taken_ports(disk: Disk, on_host: StartFacts) -> Iterator[Obstacle]:
+    listeners = on_host.listeners
     own = [listener for listener in listeners if listener.own]
-    for purpose, host, port in dict.fromkeys(_sockets_of(disk)):
+    sockets = list(dict.fromkeys(_sockets_of(disk, on_host.ports)))
+    for one, other in combinations(sockets, 2):
+        overlap = one.host == other.host or not WILDCARDS.isdisjoint((one.host, other.host))
+        if one.port == other.port and one.purpose != other.purpose and overlap:
+            yield Obstacle(
+                StartPart.SETTINGS, f"its {one.purpose} port and its {other.purpose} port are both {one.port}"
+            )
+
+    # ZooKeeper also starts without its AdminServer
+    for purpose, host, port in (socket for socket in sockets if socket.purpose != "admin"):
         if any(listener.port == port for listener in own):
             continue
         # the server's other sockets show to which addresses a name leads
         addresses = {host} if _is_address(host) else {listener.address for listener in own} - WILDCARDS
-        for other in (listener for listener in listeners if listener.port == port):
-            if host in WILDCARDS or other.address in WILDCARDS or other.address in addresses:
+        for foreign in (listener for listener in listeners if listener.port == port):
+            if host in WILDCARDS or foreign.address in WILDCARDS or foreign.address in addresses:
                 yield Obstacle(StartPart.PORT, f"another program listens at its {purpose} port {port}")
                 break
 
@@ -210,8 +231,8 @@ class _Socket(NamedTuple):
     port: int
 
 
-def _sockets_of(disk: Disk) -> Iterator[_Socket]:
-    """The sockets that the server opens, by its files."""
+def _sockets_of(disk: Disk, ports: Mapping[str, str] | None) -> Iterator[_Socket]:
+    """The sockets that the server opens, by its files. `ports`: as in `StartFacts`."""
     settings = disk.effective
     everywhere = "::"
     line = disk.acting.members.get(disk.my_id) if disk.acting and disk.my_id is not None else None
@@ -221,17 +242,16 @@ def _sockets_of(disk: Disk) -> Iterator[_Socket]:
             host = everywhere if listens_everywhere else address.host
             yield _Socket("quorum", host, address.quorum_port)
             yield _Socket("election", host, address.election_port)
-        for client in filter(None, (line.client, line.secure)):
-            yield _Socket("client", client.host or everywhere, client.port)
-    for key in ("clientPort", "secureClientPort"):
-        if settings.get(key, "").isdecimal():
-            yield _Socket("client", settings.get(f"{key}Address") or everywhere, int(settings[key]))
-    metrics_port = settings.get("metricsProvider.httpPort", "7000")
-    if (
-        settings.get("metricsProvider.className", "").endswith(".PrometheusMetricsProvider")
-        and metrics_port.isdecimal()
-    ):
-        yield _Socket("metrics", settings.get("metricsProvider.httpHost") or everywhere, int(metrics_port))
+        for purpose, client in (("client", line.client), ("secure client", line.secure)):
+            if client is not None:
+                yield _Socket(purpose, client.host or everywhere, client.port)
+
+    named = {METRICS_PORT: "7000", **(settings if ports is None else ports)}
+    if not named.get("metricsProvider.className", "").endswith(".PrometheusMetricsProvider"):
+        del named[METRICS_PORT]
+    for name, (purpose, address_key) in PORTS.items():
+        if port := integer(named.get(name, "")):
+            yield _Socket(purpose, named.get(address_key) or everywhere, port)
 
 
 def _is_address(host: str) -> bool:

@@ -1,6 +1,6 @@
 """The gate `logins`: a joiner serves the same clients as the members.
 
-Before its host is changed, the gate compares flags and settings, and judges a trial of the joiner's keytabs. When the
+Before its host is changed, the gate compares flags and settings, and looks for the joiner's keytabs. When the
 joiner runs, the gate compares what it and the members accept.
 """
 
@@ -26,7 +26,7 @@ from zkprov.checks.verdict import (
 from zkprov.model.cluster.members import Members
 from zkprov.model.config import jaas
 from zkprov.model.disclosure import public_value
-from zkprov.model.host.logins import AcceptedLogins, LoginTrial, Mechanism
+from zkprov.model.host.logins import AcceptedLogins, LoginFiles, Mechanism
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.login_names import is_login_setting, jaas_path, login_properties, setting_of
 from zkprov.model.security.sasl import CONTEXTS, SUPER_USER, quorum_sasl
@@ -106,7 +106,7 @@ def _in_all(members: Sequence[Mapping[str, Value]]) -> dict[str, Value]:
 def planned_logins(  # noqa: PLR0913 - what the joiner has, and what the members have
     host: InventoryHost,
     lacking: Lacking,
-    trial: LoginTrial | None,
+    needed: LoginFiles | None,
     *,
     has_own_start: bool,
     gets_new_disk: bool,
@@ -114,32 +114,32 @@ def planned_logins(  # noqa: PLR0913 - what the joiner has, and what the members
 ) -> GateResult:
     """Judges a new server before its host is changed.
 
-    `trial`: None if the operator gives it no JAAS file
+    `needed`: None if the operator gives it no JAAS file
     `has_own_start`: whether a unit or command of the operator decides its flags, which zkprov then does not know
     `gets_new_disk`: whether its present folders are moved aside first
     """
-    if trial is None and not any(lacking):
+    if needed is None and not any(lacking):
         return NOT_NEEDED
-    trial = trial or LoginTrial()
+    needed = needed or LoginFiles()
     problems = list(_lacking_settings(host, lacking))
-    unknown = list(trial.unknown)
-    unanswered = [Unanswered(host.name, what) for what in trial.unanswered]
+    unknown = list(needed.unknown)
+    unanswered = [Unanswered(host.name, what) for what in needed.unanswered]
     if has_own_start:
         unknown += [f"its own start command must set -D{name}, like the members" for name in lacking.properties]
     else:
         problems += _lacking_flags(host, lacking)
-    problems += _trial_problems(host, trial)
-    if why := why_learner_is_refused(trial.learner, live):
+    problems += _unreadable_files(host, needed)
+    if why := why_learner_is_refused(needed.learner, live):
         problems.append(_Problem(why, BORROW_PRINCIPAL))
     if gets_new_disk:
-        problems += _files_moved_aside(host, trial)
+        problems += _files_moved_aside(host, needed)
 
     return gate_result(
         Gate.LOGINS,
         failed=[Evidence(host.name, problem.what) for problem in problems],
         unknown=[*unanswered, *(OutOfReach(host.name, what) for what in unknown)],
         passed=f"{host.name} has the flags and files for the members' logins",
-        sources=("the members' command lines and zoo.cfg", "the JAAS file and kinit on the new host"),
+        sources=("the members' command lines and zoo.cfg", "the JAAS file on the new host"),
         required=False,
         if_failed=tuple(dict.fromkeys(problem.remedy for problem in problems)),
     )
@@ -165,21 +165,19 @@ def _lacking_flags(host: InventoryHost, lacking: Lacking) -> Iterator[_Problem]:
             yield _Problem(what, manual_step(f"add -D{name} to zkprov_jvm_flags of {host.name}"))
 
 
-def _trial_problems(host: InventoryHost, trial: LoginTrial) -> Iterator[_Problem]:
+def _unreadable_files(host: InventoryHost, needed: LoginFiles) -> Iterator[_Problem]:
     install = f"install these files on {host.name}, readable for the server's user; zkprov copies no keys"
-    if not trial.has_user:
+    if not needed.has_user:
         install = f"create the user {host.user}, then {install}"
-    if jaas_path(host.flags) == f"{host.config_dir}/{jaas.NAME}" and len(trial.files) == 1:
+    if jaas_path(host.flags) == f"{host.config_dir}/{jaas.NAME}" and len(needed.files) == 1:
         install += f". If zkprov wrote the members' {jaas.NAME}, set zkprov_quorum_sasl or zkprov_client_sasl instead"
-    for what in trial.unreadable:
+    for what in needed.unreadable:
         yield _Problem(what, manual_step(install))
-    for what in trial.failures:
-        yield _Problem(what, manual_step(f"correct the keytab or the JAAS file on {host.name}, or its way to the KDC"))
 
 
-def _files_moved_aside(host: InventoryHost, trial: LoginTrial) -> Iterator[_Problem]:
+def _files_moved_aside(host: InventoryHost, needed: LoginFiles) -> Iterator[_Problem]:
     remedy = manual_step("keep these files in another folder, and name them in zkprov_jvm_flags and the JAAS file")
-    for path in trial.files:
+    for path in needed.files:
         for folder in dict.fromkeys((host.config_dir, host.data_dir, host.data_log_dir)):
             if path.startswith(f"{folder}/"):
                 yield _Problem(f"needs {path}, but {folder} is moved aside with its former data", remedy)

@@ -109,7 +109,7 @@ def status(args: StatusArguments) -> None:
 def _show_once(args: StatusArguments) -> Health:
     from zkprov.terminal.line import working
 
-    with outlets(args.metrics_file, notify=None) as monitoring, _watcher(args.target) as watcher:
+    with outlets(args.metrics_file, notify=None) as monitoring, _watcher(args.target, is_routine=True) as watcher:
         with working("asking the servers"):
             health = watcher.watch_until_clear()
         monitoring.publish(health, _print(health, args.output, gates=False))
@@ -173,7 +173,7 @@ def _watching_one(args: StatusArguments) -> Iterator[NextUpdate]:
         shown = _with_typed_target(document)
         return WatchUpdate(document, [Surveyed(health, shown)]), lambda out: show_status(shown, out=out)
 
-    with outlets(args.metrics_file, args.notify) as monitoring, _watcher(args.target) as watcher:
+    with outlets(args.metrics_file, args.notify) as monitoring, _watcher(args.target, is_routine=True) as watcher:
         yield next_update
 
 
@@ -278,7 +278,7 @@ def check(args: CheckArguments) -> None:
 
     with (
         outlets(args.metrics_file, notify=None) as monitoring,
-        _watcher(args.target) as watcher,
+        _watcher(args.target, is_routine=is_plugin or bool(args.metrics_file)) as watcher,
         working("checking the ensemble"),
     ):
         health = watcher.watch_until_clear()
@@ -305,10 +305,10 @@ def _compare_trees(watcher: Watcher, health: Health, root: str, max_znodes: int 
         return watcher.with_trees(health, Scope(root, max_znodes), report)
 
 
-def _watcher(target: TargetOptions) -> Watcher:
+def _watcher(target: TargetOptions, *, is_routine: bool) -> Watcher:
     from zkprov.ensemble.surveys.watch import Watcher
 
-    return Watcher(ensemble_of(target), readiness=True)
+    return Watcher(ensemble_of(target), readiness=True, is_routine=is_routine)
 
 
 def _document(health: Health, trees: Compared | None = None) -> StatusDocument:

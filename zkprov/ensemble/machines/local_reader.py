@@ -6,6 +6,7 @@ lists of processes and connections, which take the most time.
 
 from __future__ import annotations
 
+import contextlib
 import time
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
@@ -17,6 +18,7 @@ from msgspec.structs import replace
 from zkprov.hosts.local import releases
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import ServerProcess, own_flags
+from zkprov.hosts.local.server import fixed_flags, flags_for, flags_in_lines
 from zkprov.model.config.jvm_flags import Flags, flags_of
 from zkprov.model.errors import NotHealthyError, UnreachableError, ZkprovError
 from zkprov.model.host.certificates import Stores
@@ -38,6 +40,7 @@ from zkprov.observe.host.key_stores import inventory_stores
 from zkprov.observe.host.programs import Call, LocalRunner
 from zkprov.observe.host.reader import HostReader
 from zkprov.remote.files.disk_space import disk_space_at, last_failed_write
+from zkprov.remote.files.safe_files import open_file, read_whole
 from zkprov.remote.process import tcp_peers
 from zkprov.remote.process.java_options import started_options
 from zkprov.remote.process.server_owner import may_write
@@ -156,11 +159,11 @@ class LocalReader(HostReader):
         try:
             release = change.release or releases.current_release(Path(f"{host.config_dir}.zkprov"))
             software = releases.source_of(host, release) if release else releases.wanted_source(host)
+            flags = (*flags_for(host, software, _next_flags(host, change)), *fixed_flags(host))
         except NotHealthyError as error:
             return StartFacts((Obstacle(StartPart.JARS, error.problem),))
         except OSError as error:
             raise UnreachableError(f"{error.filename}: {error.strerror}", outcome=FactOutcome.DENIED) from None
-        flags = () if change.new_flags else _present_flags(host)
         return self.ask(Call("next_start", start_arguments(host, change, software=software, flags=flags)), StartFacts)
 
 
@@ -173,12 +176,11 @@ def _flags_of(process: ServerProcess) -> Flags | None:
     return flags_of(started_options(command)) if command else None
 
 
-def _present_flags(host: InventoryHost) -> tuple[str, ...]:
-    from zkprov.remote.shell.words import file_test
-
-    file = f"{host.config_dir}/jvm_flags"
-    if file_test("-e", file):
-        return (f"@{file}",)
+def _next_flags(host: InventoryHost, change: StartChange) -> tuple[str, ...]:
+    if (planned := dict(change.files).get("jvm_flags")) is not None:
+        return flags_in_lines(planned)
+    with contextlib.suppress(FileNotFoundError), open_file(f"{host.config_dir}/jvm_flags") as file:
+        return flags_in_lines(read_whole(file).decode(errors="replace"))
     kept = LocalHost(host).flags_to_keep()
     return host.flags if kept is None else kept
 

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from zkprov.model.host.installed import Installed
     from zkprov.model.host.jvm import Jvm
     from zkprov.model.host.links import LinkReport, LinkTest
-    from zkprov.model.host.logins import LoginTrial
+    from zkprov.model.host.logins import LoginFiles
     from zkprov.model.host.server_failure import ServerFailure
     from zkprov.model.host.server_setup import HostSetup
     from zkprov.model.host.start_facts import StartChange, StartFacts
@@ -90,7 +90,7 @@ class Machines(Protocol):
     def next_start(self, host: InventoryHost, playbooks: Path | None, change: StartChange) -> Fact[StartFacts]:
         """What would start on a host after `change`. Never raises for what the host does."""
 
-    def try_logins(self, host: InventoryHost) -> LoginTrial:
+    def login_files(self, host: InventoryHost) -> LoginFiles:
         """Whether a new server with the inventory's flags could log in. Never raises for what the host does."""
 
     def stores(self, host: InventoryHost) -> Stores:

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from zkprov.model.host.installed import Installed
     from zkprov.model.host.jvm import Jvm
     from zkprov.model.host.links import LinkReport, LinkTest
-    from zkprov.model.host.logins import LoginTrial
+    from zkprov.model.host.logins import LoginFiles
     from zkprov.model.host.server_failure import ServerFailure
     from zkprov.model.host.server_setup import HostSetup
     from zkprov.model.host.start_facts import StartChange, StartFacts
@@ -176,8 +176,8 @@ class RealMachines:
     def next_start(self, host: InventoryHost, playbooks: Path | None, change: StartChange) -> Fact[StartFacts]:
         return self.reader(host).next_start(change, playbooks)
 
-    def try_logins(self, host: InventoryHost) -> LoginTrial:
-        return self.reader(host).try_logins()
+    def login_files(self, host: InventoryHost) -> LoginFiles:
+        return self.reader(host).login_files()
 
     def stores(self, host: InventoryHost) -> Stores:
         return self.reader(host).stores()

@@ -15,6 +15,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines.protocol import is_accessible
 from zkprov.ensemble.server_files import with_kept_settings
 from zkprov.model.cluster.server import Server
+from zkprov.model.host.start_facts import ROUTINE, StartChange
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.system.clock import sleep
 from zkprov.system.tasks import at_once
@@ -26,8 +27,10 @@ PACE_PAUSES_S = (0.0, 0.05, 0.1, 0.2, 0.4, 0.8, 1.5)
 """A voter is slow only if it is so after each of these pauses. A busy disk or a pause of Java passes within that time."""
 
 
-def judge_starts(ensemble: Ensemble, topology: Topology, names: Collection[str]) -> dict[str, StartVerdict]:
-    """Host → whether its server would start as it is now."""
+def judge_starts(
+    ensemble: Ensemble, topology: Topology, names: Collection[str], change: StartChange = ROUTINE
+) -> dict[str, StartVerdict]:
+    """Host → whether its server would start as it is now. `change`: `UNCHANGED` if a stop may depend on the answer."""
 
     def judge(name: str) -> StartVerdict:
         facts = topology.survey.by_name(name)
@@ -35,7 +38,7 @@ def judge_starts(ensemble: Ensemble, topology: Topology, names: Collection[str])
             return unread_start(str(facts.disk), is_unanswered=True)
         if ensemble.inventory.host(name) is None or topology.survey.disk(name) is None:
             return unread_start("its host was not read", is_unanswered=False)
-        return judge_start(topology, name, ensemble.hosts.read_next_start(name))
+        return judge_start(topology, name, ensemble.hosts.read_next_start(name, change))
 
     return dict(zip(names, at_once(ensemble.tasks, judge, list(names)), strict=True))
 

@@ -11,6 +11,7 @@ from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.readiness import judge_starts, measure_pace, try_links, why_not_during_run
+from zkprov.model.host.start_facts import StartChange
 
 MAX_AGE_S = 300.0
 MAX_AGE_OF_FAULT_S = 30.0
@@ -26,8 +27,10 @@ class _Kept(NamedTuple):
 class RecentReadiness:
     """For repeated surveys, as in `status --watch`. A plan and a step always measure again."""
 
-    def __init__(self, ensemble: Ensemble) -> None:
+    def __init__(self, ensemble: Ensemble, *, is_routine: bool) -> None:
+        """`is_routine`: see `StartChange`."""
         self._ensemble = ensemble
+        self._change = StartChange(is_routine=is_routine)
         self._kept: _Kept | None = None
 
     def of(self, topology: Topology) -> Readiness:
@@ -51,7 +54,7 @@ class RecentReadiness:
 
     def _measure(self, topology: Topology, why_not: str) -> Readiness:
         ensemble = self._ensemble
-        starts = judge_starts(ensemble, topology, [facts.name for facts in topology.members])
+        starts = judge_starts(ensemble, topology, [facts.name for facts in topology.members], self._change)
         if why_not:
             return Readiness(starts, why_unmeasured=why_not)
         size = data_size(topology.survey)

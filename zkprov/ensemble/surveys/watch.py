@@ -42,9 +42,14 @@ class _Unchanged(NamedTuple):
 class Watcher:
     """Repeated surveys over the same sessions. Use it with `with`."""
 
-    def __init__(self, ensemble: Ensemble, *, clients: bool = True, readiness: bool = False) -> None:
-        """`clients`: whether to ask for each server's clients. `readiness`: whether to measure the latent faults too."""
-        self._readiness = RecentReadiness(ensemble) if readiness else None
+    def __init__(
+        self, ensemble: Ensemble, *, clients: bool = True, readiness: bool = False, is_routine: bool = False
+    ) -> None:
+        """`clients`: whether to ask for each server's clients. `readiness`: whether to measure the latent faults too.
+
+        `is_routine`: see `StartChange`
+        """
+        self._readiness = RecentReadiness(ensemble, is_routine=is_routine) if readiness else None
         self._ensemble = ensemble
         self._clients = clients
         self._last: Survey | None = None
@@ -90,7 +95,7 @@ class Watcher:
 
     def with_readiness(self, health: Health) -> Health:
         """The same survey, judged again with the latent faults."""
-        self._readiness = RecentReadiness(self._ensemble)
+        self._readiness = RecentReadiness(self._ensemble, is_routine=False)
         return self.judge(health.topology.survey)
 
     def judge(self, survey: Survey, trees: Compared | None = None) -> Health:

@@ -144,15 +144,12 @@ class LocalServer:
 
     def _command_line(self, software: ReleaseSource, own: tuple[str, ...]) -> list[str]:
         flags = [
-            *self._flags(software, own),
+            *flags_for(self.host, software, own),
             f"-Dlogback.configurationFile={self._logging('logback.xml')}",
             f"-Dlog4j.configuration={self._logging('log4j.properties').as_uri()}",
             f"-Dzkprov.log.dir={Path(self.host.log_dir)}",
-            "-Dzookeeper.jmx.log4j.disable=true",
+            *fixed_flags(self.host),
         ]
-        if self.host.admin_port:
-            # ZooKeeper 3.10 disables it by default, and an older zoo.cfg does not name it; a setting in zoo.cfg overrides this
-            flags.append("-Dzookeeper.admin.enableServer=true")
         java = shutil.which(software.java) or software.java
         return [java, *flags, "-cp", software.classpath, MAIN_CLASS, self._zoo_cfg]
 
@@ -230,21 +227,33 @@ class LocalServer:
                     remedy=f"free it, or correct {variable} in the inventory",
                 )
 
-    def _flags(self, software: ReleaseSource, flags: tuple[str, ...]) -> tuple[str, ...]:
-        """The JVM flags, without a class cache if it belongs to another release than `software`. Java would mix the classes of both."""
-        cached_classpath = self.host.classpath or local_releases.wanted_source(self.host).classpath
-        if software.classpath == cached_classpath:
-            return flags
-        return tuple(flag for flag in flags if not flag.startswith(CLASS_CACHES))
-
     def _written_flags(self, without_file: tuple[str, ...]) -> tuple[str, ...]:
         """The flags in the file `jvm_flags` next to zoo.cfg, which a template writes, otherwise `without_file`."""
         try:
             with disk_of(self.host, but=FileNotFoundError), open_file(f"{self.host.config_dir}/jvm_flags") as file:
-                lines = read_whole(file).decode().splitlines()
+                return flags_in_lines(read_whole(file).decode())
         except FileNotFoundError:
             return without_file
-        return tuple(line.strip() for line in lines if line.strip() and not line.startswith("#"))
+
+
+def fixed_flags(host: InventoryHost) -> list[str]:
+    flags = ["-Dzookeeper.jmx.log4j.disable=true"]
+    if host.admin_port:
+        # ZooKeeper 3.10 disables it by default, and an older zoo.cfg does not name it; a setting in zoo.cfg overrides this
+        flags.append("-Dzookeeper.admin.enableServer=true")
+    return flags
+
+
+def flags_in_lines(text: str) -> tuple[str, ...]:
+    return tuple(line.strip() for line in text.splitlines() if line.strip() and not line.startswith("#"))
+
+
+def flags_for(host: InventoryHost, software: ReleaseSource, flags: tuple[str, ...]) -> tuple[str, ...]:
+    """The JVM flags, without a class cache if it belongs to another release than `software`. Java would mix the classes of both."""
+    cached_classpath = host.classpath or local_releases.wanted_source(host).classpath
+    if software.classpath == cached_classpath:
+        return flags
+    return tuple(flag for flag in flags if not flag.startswith(CLASS_CACHES))
 
 
 def _is_free(host: str, port: int) -> bool:

@@ -7,20 +7,18 @@ from enum import StrEnum
 import msgspec
 
 
-class LoginTrial(msgspec.Struct, frozen=True):
-    """Whether a new server could log in at its start. `remote/start/logins.py` finds that out.
+class LoginFiles(msgspec.Struct, frozen=True):
+    """What a new server needs to log in at its start. `remote/start/logins.py` finds that out.
 
     `files`: those that its logins need
-    `unreadable`, `failures`, `unknown`: a sentence for each such file that its user cannot read, for each login that
-        would fail, and for each that was not tried
-    `unanswered`: a sentence for each trial that gave no result
+    `unreadable`: a sentence for each of them that its user cannot read
+    `unknown`, `unanswered`: why they were not looked for, and why that gave no result
     `has_user`: whether the host has the server's user
     `learner`: the Kerberos principal with which it logs in to the other servers; empty if it has none
     """
 
     files: tuple[str, ...] = ()
     unreadable: tuple[str, ...] = ()
-    failures: tuple[str, ...] = ()
     unknown: tuple[str, ...] = ()
     unanswered: tuple[str, ...] = ()
     has_user: bool = True

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from enum import StrEnum
 
 import msgspec
@@ -26,13 +27,15 @@ class StartPart(StrEnum):
     SETTINGS = "settings"
     """An option of Java, or a setting of zoo.cfg, that the running server does not have."""
     LOGINS = "logins"
-    """The JAAS file, a keytab in it, or the KDC."""
+    """The JAAS file, or a keytab in it."""
     LOGIN_FLAGS = "login-flags"
     """The running server has a flag about logins that its next start lacks."""
     DATA = "data"
     """The server cannot read or write its files."""
     HISTORY = "history"
     """ZooKeeper would refuse the snapshots, logs or epochs, or load other data than the server has now."""
+    TRIAL = "trial"
+    """ZooKeeper itself has failed in a trial of the start."""
     UNANSWERED = "unanswered"
     """A check of the start was tried, and gave no result. It may have hidden any other obstacle."""
 
@@ -102,6 +105,13 @@ class JavaLimits(msgspec.Struct, frozen=True):
     memory_kb: int = 0
 
 
+class PassedTrial(msgspec.Struct, frozen=True):
+    """`inputs`: a checksum of all that the trial has used on its host. `needs_kdc`: whether its result also depends on a KDC."""
+
+    inputs: str
+    needs_kdc: bool = False
+
+
 class StartFacts(msgspec.Struct, frozen=True):
     """The next start of one server, as read from its unit or start command.
 
@@ -116,7 +126,9 @@ class StartFacts(msgspec.Struct, frozen=True):
     `recreation`: as in `Disk`, and also for a host without any files; None if it was not read, or there is no container
     `limits`: None unless they differ from those of a running server
     `sync_limit_ms`: tickTime × syncLimit in zoo.cfg; 0 if it was not read
-    `learner`: as in `LoginTrial`
+    `learner`: as in `LoginFiles`
+    `ports`: the settings and system properties that will decide its ports; None if they were not read
+    `passed`: None unless a trial has just passed
     """
 
     obstacles: tuple[Obstacle, ...] = ()
@@ -133,24 +145,34 @@ class StartFacts(msgspec.Struct, frozen=True):
     limits: JavaLimits | None = None
     sync_limit_ms: int = 0
     learner: str = ""
+    ports: Mapping[str, str] | None = None
+    passed: PassedTrial | None = None
 
 
 class StartChange(msgspec.Struct, frozen=True):
     """What a step changes between the stop and the start.
 
     `release`: the release to which it switches; empty if it keeps the release
-    `new_unit`: whether it writes zkprov's own unit
-    `new_flags`: whether it writes the file with the JVM's flags
     `as_before_adoption`: whether it removes or replaces the drop-in of `zkprov adopt`
-    `new_zoo_cfg`, `new_logins`: whether it writes zoo.cfg, and the JAAS file
+    `gets_drop_in`: whether it then writes such a drop-in
+    `files`: the name and the text of each file that it writes; `unit` is zkprov's own unit
+    `lines`: those that it then sets in zoo.cfg
+    `is_new`: whether the server has no files and no data yet
+    `is_routine`: whether no stop depends on the answer. The running server, or the trial of an earlier command, is then proof enough
     """
 
     release: str = ""
-    new_unit: bool = False
-    new_flags: bool = False
     as_before_adoption: bool = False
-    new_zoo_cfg: bool = False
-    new_logins: bool = False
+    gets_drop_in: bool = False
+    files: tuple[tuple[str, str], ...] = ()
+    lines: tuple[str, ...] = ()
+    is_new: bool = False
+    is_routine: bool = False
+
+    def __repr__(self) -> str:
+        """Without the texts, which have secrets."""
+        return f"StartChange({self.release!r}, {list(dict(self.files))})"
 
 
 UNCHANGED = StartChange()
+ROUTINE = StartChange(is_routine=True)

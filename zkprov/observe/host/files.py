@@ -17,7 +17,7 @@ from zkprov.remote.files.history import history_at
 from zkprov.remote.files.safe_files import Refused, list_folder, may_read, open_file, status_of
 from zkprov.remote.read.answer_budget import AnswerBudget
 from zkprov.remote.read.key_stores import read_stores
-from zkprov.remote.stores.settings import STORES, flags_of_server
+from zkprov.remote.stores.settings import STORES, flags_of_server, working_folder
 
 MAX_BYTES = 1_000_000  # bytes; ZooKeeper's own files are far smaller, and larger ones are not read
 NOT_THERE = (errno.ENOENT, errno.ENOTDIR, errno.EBADF, errno.ELOOP)
@@ -129,7 +129,7 @@ class LocalFiles:
 
     def stores(self, settings: Mapping[str, str], folder: Path, *, planned: bool) -> Mapping[str, StoreFile]:
         budget = AnswerBudget(MAX_BYTES, left=len(STORES) * MAX_BYTES)
-        records = read_stores(settings, flags_of_server(self.pid), str(folder), budget)
+        records = read_stores(settings, flags_of_server(self.pid), working_folder(self.pid, str(folder)), budget)
         return msgspec.convert(records, dict[str, StoreFile])
 
     def history(self, data: Path, logs: Path) -> DataDirFacts:

@@ -31,7 +31,7 @@ _END = "-----END CERTIFICATE-----\n"
 
 
 def stores_of(settings: Mapping[str, str], folder: Path, files: Files) -> Stores:
-    """The stores that a server's real settings name. Relative paths start at the folder of zoo.cfg."""
+    """The stores that a server's real settings name. Relative paths begin in its working folder, or else in `folder`."""
     return _interpret_stores(files.stores(settings, folder, planned=False), STORE_NAMES)
 
 

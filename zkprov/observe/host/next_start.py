@@ -1,15 +1,19 @@
-"""The arguments of `remote/start/next_start.py`, which finds out what would start on a host, and of the trial of logins."""
+"""The arguments of `remote/start/next_start.py`, which finds out what would start on a host, and of `remote/start/logins.py`."""
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Sequence
 from typing import Any
 
-from zkprov.model.config import jaas
+from zkprov.limited_read import read_bytes
 from zkprov.model.disclosure import public_value
 from zkprov.model.host.start_facts import StartChange
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
+from zkprov.model.limits import STATE_FILE
+from zkprov.observe.host.passed_trials import passed_inputs, trusts_running
 from zkprov.remote.shell.trace import SERVER_CLASS
+from zkprov.resources import PACKAGE
 
 
 def start_arguments(
@@ -24,31 +28,25 @@ def start_arguments(
 
     `own_playbook`: whether a playbook of the operator starts the server
     """
-    by_unit = host.has_unit
-    if by_unit and change.new_unit:
-        software = ReleaseSource(host.classpath or f"{host.install_dir}/current/lib/*", host.java)
-    new_options = change.new_flags or (by_unit and change.new_unit)
-    written = [f"{host.config_dir}/jvm_flags"] if change.new_flags else []
-    if change.new_logins:
-        written.append(f"{host.config_dir}/{jaas.NAME}")
     return {
         "zoo_cfg": host.zoo_cfg,
         "config_dir": host.config_dir,
+        "log_dir": host.log_dir,
         "user": host.user,
         "data_folders": [host.data_dir, host.data_log_dir],
         "install_dir": host.install_dir,
-        "unit": host.unit if by_unit else "",
+        "unit": host.unit if host.has_unit else "",
         "start_command": host.start_command,
         "java_command": [software.java, *flags, "-cp", software.classpath, SERVER_CLASS] if software else [],
         "unknown_start": "your own playbook starts the server" if own_playbook else "",
-        "release": "" if change.as_before_adoption else change.release,
+        "release": "" if change.as_before_adoption and not change.gets_drop_in else change.release,
         "as_before_adoption": change.as_before_adoption,
-        "written": written,
-        "new_options": new_options,
-        "new_zoo_cfg": change.new_zoo_cfg,
-        "new_flags": list(host.flags) if change.new_flags else None,
-        "new_settings": _public_settings(host) if change.new_zoo_cfg else {},
-        "writes_jaas": host.has_sasl,
+        "files": dict(change.files),
+        "new_lines": list(change.lines),
+        "is_new": change.is_new,
+        "passed": passed_inputs(host, change),
+        "trusts_running": trusts_running(host, change),
+        "trial_jar": base64.b64encode(read_bytes(PACKAGE / "remote/start/trial.jar", STATE_FILE)).decode(),
     }
 
 

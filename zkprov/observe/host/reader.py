@@ -17,12 +17,13 @@ from msgspec.structs import replace
 from zkprov.model.errors import Obstacle, UnreachableError
 from zkprov.model.host.capacity import HostCapacity
 from zkprov.model.host.jvm import Jvm
-from zkprov.model.host.logins import LoginTrial
+from zkprov.model.host.logins import LoginFiles
 from zkprov.model.host.server_failure import ServerFailure
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.survey.facts import Fact, FactOutcome, Reach
 from zkprov.observe.host.files import NotFetched
 from zkprov.observe.host.key_stores import unread_stores
+from zkprov.observe.host.passed_trials import remember_trial
 from zkprov.observe.host.programs import Call, ProgramRunner
 
 if TYPE_CHECKING:
@@ -46,10 +47,8 @@ MARGIN_S = 8.0
 """Time to start a program and to get its answer, besides the time for which it waits."""
 SETUP_S = 45.0
 """Nothing waits for a setup in the middle of a change, so a busy host gets more time than in a survey."""
-LOGINS_S = 25.0
-"""For a program that tries keytabs. It must be able to report a KDC that does not answer."""
-NEXT_START_S = 60.0
-"""For a program that tries keytabs, starts Java, and reads up to 1.5 GiB of data from a disk that may be slow."""
+NEXT_START_S = 150.0
+"""For a program that tries a start, perhaps twice, and reads up to 1.5 GiB of data from a disk that may be slow."""
 _ROUNDS = 16
 
 
@@ -173,9 +172,11 @@ class HostReader:
     def next_start(self, change: StartChange, playbooks: Path | None = None) -> Fact[StartFacts]:
         """What would start after `change`. `playbooks`: the operator's folder, if there is one."""
         try:
-            return Fact(NEXT_START, FactOutcome.OK, self._read_start(change, playbooks))
+            facts = self._read_start(change, playbooks)
         except UnreachableError as error:
             return Fact(NEXT_START, FactOutcome(error.outcome), detail=error.problem)
+        remember_trial(self.host, change, facts)
+        return Fact(NEXT_START, FactOutcome.OK, facts)
 
     def _read_start(self, change: StartChange, playbooks: Path | None) -> StartFacts:
         from zkprov.observe.host.next_start import start_arguments
@@ -184,14 +185,14 @@ class HostReader:
         arguments = start_arguments(self.host, change, own_playbook=own_playbook)
         return self.ask(Call("next_start", arguments, NEXT_START_S), StartFacts)
 
-    def try_logins(self) -> LoginTrial:
-        """Whether a new server with the inventory's flags and settings could log in."""
+    def login_files(self) -> LoginFiles:
+        """The files that a new server with the inventory's flags and settings needs to log in."""
         from zkprov.observe.host.next_start import login_arguments
 
         try:
-            return self.ask(Call("logins", login_arguments(self.host), LOGINS_S), LoginTrial)
+            return self.ask(Call("logins", login_arguments(self.host)), LoginFiles)
         except UnreachableError as error:
-            return LoginTrial(unanswered=(f"the trial of its logins gave no result: {error.problem}",))
+            return LoginFiles(unanswered=(f"the files of its logins were not read: {error.problem}",))
 
     def setup(self, wanted: Wanted) -> HostSetup:
         """How the wanted servers are set up. Without `sudo` on the host, only what its login user may read."""

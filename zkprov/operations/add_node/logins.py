@@ -20,7 +20,7 @@ from zkprov.ensemble.surveys.host_files import read_jvms
 from zkprov.model.cluster.server import WILDCARDS, HostPort, loopback
 from zkprov.model.host.certificates import client_tls
 from zkprov.model.host.jvm import Jvm
-from zkprov.model.host.logins import AcceptedLogins, LoginTrial, Mechanism
+from zkprov.model.host.logins import AcceptedLogins, LoginFiles, Mechanism
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.login_names import jaas_path
 from zkprov.model.security.sasl import is_true
@@ -49,21 +49,21 @@ def check_planned_logins(
     return planned_logins(
         host,
         lacking_logins(host, of_members),
-        _try_logins(ensemble, host),
+        _login_files(ensemble, host),
         has_own_start=starts_by_own_command(host, own_jvm),
         gets_new_disk=gets_new_disk,
         live=topology.live,
     )
 
 
-def _try_logins(ensemble: Ensemble, host: InventoryHost) -> LoginTrial | None:
+def _login_files(ensemble: Ensemble, host: InventoryHost) -> LoginFiles | None:
     """None if the server has no JAAS file, or one that zkprov writes."""
     if not jaas_path(host.jvm_flags):
         return None
     if host.has_image:
-        return LoginTrial(unknown=("its logins are not tried, because zkprov runs no test inside containers",))
-    trial = ensemble.machines.try_logins(host)
-    return ensemble.machines.try_logins(host) if trial.unanswered else trial
+        return LoginFiles(unknown=("its logins are not tried, because zkprov runs no test inside containers",))
+    files = ensemble.machines.login_files(host)
+    return ensemble.machines.login_files(host) if files.unanswered else files
 
 
 def check_served_logins(ensemble: Ensemble, topology: Topology, name: str) -> GateResult:

@@ -22,12 +22,14 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.operations.add_node.from_members import check_properties, inherit_settings_from_members
 from zkprov.operations.add_node.logins import check_planned_logins
 from zkprov.operations.add_node.members_release import inherit_release_from_members, refuse_without_archive
+from zkprov.operations.start_checks import try_new_server
 from zkprov.plan.parts import each_part
 from zkprov.plan.plan import Moved, Plan, Refusal
 from zkprov.plan.restarts import switches_release, target_release
 from zkprov.plan.rules.kept_config import note_on_other_id, refuse_unfit_container
 from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.rules.server_lines import line_notes
+from zkprov.plan.rules.start_checks import with_start_checks
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -107,6 +109,12 @@ class _Checker:
                 next=(*failed.next, Suggestion(self._command, AGAIN)),
                 exit_code=ExitCode.NOT_HEALTHY,
             )
+
+        # any other host gets its Java, its release and its unit in the run
+        if ensemble.inventory_host(name).is_local and not switches_release(self._plan):
+            start, verdict = try_new_server(ensemble, name, files)
+            if isinstance(checked := with_start_checks(self._plan, {start: verdict}), Refusal):
+                return checked
 
         self.notes += line_notes(name, server, self._topology)
         self.notes += notes_on_files

@@ -50,6 +50,7 @@ from zkprov.operations.add_node.from_members import check_properties, inherit_se
 from zkprov.operations.add_node.logins import check_planned_logins, check_served_logins
 from zkprov.operations.add_node.members_release import inherit_release_from_members
 from zkprov.operations.add_node.undo import undo_joiner
+from zkprov.operations.start_checks import pass_start, try_new_server
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.admission import refuse_unless_empty
 from zkprov.plan.rules.promotion import (
@@ -123,11 +124,12 @@ def _host_with_member_settings(run: ActiveRun, step: Step, health: Health) -> Ho
 
 
 def install(run: ActiveRun, host: Host, step: Step, files: Mapping[str, str]) -> None:
-    """Installs ZooKeeper, and then checks that the run still has the lock. `files`: what the caller will write next."""
+    """Installs ZooKeeper, tries its start, and then checks that the run still has the lock. `files`: what the caller will write next."""
     names = ", ".join(sorted(files))
     run.events.emit(Acting(what=f"{step.host}: install, configure ({names}), start"))
     run.meters.start("installing", step.host)
     host.new_server.install()
+    pass_start(run, *try_new_server(run.ensemble, step.host, files))
     run.confirm_ownership(step)
 
 

@@ -20,7 +20,7 @@ from zkprov.hosts.systemd_unit import OURS, render_unit
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.config.secrets import Seal
-from zkprov.model.errors import BadInput
+from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.host.disk_facts import CONTROL
 from zkprov.model.host.installed import Installed
 from zkprov.model.inventory.adopted_settings import WHITELIST, adopted_whitelist, words_in
@@ -237,3 +237,13 @@ def unit_for(ensemble: Ensemble, host: InventoryHost, there: Installed) -> str:
         systemd_version=there.systemd_version,
         playbooks=ensemble.playbooks,
     )
+
+
+def unit_of(ensemble: Ensemble, host: InventoryHost) -> str:
+    """The unit's text. Raises `NotHealthyError` if the host cannot be read, and as `unit_for`."""
+    installed = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[host.name]
+    if installed.value is None:
+        raise NotHealthyError(
+            installed.detail or str(installed.outcome), place=host.name, remedy="zkprov plan configure"
+        )
+    return unit_for(ensemble, host, installed.value)

@@ -12,15 +12,12 @@ from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.steps.effects import prove
-from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_files import read_installed
 from zkprov.hosts.host import Host
 from zkprov.model.config.secrets import Seal
-from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import STATUS
 from zkprov.operations.configure.diff import UNIT, ZOO_CFG, WantedFiles, drift_of
-from zkprov.operations.configure.request import render_files, unit_for
+from zkprov.operations.configure.request import render_files
 from zkprov.plan.step import Step
 
 
@@ -48,16 +45,6 @@ def checked_files(run: ActiveRun, health: Health, step: Step, unit: str) -> Mapp
     if UNIT in step.files:
         files[UNIT] = unit
     return files
-
-
-def unit_of(ensemble: Ensemble, host: InventoryHost) -> str:
-    """The unit's text. Raises `NotHealthyError` if the host cannot be read, and as `unit_for`."""
-    installed = read_installed(ensemble, [host], Seal(secrets.token_bytes(32)))[host.name]
-    if installed.value is None:
-        raise NotHealthyError(
-            installed.detail or str(installed.outcome), place=host.name, remedy="zkprov plan configure"
-        )
-    return unit_for(ensemble, host, installed.value)
 
 
 class RenderedFiles:

@@ -17,7 +17,7 @@ from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.checks.gates.own_disk import why_not_start
-from zkprov.checks.health import Health
+from zkprov.checks.health import Health, check_health
 from zkprov.checks.verdict import GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import Acting, GateBlocking, HookDone
 from zkprov.engine.run.active_run import ActiveRun, OrderOutdated
@@ -33,14 +33,16 @@ from zkprov.engine.steps.undo import planned_server_in_config
 from zkprov.hosts.parts.service import STOP_S, StopPostponed
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.errors import NotHealthyError
+from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
-from zkprov.model.survey.facts import Survey
+from zkprov.model.survey.facts import Fact, Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.operations.configure.diff import UNIT
+from zkprov.operations.configure.request import unit_of
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.operations.restart import recreation_steps
-from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, unit_of
+from zkprov.operations.restart.config_files import RENDERED, RenderedFiles
 from zkprov.operations.restart.handover import check_may_stop, hand_over_and_stop
 from zkprov.operations.restart.plan import restart_steps
 from zkprov.operations.restart.releases import allowed_releases
@@ -48,9 +50,9 @@ from zkprov.operations.restart.restarted import STOPPED, process_of, was_restart
 from zkprov.operations.restart.static_change import blocker_during_change
 from zkprov.operations.restart.texts import change_text, result_text
 from zkprov.operations.restart.turns import prepare_gates, reordered_plan
-from zkprov.operations.start_checks import check_start
+from zkprov.operations.start_checks import check_start, read_planned_start
 from zkprov.plan.excused import excused_ids, restarts_from
-from zkprov.plan.rules.start_checks import start_of_step
+from zkprov.plan.rules.start_checks import PlannedStart, start_of_step
 from zkprov.plan.step import Step
 from zkprov.proof.prove import Proof
 
@@ -193,12 +195,12 @@ class _Restart:
         start = start_of_step(run.plan, step)
         while True:
             # this comes first, because the survey must be fresh at the stop
-            start_facts = run.ensemble.hosts.read_next_start(step.host, start.change)
+            start_facts = self._read_start_early(start)
             stop_gate = partial(self._blocker_of_stop, ReadinessGate(run, step))
             health = run.gates.wait_until_passed(samples=samples, expect=step.after, also=stop_gate)
-            if run.gates.failure is not None:
+            if start_facts is None or run.gates.failure is not None:
                 # the gates have waited, and the host may have changed meanwhile
-                start_facts = run.ensemble.hosts.read_next_start(step.host, start.change)
+                start_facts = read_planned_start(run.ensemble, health, start)
             live = live_of(health)
             samples = 1
 
@@ -220,6 +222,16 @@ class _Restart:
                 step.server
             }  # it may have taken the server out of service
             deadline = time_limit(run).deadline
+
+    def _read_start_early(self, start: PlannedStart) -> Fact[StartFacts] | None:
+        """None if the step's files cannot be rendered before the gates have passed."""
+        run = self._run
+        if not start.rendered:
+            return run.ensemble.hosts.read_next_start(start.host, start.change)
+        try:
+            return read_planned_start(run.ensemble, check_health(run.gates.take_survey()), start)
+        except NotHealthyError:
+            return None
 
     def _blocker_of_stop(self, readiness: ReadinessGate, health: Health) -> GateResult | None:
         """During a change of members, an election may change the order, and servers need time to join again."""

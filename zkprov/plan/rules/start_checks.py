@@ -10,8 +10,8 @@ import msgspec
 from zkprov.checks.changes.upgrade_path import may_step
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict, judge_start
-from zkprov.model.config import jaas
+from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict, judge_start, unread_start
+from zkprov.model.disclosure import HIDDEN
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.start_facts import UNCHANGED, DataFaultKind, Obstacle, StartChange, StartFacts, StartPart
 from zkprov.model.release.release import Release
@@ -37,6 +37,7 @@ READ_FROM_HOST = (
     StartPart.LOGIN_FLAGS,
     StartPart.DATA,
     StartPart.HISTORY,
+    StartPart.TRIAL,
     StartPart.UNANSWERED,
 )
 """The obstacles that `--accept next-start` overrides."""
@@ -45,6 +46,7 @@ READ_FROM_HOST = (
 class PlannedStart(NamedTuple):
     """A start of the server on `host`.
 
+    `rendered`: the names of the files that are written from the templates first. `change` does not have their texts
     `installs`: whether the plan provides its jars, which are not there yet
     `former`: the release that it ran before; empty if unknown
     `gets_snapshot`: whether the plan lets it start without a snapshot, after which it writes one
@@ -52,6 +54,7 @@ class PlannedStart(NamedTuple):
 
     host: str
     change: StartChange = UNCHANGED
+    rendered: tuple[str, ...] = ()
     installs: bool = False
     former: str = ""
     gets_snapshot: bool = False
@@ -59,18 +62,19 @@ class PlannedStart(NamedTuple):
 
 def start_of_step(plan: Plan, step: Step) -> PlannedStart:
     """The start in a restart step, when all earlier steps are done."""
+    lines = step.settings
+    rendered = step.files
+    if plan.kind in (PlanKind.ADOPT, PlanKind.CONVERT):
+        rendered = ()  # an adoption only adds lines to the operator's zoo.cfg
+    if plan.kind == PlanKind.ADOPT and step.files:
+        lines += tuple(f"{key}={value}" for key, value in plan.lacks.get(step.server, {}).items() if value != HIDDEN)
     change = StartChange(
-        release=step.release,
-        new_unit="unit" in step.files,
-        new_flags="jvm_flags" in step.files,
-        new_zoo_cfg="zoo.cfg" in step.files,
-        new_logins=jaas.NAME in step.files,
-        as_before_adoption=bool(step.layout),
+        step.release, as_before_adoption=bool(step.layout), gets_drop_in=step.writes_drop_in, lines=lines
     )
     former = releases_before(plan, step.number).get(step.server, "")
     installs = step.layout not in ("", FORMER)
     gets_snapshot = any(other.host == step.host and TRUST_EMPTY in other.settings for other in plan.steps)
-    return PlannedStart(step.host, change, installs=installs, former=former, gets_snapshot=gets_snapshot)
+    return PlannedStart(step.host, change, rendered, installs=installs, former=former, gets_snapshot=gets_snapshot)
 
 
 def planned_starts(plan: Plan) -> list[PlannedStart]:
@@ -93,10 +97,16 @@ def _restart_before_first_step(plan: Plan, step: Step, *, changes_layout: bool) 
     """`changes_layout`: whether this step or an earlier one changes how the host's unit starts the server."""
     # the files of earlier rounds are not written yet either
     restarts = [other for other in plan.steps_before(step.number + 1) if other.kind is StepKind.RESTART]
-    files = tuple(name for other in restarts if other.host == step.host for name in other.files)
-    start = start_of_step(plan, msgspec.structs.replace(step, files=files))
-    change = msgspec.structs.replace(start.change, as_before_adoption=changes_layout)
+    files: tuple[str, ...] = ()
+    lines: tuple[str, ...] = ()
+    for other in (other for other in restarts if other.host == step.host):
+        files = tuple(dict.fromkeys(files + other.files))
+        lines = other.settings if "zoo.cfg" in other.files else lines + other.settings
+    start = start_of_step(plan, msgspec.structs.replace(step, files=files, settings=lines))
     installs = step.layout != FORMER and (bool(step.release) or changes_layout)
+    change = msgspec.structs.replace(
+        start.change, as_before_adoption=changes_layout, gets_drop_in=changes_layout and installs
+    )
     return start._replace(change=change, installs=installs, former="")
 
 
@@ -108,6 +118,13 @@ def judge_planned(topology: Topology, start: PlannedStart, facts: Fact[StartFact
         facts = msgspec.structs.replace(facts, value=_with_snapshot(facts.value))
     verdict = judge_start(topology, start.host, facts, planned, former)
     return verdict.without(StartPart.JARS, StartPart.RELEASE) if start.installs else verdict
+
+
+def judge_new_server(facts: Fact[StartFacts]) -> StartVerdict:
+    """Judge the first start of a server, for which nothing is known to compare with."""
+    if facts.value is None:
+        return unread_start(facts.detail or str(facts), is_unanswered=facts.is_unanswered)
+    return StartVerdict(facts.value.obstacles, facts.value.unknown).only(*READ_FROM_HOST)
 
 
 def _with_snapshot(on_host: StartFacts) -> StartFacts:
@@ -197,16 +214,17 @@ def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> R
     only_release = parts == {StartPart.RELEASE}
     if only_release:
         suggestions += _suggestions_for_other_release(plan)
-    else:
+    elif not any(start.rendered or start.change.is_new for start in failed):
         suggestions.append(Suggestion("zkprov check", "shows whether all members can start again"))
     if not parts.isdisjoint(READ_FROM_HOST):
         suggestions.append(manual_step(f"if you know that it would start, add --accept {NEXT_START}"))
 
-    headline = f"{names} would not start again."
+    again = "" if all(start.change.is_new for start in failed) else " again"
+    headline = f"{names} would not start{again}."
     if only_release:
         headline = f"{names} would start another release."
     elif parts == {StartPart.UNANSWERED}:
-        headline = f"cannot determine whether {names} would start again."
+        headline = f"cannot determine whether {names} would start{again}."
     return Refusal(
         rule=Rule.ASK_EVERY_SERVER,
         headline=headline,

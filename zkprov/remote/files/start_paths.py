@@ -1,4 +1,4 @@
-"""Where the files are that let an operator's unit start the release in `current` (see `start/files.py`)."""
+"""Where the files are that let an operator's unit start the release in `current` (see `server/drop_in_files.py`)."""
 
 UNIT_FOLDER = "/etc/systemd/system"
 START_FOLDERS = "/var/lib/zkprov-start"

@@ -10,7 +10,7 @@ from ..files.safe_files import open_file
 from ..stores.content import Content, NotOpened
 from ..stores.opening import load_key_pair, open_store
 from ..stores.pem import certificates_text
-from ..stores.settings import QUORUM_KEYS, QUORUM_TRUST, StoreSettings, flags_of_server
+from ..stores.settings import QUORUM_KEYS, QUORUM_TRUST, StoreSettings, flags_of_server, working_folder
 from .greeting import MAGIC
 
 TYPE_CHECKING = False
@@ -84,6 +84,7 @@ def provoke_alert(connection: socket.socket) -> str:
 def contexts_of(settings: "dict[str, str]", pid: int, folder: str) -> "Contexts | None":
     """None if a store does not open. `pid`: of the server whose flags may have more settings."""
     flags = flags_of_server(pid)
+    folder = working_folder(pid, folder)
     key_store = StoreSettings(QUORUM_KEYS, settings, flags, folder)
     trust_store = StoreSettings(QUORUM_TRUST, settings, flags, folder)
     try:

@@ -35,6 +35,13 @@ def expanded(word: str) -> List[str]:
         return [word]
     try:
         with open_file(word[1:]) as file:
-            return shlex.split(file.read(100000).decode("utf-8", "replace"), comments=True)
+            return flags_in(file.read(100000).decode("utf-8", "replace"))
     except (OSError, ValueError):
         return []
+
+
+def flags_in(text: str) -> List[str]:
+    try:
+        return shlex.split(text, comments=True)
+    except ValueError:
+        return text.split()  # Java ends an open quote with its line

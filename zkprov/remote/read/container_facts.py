@@ -20,13 +20,13 @@ from ..files.disk_space import disk_space_at, last_failed_write
 from ..files.history import history_at
 from ..files.safe_files import follow_no_links_in
 from ..files.zoo_cfg import properties
+from ..links.ports import listeners_beside, open_by
 from ..problem import Problem
 from ..process.java import memory_kb
 from ..process.java_options import public_flags, started_options
 from ..process.programs import answer_of
 from ..process.server_processes import ServerCommand, bytes_read, java_started_at, list_server_commands
 from ..process.tcp_peers import connected, established, sockets_of
-from ..start.ports import listeners_beside, open_by
 from .answer_budget import AnswerBudget
 from .host_commands import read_unit, start_unit_query
 from .host_facts import MOST_FENCE_BYTES, FileSurvey, record

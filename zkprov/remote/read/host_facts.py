@@ -173,10 +173,10 @@ class FileSurvey:
 
     def stores_by(self, settings: "dict[str, str]", pid: int) -> "dict[str, Any]":
         # Imported late, because most servers do not need them, and compiling them takes time.
-        from ..stores.settings import flags_of_server
+        from ..stores.settings import flags_of_server, working_folder
         from .key_stores import read_stores
 
-        return read_stores(settings, flags_of_server(pid), self.wanted["config"], self.budget)
+        return read_stores(settings, flags_of_server(pid), working_folder(pid, self.wanted["config"]), self.budget)
 
     def add(self, path: str) -> None:
         if path not in self.paths:

@@ -137,7 +137,7 @@ def release_of_open_jar(pid: int) -> str:
 
 def own_sockets(pid: int) -> "list[tuple[str, int]] | None":
     """Where a process listens in its own network; None if that cannot be seen."""
-    from ..start.ports import listeners_beside, open_by
+    from ..links.ports import listeners_beside, open_by
 
     try:
         return [(one["address"], one["port"]) for one in listeners_beside(pid, open_by(pid)) if one["own"]]

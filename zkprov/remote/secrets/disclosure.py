@@ -43,7 +43,7 @@ _NAME_IN_TEXT = re.compile(r"""(?<![\w.-])([\w.-]+)(["']?\s*[=:]\s*|\s+)(?=\S)""
 _VALUE_IN_TEXT = re.compile(r"""(?:"(?:\\.|[^"\\])*"?|'[^']*'?|\S)+""")
 """Quoted parts may have blanks, and may be cut off."""
 _USER_AND_PASSWORD = re.compile(r"[^\s:]{1,200}:\S")
-_LOGGED_NUMBER = re.compile(r"(-?\d+|0x[0-9a-f]+)[]),;.]*")
+_LOGGED_NUMBER = re.compile(r"(-?\d+|0x[0-9a-f]+)[]),;.']*")
 
 _URL_IN_TEXT = re.compile(r"""(?<![\w+.-])[\w+.-]+://[^\s"<>`]*""")
 _URL_HOST = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[\w.-]*)(:\d+)?")

@@ -1,4 +1,4 @@
-"""Lets a server's unit start the release in `current`, and undoes that. `start/files.py` says how.
+"""Lets a server's unit start the release in `current`, and undoes that. `server/drop_in_files.py` says how.
 
 The file `layout` in the control folder records what is needed for both directions:
 
@@ -24,6 +24,7 @@ from ..files.records import layout_record, own_zoo_cfg, plain_record, record_in,
 from ..files.safe_files import is_folder, is_there, status_of
 from ..files.start_paths import drop_in_path, parked_drop_in_path, plain_drop_in_path, start_folder
 from ..files.zoo_cfg import zoo_cfg_in_use
+from ..links.ports import listeners_beside, open_by
 from ..problem import Problem, disk_problem, result_of
 from ..process.fence import check_fence
 from ..process.java import java_of
@@ -35,9 +36,8 @@ from ..process.systemd import systemctl
 from ..secrets.disclosure import passes_password
 from ..software.jar_places import jars_in_folder
 from ..software.releases import current, has_release, point_current_to, releases, starts_current
-from ..start.files import start_files
-from ..start.ports import listeners_beside, open_by
-from ..start.setup import describe_start, former_places
+from .drop_in_files import start_files
+from .drop_in_setup import describe_start, former_places
 from .moved_zoo_cfg import move_zoo_cfg, return_zoo_cfg, undo_second_move
 from .server_files import check_plain_file, move_drop_in, read_file, remove_start_files, return_to_plain_start
 

@@ -33,10 +33,10 @@ from ..process.systemd import systemctl, unit_state
 from ..software.jar_places import jars_in_folder
 from ..software.releases import current, releases
 from ..software.unit_files import drop_ins_of
-from ..start.files import link_script, plain_files
 from .bound_units import BOUND_RECORDS
 from .data_folders import ASIDE, COPY
 from .disabled_marker import is_disabled, marker_in
+from .drop_in_files import link_script, plain_files
 from .server_files import DISK, NOTE, forget_layout, read_file, replace, return_to_plain_start
 
 OURS = b"Written by zkprov"

@@ -1,4 +1,4 @@
-"""The version of a Java, and the release and the classes of a classpath, from their files. Neither is run."""
+"""The version of a Java, and the release of a classpath, from their files. Neither is run."""
 
 import os
 import re
@@ -10,7 +10,7 @@ from .jar_places import SERVER_JAR
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import List, Optional
+    from typing import List
 
 
 OTHER_ARTIFACTS = ("-tests.jar", "-sources.jar", "-javadoc.jar")
@@ -46,27 +46,6 @@ def server_jars_of(classpath: "List[str]") -> "List[str]":
 def is_damaged_jar(path: str) -> bool:
     """Whether the table of contents at its end is missing. Java then skips the jar."""
     return os.access(path, os.R_OK) and not (os.path.isfile(path) and zipfile.is_zipfile(path))
-
-
-def has_class(classpath: "List[str]", name: str) -> "Optional[bool]":
-    """None if a jar cannot be read, or adds further jars to the classpath."""
-    file = name.replace(".", "/") + ".class"
-    if any(os.path.isfile(os.path.join(entry, file)) for entry in classpath):
-        return True
-    jars = [jar for entry in classpath for jar in jars_of_entry(entry) if os.path.isfile(jar)]
-    is_certain = True
-    for path in sorted(jars, key=lambda jar: "zookeeper" not in os.path.basename(jar)):
-        try:
-            with zipfile.ZipFile(path) as jar:
-                names = jar.namelist()
-                if file in names:
-                    return True
-                if "META-INF/MANIFEST.MF" in names:
-                    with jar.open("META-INF/MANIFEST.MF") as manifest:
-                        is_certain = is_certain and b"\nClass-Path:" not in manifest.read(100_000)
-        except (OSError, ValueError, zipfile.BadZipFile):
-            is_certain = False
-    return False if is_certain else None
 
 
 def release_of_jar(jar: str) -> str:

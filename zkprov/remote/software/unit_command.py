@@ -22,6 +22,7 @@ UNIT_ESCAPE = re.compile(rb"\\(?:x([0-9a-fA-F]{2})|([0-3][0-7]{2})|(u[0-9a-fA-F]
 UNIT_LETTERS = dict(zip(b"abfnrtvs\\\"'", b"\a\b\f\n\r\t\v \\\"'"))
 NAMES_FILE = re.compile(r"(?:@|-javaagent:|-agentpath:|-Djava\.security\.auth\.login\.config==?)(/[^=]*)")
 CREATED_FOLDERS = ("RuntimeDirectory", "StateDirectory", "CacheDirectory", "LogsDirectory")
+OPTION_VARIABLES = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
 CLASSPATH_FLAGS = ("-cp", "-classpath", "--class-path")
 
 
@@ -34,6 +35,7 @@ class JavaStart:
     `complete`: whether the classpath has no other entries
     `needs`: files without which the start fails, such as the unit's program and Java's agents
     `options`: those of Java, with `UNKNOWN` for what cannot be determined
+    `environment`: Java's variables, with the working folder as PWD
     """
 
     def __init__(
@@ -45,6 +47,12 @@ class JavaStart:
         self.complete = complete
         self.needs = []  # type: List[str]
         self.options = [UNKNOWN]
+        self.environment = {}  # type: Dict[str, str]
+
+    @property
+    def working_folder(self) -> str:
+        folder = self.environment.get("PWD", "/")
+        return folder if os.path.isdir(folder) else "/"
 
 
 def classpath_of_unit(unit: str, without: "Sequence[str]" = ()) -> "List[str]":
@@ -117,7 +125,9 @@ def start_of_call(words: "List[str]", environment: "Dict[str, str]") -> JavaStar
         start.java = words[0]
         start.java_path = java_path
     start.needs = files_named_by(options)
-    start.options = environment.get("JAVA_TOOL_OPTIONS", "").split() + options
+    first, second, last = (environment.get(name, "").split() for name in OPTION_VARIABLES)
+    start.options = first + second + options + last
+    start.environment = {name: value for name, value in environment.items() if UNKNOWN not in value}
     return start
 
 

@@ -76,26 +76,30 @@ def logical_lines(text: str) -> "List[str]":
     return [*lines, begun.strip()]
 
 
+def text_of(path: str) -> str:
+    with open(path, "rb") as file:
+        return file.read(1_000_000).decode("utf-8", "replace")
+
+
 def unit_settings(
-    unit: str, without: "Sequence[str]" = (), section: str = "Service", also: "Sequence[str]" = ()
+    unit: str, without: "Sequence[str]" = (), section: str = "Service", also: "Sequence[str]" = (), planned: str = ""
 ) -> "Dict[str, List[str]]":
     """The raw values of each setting in a section, in their order. An empty value resets the list.
 
     `without`: file names of drop-ins to leave out. `also`: paths of files to read as drop-ins, if they exist.
+    `planned`: a text in the place of the unit's own file
 
     Raises OSError if a file cannot be read.
     """
     fragment = fragment_of(unit)
-    if not fragment:
+    if not fragment and not planned:
         return {}
     settings = {}  # type: Dict[str, List[str]]
     drop_ins = [path for path in drop_ins_of(unit) if os.path.basename(path) not in without]
     drop_ins = sorted([*drop_ins, *also], key=os.path.basename)
-    for path in filter(os.path.exists, [fragment, *drop_ins]):
-        with open(path, "rb") as file:
-            lines = logical_lines(file.read(1_000_000).decode("utf-8", "replace"))
+    for text in [planned or text_of(fragment), *map(text_of, filter(os.path.exists, drop_ins))]:
         heading = ""
-        for line in lines:
+        for line in logical_lines(text):
             key, equals, value = (part.strip() for part in line.partition("="))
             if line.startswith("["):
                 heading = line

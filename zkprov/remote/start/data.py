@@ -13,8 +13,8 @@ import zlib
 
 from ..files.history import SNAPSHOT_END, DamagedRecord, has_log_header, list_data_files, read_epochs, records_in
 from ..files.safe_files import entries, is_folder, is_there, open_file, status_of
+from ..links.ports import open_by
 from .access import OUT_OF_REACH
-from .ports import open_by
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -1,25 +1,37 @@
-"""Compares the options of the next start with those of the running server."""
+"""The options of Java at the next start: how they differ from those of the running server, and which of them a trial gets."""
 
 import os
 import re
 
+from ..logins.names import properties_in
 from ..process.java_command import expanded
 from ..process.server_processes import java_started_at, started_at
+from ..shell.words import UNKNOWN
+from ..software.unit_command import CLASSPATH_FLAGS
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import List, Optional
+    from typing import Dict, List, Optional, Tuple
 
     from ..process.server_processes import ServerCommand
 
 
 START_UNCERTAIN_S = 1.0
 LIMITING = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=|-Djute\.maxbuffer=)[\w.]+")
-FOR_THE_JVM = re.compile(r"-XX:[+-]?\w+(=[\w.,%+-]*)?|-X(?!log|run|debug|prof|share)[\w.,=-]*")
 HAS_EFFECTS = re.compile(
     r"-XX:[+-]?(?:On|Flags|AOT|CRaC|Perf|Pause|Manage|\w*(?:File|Path|Archive|Record|Dump|Log|Touch|Pages|Shared|Attach))"
 )
 """Options that write files, run commands, open sockets, wait, or take memory."""
+LEFT_OUT = re.compile(
+    r"-(?:javaagent|agentlib|agentpath):|-Xrun|-Xshare:dump|-XX:(?:Flags|VMOptionsFile|\w*Flight|AOT(?!Cache=)|CRaC)"
+)
+"""A trial could not keep these from opening the server's ports, or from writing its files."""
+ONLY_READ = ("-XX:SharedArchiveFile=", "-XX:AOTCache=")
+READ_AT_BOOT = ("-Djava.", "-Djdk.", "-Dsun.", "-Dcom.sun.", "-Dfile.", "-Duser.")
+JMX = "-Dcom.sun.management."
+JMX_PORTS = ("com.sun.management.jmxremote.port", "com.sun.management.jmxremote.rmi.port")
+LOG_FILE = re.compile(r"""(-Xloggc:|-Xlog:[^:]*:(?!std(?:out|err)\b)(?:file=)?)"?([^:"]+)"?(.*)""")
+"""Groups: what stands before the path of Java's own log, the path, and the rest."""
 
 
 def start_time(server: "ServerCommand") -> float:
@@ -40,25 +52,40 @@ def running_options(server: "ServerCommand") -> "Optional[List[str]]":
     return [option for word in words for option in expanded(word)]
 
 
-def runs_program(pid: int, path: str) -> bool:
-    """Whether the process runs this very file; True if we may not see that. An update of Java replaces the file."""
-    try:
-        return os.path.samefile("/proc/%d/exe" % pid, path)
-    except PermissionError:
-        return True
-
-
 def limiting_options(options: "List[str]") -> "List[str]":
     """Those that decide the heap and the largest znode. No other option leaves the host."""
     return list(filter(LIMITING.fullmatch, options))
 
 
-def testable(options: "List[str]") -> "List[str]":
-    """The options that Java can be asked about. A switch with effects is turned off, and Java must still know its name."""
+def for_trial(options: "List[str]", scratch: str) -> "Tuple[List[str], Dict[str, str]]":
+    """The options without their effects on the host, and the system properties that need not be in the command line."""
+    has_jmx_port = JMX_PORTS[0] in properties_in(options)
     words = []
-    for option in filter(FOR_THE_JVM.fullmatch, options):
-        if not HAS_EFFECTS.match(option):
-            words.append(option)
-        elif option.startswith("-XX:+"):
-            words.append(option.replace("+", "-", 1))
-    return words
+    later = []
+    for before, option in zip(["", *options], options):
+        if UNKNOWN in option or before in CLASSPATH_FLAGS or option.partition("=")[0] in CLASSPATH_FLAGS:
+            continue
+        if option.startswith("-D") and not option.startswith(READ_AT_BOOT):
+            later.append(option)
+        elif not LEFT_OUT.match(option) and (has_jmx_port or not option.startswith(JMX)):
+            words.append(without_effect(option, scratch))
+    if has_jmx_port:
+        words += ["-D%s=0" % name for name in JMX_PORTS] + [JMX + "jmxremote.host=127.0.0.1"]
+    return words, properties_in(later)
+
+
+def without_effect(option: str, scratch: str) -> str:
+    """Java must still know the option's name, and accept a number as its value."""
+    log = LOG_FILE.fullmatch(option)
+    if log:
+        return "{}{}/java.log{}".format(log.group(1), scratch, log.group(3))
+    if not HAS_EFFECTS.match(option) or option.startswith(ONLY_READ):
+        return option
+    name, equals, value = option.replace("-XX:+", "-XX:-", 1).partition("=")
+    return name + equals + (value if value[:1].isdigit() else "")
+
+
+def log_folders(options: "List[str]") -> "List[str]":
+    """The folders of Java's own logs. From Java 9 on, it does not start unless it can write there."""
+    paths = [log.group(2) for log in map(LOG_FILE.fullmatch, options) if log and UNKNOWN not in log.group()]
+    return [os.path.dirname(path) or "." for path in paths if not path.startswith("/dev/")]

@@ -1,155 +1,209 @@
-"""Lets Java run a harmless class of ZooKeeper as the next start would run the server: with its options, as its user, in its sandbox."""
+"""Lets ZooKeeper itself try a start: with the server's Java, jars, options, settings, user and sandbox.
 
+`trial.jar` has the program, and `trial/` of the repository its sources. It starts a server of its own, with a scratch folder and loopback
+ports. Java reads the jar from its standard input, together with the planned files, so no secret is in a command line.
+The program ends with one line: `trial passes`, `trial fails WORDS` or `trial waits`.
+"""
+
+import io
 import os
 import re
-import shlex
 import subprocess
-from itertools import islice
+import zipfile
 
 from ..problem import Problem
 from ..process.server_owner import become_writer
-from ..secrets.disclosure import public_text
+from ..read.server_error import entries_in, error_of, public_line
+from ..stores.memory_file import memory_file
 from .access import account_of_unit, become
+from .options import for_trial
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Dict, Iterable, Iterator, List, Optional, Sequence
+    from typing import Dict, List, Optional, Sequence
 
+    from ..software.unit_command import JavaStart
     from .access import Account
 
 
-JAVA_S = 25
-MOST_FILES = 2000
-HARMLESS = ["-Xms8m", "-XX:-UsePerfData", "-XX:+SuppressFatalErrorMessage"]
-"""Follows the other options, so that Java takes little memory, and writes no file even if it fails."""
-PRINTS_DIGEST = ["org.apache.zookeeper.server.auth.DigestAuthenticationProvider", "trial:trial"]
-"""Each release has this program. Like a server, it needs ZooKeeper's jar, the library for logs, and Java's security."""
+TRIAL_S = 50
+"""A sound start takes about two seconds on an idle host."""
+KILL_AFTER_S = 5
+HARMLESS = ["-Xms8m", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-XX:+SuppressFatalErrorMessage"]
+"""Follows the other options, so that Java takes little memory and processor time, and writes no file even if it crashes."""
+VARIABLES = re.compile(r"PATH|LANG|TZ|JAVA_HOME|(LC|LD|MALLOC)_\w+|KRB5\w+")
+"""Those that the trial gets. Others may have secrets, which the command line of systemd-run would show."""
 SANDBOX = re.compile(
     r"User|Group|SupplementaryGroups|NoNewPrivileges|MemoryDenyWriteExecute|LockPersonality|Memory(Max|Limit)|TasksMax"
     r"|(Protect|Private|Restrict|SystemCall)\w+|Limit[A-Z]+|(ReadWrite|ReadOnly|Inaccessible|Exec|NoExec)Paths"
+    r"|CapabilityBoundingSet|SELinuxContext|AppArmorProfile"
 )
 """The settings of a unit that only confine its process. A trial with them has no effect on the host."""
-BEGAN = "the trial has begun"
+OWN_FOLDERS = {"StateDirectory": "/var/lib/", "LogsDirectory": "/var/log/", "CacheDirectory": "/var/cache/"}
+"""A trial gets these only as writable paths, because systemd would create them and change their owners."""
+NO_SHELL = 203
 FAILED_SET_UP = range(200, 244)
 """The exit codes of a process that systemd could not set up (systemd.exec(5))."""
+BEGAN = "the trial has begun"
+BEGIN = "echo the trial has begun; echo 1000 2>/dev/null >/proc/self/oom_score_adj; "
+"""If memory runs out, the kernel ends the trial first."""
+AND_CLEAN_UP = """
+PATH=$PATH:/usr/bin:/bin
+mkdir -m 700 "$0" || exit 126
+timeout -s KILL %d "$@"
+code=$?
+rm -rf "$0"
+exit $code
+"""
+"""The shell has a session of its own, so it outlives zkprov as well as Java."""
+NEXT_STAGE = "trial goes on"
+RESULT = re.compile(r"(?m)^trial (passes|fails|waits) (.*)")
 NO_CAUSE = re.compile(r"(?i)warning|^Error occurred|^SLF4J|^\s|^#$|DEBUG|INFO|^" + BEGAN)
 
 
 class Trial:
-    """`jars`: the classpath; empty if it is not known completely."""
+    """`files`: name → text of zoo.cfg and of the other files that the start will find. `folders`: those that it must be able to write."""
 
-    def __init__(self, java: str, options: "List[str]", jars: "Sequence[str]", account: "Account") -> None:
-        self.java = java
-        self.options = options
-        self.program = ["-cp", ":".join(jars), *PRINTS_DIGEST] if jars else ["-version"]
+    def __init__(self, start: "JavaStart", account: "Account", files: "Dict[str, bytes]", folders: "Sequence[str]"):
+        self.start = start
         self.account = account
+        self.files = files
+        self.folders = folders
+        self.name = "zkprov-trial-" + os.urandom(8).hex()
+        self.environment = {key: value for key, value in start.environment.items() if VARIABLES.fullmatch(key)}
 
-    def why_java_fails(self) -> "Optional[str]":
-        """A sentence; empty if the trial succeeds, and None if it is not possible here. Raises as `run` does."""
-        if os.geteuid() not in (0, self.account[0]):
-            return None
-        done = self.run_as_user(self.options)
-        if done is None or done.returncode == 0:
-            return "" if done else None
-        without_options = self.run_as_user([])
-        if without_options is not None and without_options.returncode == 0:
-            return "{} refuses its options: {}".format(self.java, cause_in(done))
-        # a script may need variables that the trial lacks
-        return "{} fails for the server's user: {}".format(self.java, cause_in(done)) if is_binary(self.java) else None
+    def why_fails(self, jar: bytes) -> str:
+        """Empty if the server starts. Raises `Problem` if there is no result.
 
-    def run_as_user(self, options: "List[str]") -> "Optional[subprocess.CompletedProcess[bytes]]":
-        """The server's user may have chosen this Java, so no other user runs it."""
-        uid, _ = self.account
+        The server's user may have chosen this Java, so no other user runs it.
+        """
 
         def drop_rights() -> None:
-            if uid:
+            if self.account[0]:
                 become(self.account)
             else:
-                become_writer(self.java)
+                become_writer(self.start.java_path)
 
-        command = [self.java, *options, *HARMLESS, *self.program]
-        return run(command, env={}, preexec_fn=drop_rights if os.geteuid() == 0 else None)
+        scratch = ("/dev/shm/" if os.access("/dev/shm", os.W_OK) else "/tmp/") + self.name  # noqa: S108 - mkdir fails if it exists
+        script = BEGIN + AND_CLEAN_UP % (TRIAL_S + KILL_AFTER_S)
+        done = self.run(
+            ["/bin/sh", "-c", script, scratch, *self.command(scratch)],
+            jar,
+            env=self.environment,
+            cwd=self.start.working_folder,
+            preexec_fn=drop_rights if os.geteuid() == 0 else None,
+        )
+        if done.returncode not in range(124) and not RESULT.search(output_of(done)):
+            raise Problem("unhealthy", "its trial has ended without a result: " + first_cause(done))
+        return self.words_of(done, scratch)
 
-    def why_sandbox_fails(self, settings: "Dict[str, List[str]]", folders: "Sequence[str]") -> "Optional[str]":
-        """Like `why_java_fails`, in a transient unit with these settings. The server must be able to write into `folders`."""
+    def why_fails_in_sandbox(self, jar: bytes, settings: "Dict[str, List[str]]") -> "Optional[str]":
+        """Like `why_fails`, in a transient unit with these settings. None if systemd cannot run that here."""
         # a unit that starts as root would run the Java and the jars of the server's user as root
         account = account_of_unit(settings)
-        if os.geteuid() != 0 or account is None or not account[0]:
+        lines = sandbox_of(settings)
+        if os.geteuid() != 0 or account is None or not account[0] or "%" in "".join(lines):
             return None
-        lines = ["{}={}".format(key, value) for key in filter(SANDBOX.fullmatch, settings) for value in settings[key]]
-        # these settings give the server further folders, which a trial must not create
-        if any("%" in line for line in lines) or any(
-            key.endswith("Directory") for key in settings.keys() - {"WorkingDirectory"}
-        ):
-            return None
+        # systemd removes this folder however the unit ends
+        lines += ["RuntimeDirectory=" + self.name, "RuntimeDirectoryMode=0700"]
+        lines += ["RuntimeMaxSec=%d" % (TRIAL_S + KILL_AFTER_S), "WorkingDirectory=" + self.start.working_folder]
+        scratch = "/run/" + self.name
 
-        script = ["echo " + shlex.quote(BEGAN)]
-        script += map(check_of_folder, folders)
-        script.append("exec " + " ".join(map(shlex.quote, [self.java, *self.options, *HARMLESS, *self.program])))
         command = ["systemd-run", "--quiet", "--wait", "--pipe", "--collect", "--description=zkprov: trial of a start"]
-        command += ["--property=" + line for line in [*lines, "RuntimeMaxSec=%d" % (2 * JAVA_S)]]
-        done = run([*command, "/bin/sh", "-c", "\n".join(script).replace("$", "$$")])
-        if done is None or done.returncode == 0:
-            return "" if done else None
-        if BEGAN.encode() in done.stdout:
-            return "a trial in the sandbox of its unit fails: " + cause_in(done)
-        if done.returncode in FAILED_SET_UP:
+        command += ["--property=" + line for line in lines]
+        command += ["--setenv={}={}".format(*variable) for variable in self.environment.items()]
+        words = ["/bin/sh", "-c", BEGIN + 'exec "$@"', "sh", *self.command(scratch)]
+        done = self.run(command + [word.replace("$", "$$") for word in words], jar)
+        if BEGAN in output_of(done):
+            return self.words_of(done, scratch)
+        if done.returncode in FAILED_SET_UP and done.returncode != NO_SHELL:
             return "systemd cannot set up the sandbox of its unit (status %d)" % done.returncode
         return None
 
+    def command(self, scratch: str) -> "List[str]":
+        options, _ = for_trial(self.start.options, scratch)
+        classpath = ":".join([*self.start.classpath, "/proc/self/fd/0"])
+        program = ["-cp", classpath, "zkprov.StartTrial", scratch, str(TRIAL_S)]
+        return [self.start.java_path, *options, *HARMLESS, *program]
 
-def check_of_folder(folder: str) -> str:
-    return f"test -w {shlex.quote(folder)} || {{ echo {shlex.quote(folder)} is not writable; exit 1; }}"
+    def run(self, command: "List[str]", jar: bytes, **more: object) -> "subprocess.CompletedProcess[bytes]":
+        _, properties = for_trial(self.start.options, "")
+        files = dict(self.files, properties=properties_text(properties))
+        files["folders"] = properties_text(dict.fromkeys(self.folders, ""))
+        content = io.BytesIO(jar)
+        with zipfile.ZipFile(content, "a") as archive:
+            for name, text in files.items():
+                archive.writestr("zkprov/" + name, text)
+
+        with memory_file(content.getvalue()) as file:
+            os.fchown(file.fileno(), self.account[0], -1)
+            os.fchmod(file.fileno(), 0o400)
+            try:
+                done: subprocess.CompletedProcess[bytes] = subprocess.run(  # type: ignore[call-overload]
+                    command,
+                    stdin=file,
+                    stdout=subprocess.PIPE,
+                    stderr=subprocess.STDOUT,
+                    timeout=TRIAL_S + 2 * KILL_AFTER_S,
+                    check=False,
+                    start_new_session=True,
+                    **more,
+                )
+            except OSError as error:
+                raise Problem("unhealthy", "its trial cannot be run: {}".format(error.strerror)) from None
+        return done
+
+    def words_of(self, done: "subprocess.CompletedProcess[bytes]", scratch: str) -> str:
+        """Why the trial has failed; empty if it has passed. Raises `Problem` if it has only taken too long."""
+        output = output_of(done).replace(scratch + "/", "")
+        ending = RESULT.search(output)
+        result, words = ending.groups() if ending else ("", "")
+        if result == "passes":
+            return ""
+        if words.strip():
+            return public_line(words.strip())
+        logged = logged_cause(output)
+        if result == "waits":
+            raise Problem("unhealthy", "its trial did not end within {} s: {}".format(TRIAL_S, logged).rstrip(": "))
+        if logged:
+            return logged
+        if result:
+            return "it opens no session, and logs no cause"
+        return "{} fails: {}".format(self.start.java_path, first_cause(done))
 
 
-def run(command: "List[str]", **more: object) -> "Optional[subprocess.CompletedProcess[bytes]]":
-    """None if the program is missing or forbidden. Raises `TimeoutExpired`, and `Problem` if there is no result.
-
-    It gets a session of its own, so that it cannot use our terminal.
-    """
-    try:
-        done: subprocess.CompletedProcess[bytes] = subprocess.run(  # type: ignore[call-overload]
-            command,
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            cwd="/",
-            timeout=JAVA_S,
-            check=False,
-            start_new_session=True,
-            **more,
-        )
-    except subprocess.TimeoutExpired:
-        raise
-    except (FileNotFoundError, PermissionError, subprocess.SubprocessError):
-        return None
-    except OSError as error:
-        raise Problem("unhealthy", "{} cannot be run: {}".format(command[0], error.strerror)) from None
-    if done.returncode < 0:
-        raise Problem("unhealthy", "{} was ended by signal {}".format(command[0], -done.returncode))
-    return done
+def sandbox_of(settings: "Dict[str, List[str]]") -> "List[str]":
+    """The lines of a unit that confine its process."""
+    lines = [
+        "{}={}".format(key, value) for key in filter(SANDBOX.fullmatch, settings) for value in settings[key] or [""]
+    ]
+    for key, parent in dict(OWN_FOLDERS, RuntimeDirectory="/run/").items():
+        lines += ["ReadWritePaths=-" + parent + name for name in " ".join(settings.get(key, [])).split()]
+    return [line for line in lines if not line.endswith("=") or line.startswith("Capability")]
 
 
-def cause_in(done: "subprocess.CompletedProcess[bytes]") -> str:
-    lines = done.stdout.decode("ascii", "ignore").splitlines()
-    causes = [line for line in lines if line and line.isprintable() and not NO_CAUSE.search(line)]
-    return public_text(causes[0].lstrip("# "))[:200] if causes else "exit code %d" % done.returncode
+def properties_text(lines: "Dict[str, str]") -> bytes:
+    """A file for `Properties.load`, in which each character is escaped."""
+
+    def escaped(text: str) -> str:
+        units = text.encode("utf-16-be", "replace").hex()
+        return re.sub("....", r"\\u\g<0>", units)
+
+    return "".join("{}={}\n".format(escaped(key), escaped(value)) for key, value in lines.items()).encode()
 
 
-def is_binary(path: str) -> bool:
-    with open(path, "rb") as file:
-        return file.read(4) == b"\x7fELF"
+def output_of(done: "subprocess.CompletedProcess[bytes]") -> str:
+    return done.stdout.decode("utf-8", "replace")
 
 
-def files_of_java(java: str) -> "Iterator[str]":
-    home = os.path.dirname(os.path.dirname(os.path.realpath(java)))
-    walks = (os.walk(os.path.join(home, folder)) for folder in ("conf", "lib", "jre/lib"))
-    paths = (
-        os.path.join(folder, name) for walk in walks for folder, folders, files in walk for name in folders + files
-    )
-    return islice(paths, MOST_FILES)
+def logged_cause(output: str) -> str:
+    """The first error that ZooKeeper has logged in the last stage of the trial, because the others follow from it."""
+    entries = entries_in(output.rpartition(NEXT_STAGE)[2])
+    errors = (error_of(lines, is_dated=True) for lines in entries if lines[0][:4].isdigit())
+    return next((public_line(error.message) for error in errors if error), "")
 
 
-def any_changed(paths: "Iterable[str]", since: float) -> bool:
-    """Whether the content, the mode or the owner of a file has changed after that time."""
-    return any(os.path.exists(path) and os.stat(path).st_ctime > since for path in paths)
+def first_cause(done: "subprocess.CompletedProcess[bytes]") -> str:
+    """What Java has printed before any program began."""
+    causes = [line for line in output_of(done).splitlines() if line and not NO_CAUSE.search(line)]
+    return public_line(causes[0].lstrip("# ")) if causes else "exit code %d" % done.returncode

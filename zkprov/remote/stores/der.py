@@ -43,6 +43,12 @@ def values_in(der: bytes) -> "list[DerValue]":
     return values
 
 
+def first_value(der: bytes) -> bytes:
+    """Without what follows it, as the uses that OpenSSL appends to a trusted certificate. A certificate's length has 1 to 4 bytes."""
+    count = der[1] & 0x7F if der[1:2] > b"\x80" else 0
+    return der[: 2 + count + int.from_bytes(der[2 : 2 + count], "big")] if count else der
+
+
 def sequence_in(der: bytes) -> "list[DerValue]":
     """The parts of the one SEQUENCE that `der` is. Raises ValueError for anything else."""
     (outer,) = values_in(der)

@@ -3,7 +3,7 @@
 import binascii
 
 from .content import Content
-from .der import is_certificate
+from .der import first_value, is_certificate
 
 FORMS = {
     "PRIVATE KEY": "pkcs8",
@@ -11,6 +11,7 @@ FORMS = {
     "RSA PRIVATE KEY": "pkcs1",
     "EC PRIVATE KEY": "sec1",
 }
+CERTIFICATES = ("CERTIFICATE", "TRUSTED CERTIFICATE", "X509 CERTIFICATE")
 BASE64 = frozenset("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=")
 
 
@@ -48,8 +49,8 @@ class PemReader:
     def end_block(self, line: str, number: int) -> None:
         if self.label is None or line != "-----END %s-----" % self.label:
             self.note_damage(number, "the end of a block that did not begin")
-        elif self.label == "CERTIFICATE":
-            der = decoded("".join(self.body))
+        elif self.label in CERTIFICATES:
+            der = first_value(decoded("".join(self.body)))
             if is_certificate(der):
                 self.content.certificates.append(der)
             else:

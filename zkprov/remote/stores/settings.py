@@ -60,21 +60,6 @@ class StoreSettings:
         return text[:-1] if text.endswith("\n") else text
 
 
-def files_in_use(settings: "Mapping[str, str]", flags: "Mapping[str, str]", folder: str) -> "list[str]":
-    """The stores that a server with these settings opens, and the files with their passwords."""
-
-    def is_true(key: str) -> bool:
-        return settings.get(key, "").strip().lower() == "true"
-
-    names = []  # type: list[str]
-    if is_true("sslQuorum") or is_true("portUnification"):
-        names += STORES[:2]
-    if settings.get("secureClientPort") or is_true("client.portUnification"):
-        names += STORES[2:]
-    stores = [StoreSettings(name, settings, flags, folder) for name in names]
-    return [path for store in stores for path in (store.path, store.password_path) if path]
-
-
 def settings_in_flags(words: "Iterable[str]") -> "dict[str, str]":
     """The settings for stores among JVM flags, with their passwords."""
     settings = {}
@@ -83,6 +68,14 @@ def settings_in_flags(words: "Iterable[str]") -> "dict[str, str]":
         if word.startswith(FLAG) and key.startswith(STORES):
             settings[key] = value
     return settings
+
+
+def working_folder(pid: int, otherwise: str) -> str:
+    """Where the relative paths of a running server begin. `otherwise`: if there is none, or we may not see it."""
+    try:
+        return os.readlink("/proc/%d/cwd" % pid)
+    except OSError:
+        return otherwise
 
 
 def flags_of_server(pid: int) -> "dict[str, str]":

@@ -12,7 +12,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.model.disclosure import public_value
 from zkprov.model.host.jvm import Jvm
-from zkprov.model.host.logins import AcceptedLogins, LoginTrial, Mechanism
+from zkprov.model.host.logins import AcceptedLogins, LoginFiles, Mechanism
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.sasl import PROVIDER
 from zkprov.model.security.tls_mode import TlsMode
@@ -33,7 +33,7 @@ def running(*flags: str) -> Jvm:
     return Jvm(tuple(described["flags"]), logins=tuple(described["logins"]))
 
 
-def planned(host: InventoryHost, *jvms: Jvm, trial: LoginTrial | None = None, **how: Any) -> GateResult:
+def planned(host: InventoryHost, *jvms: Jvm, trial: LoginFiles | None = None, **how: Any) -> GateResult:
     lacking = lacking_logins(host, member_logins([], jvms))
     return planned_logins(host, lacking, trial, **{"has_own_start": False, "gets_new_disk": False, **how})
 
@@ -97,12 +97,12 @@ def test_the_name_of_a_store_replaces_the_flag_for_its_type() -> None:
 
 
 def test_a_missing_user_must_be_created_first() -> None:
-    gate = planned(zk4(), trial=LoginTrial(unreadable=("/k does not exist",), has_user=False))
+    gate = planned(zk4(), trial=LoginFiles(unreadable=("/k does not exist",), has_user=False))
     assert gate.stops and "create the user zookeeper" in gate.remedy
 
 
 def test_a_new_disk_must_not_move_a_keytab_aside() -> None:
-    trial = LoginTrial(files=(f"{zk4().config_dir}/zk.keytab",))
+    trial = LoginFiles(files=(f"{zk4().config_dir}/zk.keytab",))
     assert planned(zk4(), trial=trial, gets_new_disk=True).stops and not planned(zk4(), trial=trial).stops
 
 
@@ -144,4 +144,4 @@ def test_a_running_joiner_accepts_what_the_members_accept(joiner: Served, member
 )
 def test_members_accept_only_the_principal_of_a_host_in_their_server_lines(learner: str, verdict: Verdict) -> None:
     live = Members.of(Server(1, (ServerAddress("zk1", 2888, 3888),)))
-    assert planned(zk4(jvm_flags=(JAAS,)), trial=LoginTrial(learner=learner), live=live).verdict is verdict
+    assert planned(zk4(jvm_flags=(JAAS,)), trial=LoginFiles(learner=learner), live=live).verdict is verdict

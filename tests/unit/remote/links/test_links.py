@@ -14,8 +14,8 @@ import pytest
 
 from zkprov.remote.links.connect import connect, try_links
 from zkprov.remote.links.listen import listen
+from zkprov.remote.links.ports import listeners_beside
 from zkprov.remote.links.quorum_tls import ALERT, provoke_alert, try_plain_text
-from zkprov.remote.start.ports import listeners_beside
 
 HERE = "127.0.0.1"
 

@@ -6,10 +6,10 @@ import sys
 
 import pytest
 
+from zkprov.remote.server.drop_in_files import jar_that_names
+from zkprov.remote.server.drop_in_setup import classpath_of_process
 from zkprov.remote.software import jar_places as module
 from zkprov.remote.software.jar_places import fixed_part_of, jar_places, logging_jars_of
-from zkprov.remote.start.files import jar_that_names
-from zkprov.remote.start.setup import classpath_of_process
 
 RELEASE = ("zookeeper-3.8.6.jar", "zookeeper-jute-3.8.6.jar", "netty-common-4.1.jar", "slf4j-api-2.0.jar")
 

@@ -20,6 +20,7 @@ from tests.unit.remote.software.test_unit_command import MAIN, Host, host
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.software.start_software import java_major_of, release_of_jar
+from zkprov.remote.start import command as start_command
 from zkprov.remote.start import next_start
 from zkprov.remote.start.access import MAY_READ, why_closed
 
@@ -36,6 +37,7 @@ sys.stdin.read()
 FAKE_JAVA = """#!/bin/sh
 echo "$*" >> ROOT/asked
 case "$*" in *Removed*) echo "Unrecognized VM option 'Removed'"; exit 1;; esac
+echo "trial passes "
 """
 
 
@@ -48,7 +50,9 @@ class InProcess(Here):
 
 @pytest.fixture(autouse=True)
 def files(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(next_start, "manager_environment", dict)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(host.root / "cache"))
+    monkeypatch.setattr(next_start, "RUNNING_SYSTEMD", str(host.root / "no systemd"))
+    monkeypatch.setattr(start_command, "manager_environment", dict)
     host.write("zk/conf/zoo.cfg", "dataDir=ROOT/data\n")
     for name in ("snapshot.9", "snapshot.10", "log.11"):
         host.write(f"data/version-2/{name}", "data")
@@ -160,7 +164,9 @@ def test_a_step_that_replaces_the_command_is_judged_without_it(host: Host) -> No
     facts = read(host, BY_SCRIPT)
     assert facts.outdated_drop_in and obstacles(host, facts) == ["java: ROOT/old-jdk/bin/java does not exist"]
     assert read(host, as_before_adoption=True).obstacles == ()
-    assert read(host, new_unit=True).obstacles == ()
+    (host.root / "etc/zk.service.d/zkprov-release.conf").unlink()
+    assert read(host, pinned).obstacles != ()
+    assert read(host, files=(("unit", f"[Service]\n{BY_CURRENT}".replace("ROOT", str(host.root))),)).obstacles == ()
 
 
 @pytest.mark.usefixtures("server_port")
@@ -177,23 +183,29 @@ def with_options(options: str) -> str:
     return f"ExecStart=ROOT/path/java {options} -cp ROOT/zk/lib/* {MAIN} ROOT/zk/conf/zoo.cfg"
 
 
-@pytest.mark.usefixtures("server_port")
-def test_java_is_asked_about_options_without_their_effects(host: Host) -> None:
-    options = "-Xmx1g -XX:+AlwaysPreTouch -Xlog:gc:gc.log -XX:OnError=reboot -agentlib:jdwp -Dsecret=1"
-    facts = read(host, with_options(options + " -XX:+UnlockExperimentalVMOptions"))
-    assert (facts.obstacles, facts.unknown, facts.limits.next, facts.limits.running) == ((), (), ("-Xmx1g",), ())
-    asked = "-Xmx1g -XX:-AlwaysPreTouch -XX:+UnlockExperimentalVMOptions -Xms8m -XX:-UsePerfData"
-    assert (host.root / "asked").read_text().startswith(asked)
+def trials(host: Host) -> list[str]:
+    asked = host.root / "asked"
+    return asked.read_text().splitlines() if asked.exists() else []
 
 
 @pytest.mark.usefixtures("server_port")
-def test_a_refused_option_counts_unless_the_step_replaces_it(host: Host) -> None:
-    host.write("zk/conf/jvm_flags", "-XX:+Removed\n-javaagent:ROOT/gone.jar\n")
-    assert obstacles(host, read(host, with_options("@ROOT/zk/conf/jvm_flags"))) == [
-        "files: ROOT/gone.jar does not exist",
-        "settings: ROOT/path/java refuses its options: Unrecognized VM option 'Removed'",
-    ]
-    assert read(host, new_flags=True).obstacles == ()
+def test_the_command_line_of_a_trial_has_no_effects_and_no_secrets(host: Host) -> None:
+    facts = read(host, with_options("-Xmx1g -XX:+AlwaysPreTouch -XX:OnError=reboot -agentlib:jdwp -Dsecret=1"))
+    assert (facts.obstacles, facts.limits.next, facts.limits.running) == ((), ("-Xmx1g",), ())
+    assert facts.unknown == ("a trial cannot have its new option -agentlib:jdwp",)
+    assert trials(host)[0].startswith("-Xmx1g -XX:-AlwaysPreTouch -XX:OnError= -Xms8m")
+
+
+@pytest.mark.usefixtures("server_port")
+def test_the_planned_flags_count_in_the_place_of_their_file(host: Host) -> None:
+    host.write("zk/conf/jvm_flags", "-XX:+Removed\n")
+    refused = ["trial: ROOT/path/java fails: Unrecognized VM option 'Removed'"]
+    assert obstacles(host, read(host, with_options("@ROOT/zk/conf/jvm_flags"))) == refused
+    assert read(host, files=(("jvm_flags", "-Xmx1g"),)).obstacles == ()
+    host.write("zk/conf/jvm_flags", "-Xmx1g")
+    assert obstacles(host, read(host, files=(("jvm_flags", "-XX:+Removed"),))) == refused
+    gone = ("jvm_flags", f"-javaagent:{host.root}/gone.jar")
+    assert obstacles(host, read(host, files=(gone,))) == ["files: ROOT/gone.jar does not exist"]
 
 
 @pytest.mark.usefixtures("server_port")
@@ -216,81 +228,71 @@ def test_options_that_a_program_gives_are_unknown(host: Host, option: str, count
 
 
 @pytest.mark.usefixtures("server_port")
-def test_java_is_not_asked_about_the_running_command(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(next_start, "runs_program", lambda *_: True)
-    assert read(host, BY_SCRIPT).limits is None and not (host.root / "asked").exists()
+def test_only_a_routine_look_takes_the_running_server_as_proof(host: Host, monkeypatch) -> None:
+    monkeypatch.setattr(next_start, "running_options", lambda _: [])
+    assert read(host, with_options(""), is_routine=True).obstacles == () and not trials(host)
+    host.write("path/java", "#!/bin/sh\necho trial fails denied by a policy")
+    denied = ["trial: denied by a policy"]
+    assert obstacles(host, read(host)) == denied
+    assert obstacles(host, read(host, is_routine=True)) == denied
 
 
 @pytest.mark.usefixtures("server_port")
-def test_a_java_that_always_fails_says_nothing_about_options(host: Host) -> None:
-    host.write("path/java", "#!/bin/sh\nexit 1")
-    facts = read(host, with_options("-Xmx1g"))
-    assert (facts.obstacles, facts.unknown) == ((), ("Java cannot be asked whether it accepts its options",))
+def test_a_routine_look_tries_files_that_are_newer_than_the_server_once(host: Host, monkeypatch) -> None:
+    monkeypatch.setattr("zkprov.remote.start.options.START_UNCERTAIN_S", -3600)
+    host.write("keys.pem")
+    host.write("zk/conf/zoo.cfg", "dataDir=ROOT/data\nssl.keyStore.location=ROOT/keys.pem\n")
+    read(host, with_options(""), is_routine=True)
+    read(host, is_routine=True)
+    assert len(trials(host)) == 1
+    (host.root / "keys.pem").unlink()
+    read(host, is_routine=True)
+    assert len(trials(host)) == 2
 
 
 @pytest.mark.usefixtures("server_port")
 @pytest.mark.parametrize(
-    ("java", "limit_s", "why"),
+    ("java", "why"),
     [
-        ("#!/bin/sh\nexec /bin/sleep 600", 1, "did not end within 1 s"),
-        ("#!/bin/sh\nkill -9 $$", 600, "was ended by signal 9"),
-        ("no program", 600, "cannot be run: Exec format error"),
+        ("#!/bin/sh\necho trial waits ' '", "did not end within 50 s"),
+        ("#!/bin/sh\nkill -9 $$", "has ended without a result"),
     ],
 )
-def test_a_java_without_a_result_is_unanswered(host: Host, monkeypatch, java: str, limit_s: int, why: str) -> None:
-    monkeypatch.setattr("zkprov.remote.start.trial.JAVA_S", limit_s)
+def test_a_trial_without_a_result_is_unanswered(host: Host, java: str, why: str) -> None:
     host.write("path/java", java)
-    assert obstacles(host, read(host, with_options("-Xmx1g"))) == [f"unanswered: ROOT/path/java {why}"]
+    (obstacle,) = obstacles(host, read(host, with_options("-Xmx1g")))
+    assert obstacle.startswith(f"unanswered: its trial {why}")
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_java_that_says_nothing_is_no_pass(host: Host) -> None:
+    host.write("path/java", "#!/bin/sh\nexit 0")
+    assert obstacles(host, read(host, with_options(""))) == ["trial: ROOT/path/java fails: exit code 0"]
 
 
 def test_a_systemctl_that_fails_is_unanswered(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
     def fail() -> None:
         raise next_start.Problem("unhealthy", "systemctl show-environment: Connection timed out")
 
-    monkeypatch.setattr(next_start, "manager_environment", fail)
+    monkeypatch.setattr(start_command, "manager_environment", fail)
     assert obstacles(host, read(host, BY_SCRIPT)) == ["unanswered: systemctl show-environment: Connection timed out"]
 
 
 @pytest.mark.usefixtures("server_port")
-def test_a_truncated_jar_of_the_running_server_is_an_obstacle(host: Host) -> None:
-    host.write("zk/lib/never-loaded.jar", "junk")
+def test_a_damaged_jar_counts_only_if_the_trial_fails(host: Host) -> None:
+    host.write("zk/lib/other.jar", "junk")
     assert read(host, BY_SCRIPT).obstacles == ()
-    os.truncate(host.root / "zk/lib/zookeeper-3.8.6.jar", 40)
-    assert obstacles(host, read(host)) == ["jars: ROOT/zk/lib/zookeeper-3.8.6.jar is damaged"]
+    host.write("path/java", "#!/bin/sh\necho trial fails no class")
+    assert obstacles(host, read(host)) == ["trial: no class; ROOT/zk/lib/other.jar is damaged"]
 
 
 @pytest.mark.usefixtures("server_port")
-def test_a_jar_and_a_unit_that_are_newer_than_the_server_are_tried(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zkprov.remote.start.options.START_UNCERTAIN_S", -3600)
-    monkeypatch.setattr(next_start, "runs_program", lambda *_: True)
-    host.write("zk/lib/replaced.jar", "junk")
-    facts = read(host, BY_SCRIPT)
-    assert obstacles(host, facts) == ["jars: ROOT/zk/lib/replaced.jar is damaged"]
-    assert "DigestAuthenticationProvider" in (host.root / "asked").read_text()
-    assert facts.unknown == ("its unit has changed since its start, and its sandbox cannot be tried",)
-
-
-@pytest.mark.usefixtures("server_port")
-def test_a_class_of_zoo_cfg_must_be_in_a_jar(host: Host) -> None:
-    host.write("zk/conf/zoo.cfg", "dataDir=ROOT/data\nmetricsProvider.className=a.B\ntickTime=2\nsyncLimit=5")
-    facts = read(host, BY_SCRIPT)
-    missing = "settings: no jar of its classpath has the class of metricsProvider.className in zoo.cfg"
-    assert (obstacles(host, facts), facts.sync_limit_ms) == ([missing], 10)
-    assert read(host, new_zoo_cfg=True).obstacles == ()
-    write_jar(host, "other.jar", "META-INF/MANIFEST.MF", "Manifest-Version: 1.0\nClass-Path: /more.jar\n")
-    assert (read(host).obstacles, len(read(host).unknown)) == ((), 1)
-    write_jar(host, "other.jar", "a/B.class")
-    assert (read(host).obstacles, read(host).unknown) == ((), ())
-
-
-def test_the_stores_in_use_must_be_readable(host: Host, server_port: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zkprov.remote.start.access.is_allowed", lambda path, *_: not path.endswith(".p12"))
-    host.write("keys.p12")
-    named = "dataDir=ROOT/data\nssl.quorum.keyStore.location=ROOT/keys.p12\n"
-    host.write("zk/conf/zoo.cfg", named)
-    assert read(host, BY_SCRIPT).obstacles == ()
-    host.write("zk/conf/zoo.cfg", named + "sslQuorum=true\n")
-    assert obstacles(host, read(host)) == ["files: the server's user cannot read ROOT/keys.p12"]
+def test_ports_and_ticks_are_those_after_the_step(host: Host) -> None:
+    planned = ("zoo.cfg", "tickTime=2\nsyncLimit=5\nsecureClientPort=1\n")
+    unit = with_options("-Dcom.sun.management.jmxremote.port=3")
+    facts = read(host, unit, files=(planned,), lines=("secureClientPort=2",))
+    assert facts.sync_limit_ms == 10
+    assert facts.ports == {"secureClientPort": "2", "com.sun.management.jmxremote.port": "3"}
 
 
 def test_a_file_is_opened_as_the_servers_user(host: Host) -> None:
@@ -331,6 +333,7 @@ def test_new_flags_must_keep_those_for_logins(host: Host, server_port: int, monk
     host.write("zk/conf/jvm_flags", "\n".join(present))
     unit = BY_CURRENT.replace("-cp", "@ROOT/zk/conf/jvm_flags -cp")
     lost = "login-flags: -Djava.security.krb5.conf"
-    assert lost in obstacles(host, read(host, unit, new_flags=True))
+    new = (("jvm_flags", "-Xss1m"),)
+    assert lost in obstacles(host, read(host, unit, files=new))
     assert lost not in obstacles(host, read(host, unit))
-    assert lost not in obstacles(host, read(host, BY_CURRENT.replace("-cp", f"{present[0]} -cp"), new_flags=True))
+    assert lost not in obstacles(host, read(host, BY_CURRENT.replace("-cp", f"{present[0]} -cp"), files=new))

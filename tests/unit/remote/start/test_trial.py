@@ -1,23 +1,72 @@
-"""A trial never gives the server's user more rights than the server has."""
+"""A trial has no effects on its host, and never gives the server's user more rights than the server has."""
 
 from __future__ import annotations
 
-import os
-import sys
+import runpy
+import zipfile
+from pathlib import Path
 
 import pytest
 
-from zkprov.remote.start import trial
-from zkprov.remote.start.trial import Trial
+from zkprov.remote.files.zoo_cfg import properties
+from zkprov.remote.software.unit_command import JavaStart
+from zkprov.remote.start.options import for_trial, log_folders
+from zkprov.remote.start.trial import Trial, properties_text, sandbox_of
+
+JMX = "-Dcom.sun.management.jmxremote"
+
+
+def test_the_jar_is_built_from_the_present_sources():
+    build = runpy.run_path(str(Path(__file__).parents[4] / "trial/build.py"))
+    with zipfile.ZipFile(build["JAR"]) as jar:
+        assert jar.comment == build["checksum_of_sources"](), "run: make trial"
+        assert {jar.read(name)[7] for name in jar.namelist()} == {52}  # Java 8
 
 
 @pytest.mark.parametrize("user", [[], ["root"], ["0"]])
 def test_a_unit_that_starts_as_root_is_not_tried(user, monkeypatch):
-    monkeypatch.setattr(trial, "run", lambda *_, **__: pytest.fail("it ran"))
-    assert Trial("/java", [], [], (1000, [1000])).why_sandbox_fails({"User": user}, []) is None
+    monkeypatch.setattr(Trial, "run", lambda *_, **__: pytest.fail("it ran"))
+    assert Trial(JavaStart(), (1000, [1000]), {}, []).why_fails_in_sandbox(b"", {"User": user}) is None
 
 
-def test_a_trial_has_no_part_in_our_session(monkeypatch):
-    monkeypatch.setattr(trial, "JAVA_S", 200)
-    done = trial.run([sys.executable, "-c", "import os; print(os.getsid(0))"])
-    assert int(done.stdout) != os.getsid(0)
+@pytest.mark.parametrize(
+    ("given", "kept"),
+    [
+        ("-cp a.jar --class-path=b.jar -server --add-opens a/b=c", "-server --add-opens a/b=c"),
+        ("-javaagent:/jmx.jar=7071:a.yml -Xrunjdwp:x -XX:StartFlightRecording=disk=true -XX:AOTCacheOutput=/a", ""),
+        ("-XX:+HeapDumpOnOutOfMemoryError -XX:HeapDumpPath=/d", "-XX:-HeapDumpOnOutOfMemoryError -XX:HeapDumpPath="),
+        ("-XX:GCLogFileSize=10M -XX:AOTCache=/a", "-XX:GCLogFileSize=10M -XX:AOTCache=/a"),
+        ("-Xloggc:/l/gc.log -Xlog:gc*:file=/l/gc.log:time", "-Xloggc:/s/java.log -Xlog:gc*:file=/s/java.log:time"),
+        ("-Xlog:gc -Xlog:gc:stdout:time -Xlog:gc::time", "-Xlog:gc -Xlog:gc:stdout:time -Xlog:gc::time"),
+        (f"{JMX} {JMX}.local.only=false", ""),
+        (f"{JMX}.port=9999", f"{JMX}.port=9999 {JMX}.port=0 {JMX}.rmi.port=0 {JMX}.host=127.0.0.1"),
+    ],
+)
+def test_options_lose_their_effects(given, kept):
+    assert for_trial(given.split(), "/s") == (kept.split(), {})
+
+
+def test_only_the_properties_of_java_itself_stay_in_the_command_line():
+    options = ["-Dzookeeper.ssl.keyStore.password=a=b", "-Djavax.net.ssl.keyStorePassword=c", "-Djava.io.tmpdir=/t"]
+    words, later = for_trial(options, "/s")
+    assert (words, list(later.values())) == (options[2:], ["a=b", "c"])
+
+
+def test_the_folder_of_a_log_of_java_is_found():
+    assert log_folders(["-Xloggc:/a/gc.log", "-Xlog:gc:gc.log", "-Xlog:gc:/dev/stdout", "-Xlog:gc"]) == ["/a", "."]
+
+
+def test_any_text_stays_one_property():
+    lines = {"a b=c": "d\\n\ne=f é"}
+    assert properties(properties_text(lines).decode()) == lines
+
+
+def test_a_sandbox_has_no_setting_that_acts():
+    unit = {
+        "ProtectSystem": ["strict"],
+        "RuntimeDirectory": ["zk"],
+        "ExecStartPre": ["/bin/rm x"],
+        "RemoveIPC": ["yes"],
+    }
+    unit |= {"CapabilityBoundingSet": [], "ReadWritePaths": []}
+    assert sandbox_of(unit) == ["ProtectSystem=strict", "CapabilityBoundingSet=", "ReadWritePaths=-/run/zk"]

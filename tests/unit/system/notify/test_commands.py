@@ -66,7 +66,7 @@ def test_a_watch_does_not_wait_for_its_receiver_and_names_what_is_lost(monkeypat
 
 
 def test_a_password_in_the_option_is_warned_of(monkeypatch):
-    monkeypatch.setattr("zkprov.cli.inspect.status._watcher", lambda _: click.get_current_context().exit())
+    monkeypatch.setattr("zkprov.cli.inspect.status._watcher", lambda _, **__: click.get_current_context().exit())
     address = "http://me:secret@127.0.0.1:1/"
     assert "set ZKPROV_NOTIFY instead" in invoke("status", "--watch", "--notify", address).stderr
     assert not invoke("status", "--watch", ZKPROV_NOTIFY=address).output

@@ -2,7 +2,7 @@
 
 import os
 
-from zkprov.remote.start import ports
+from zkprov.remote.links import ports
 
 
 def test_the_last_of_many_listeners_is_reported(monkeypatch):

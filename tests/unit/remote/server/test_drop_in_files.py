@@ -6,10 +6,10 @@ import pytest
 
 from zkprov.remote.files import start_paths
 from zkprov.remote.problem import Problem
+from zkprov.remote.server import drop_in_setup as start_setup
 from zkprov.remote.server import server_files
-from zkprov.remote.start import setup as start_setup
-from zkprov.remote.start.files import drop_in, link_script, shell_file
-from zkprov.remote.start.setup import check_install_dir, command_with_file, describe_start
+from zkprov.remote.server.drop_in_files import drop_in, link_script, shell_file
+from zkprov.remote.server.drop_in_setup import check_install_dir, command_with_file, describe_start
 
 NEW = ("zookeeper-3.9.5.jar", "netty-common-4.1.130.Final.jar", "slf4j-api-2.0.13.jar", "logback-classic-1.3.15.jar")
 OLD = ("zookeeper-3.8.4.jar", "netty-common-4.1.105.Final.jar", "netty-all-4.1.29.Final.jar")

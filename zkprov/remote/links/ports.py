@@ -2,8 +2,8 @@
 
 import os
 
-from ..links.greeting import MARK
 from ..process.tcp_peers import INODE, LISTENS, LOCAL, STATE, UID, readable, split_endpoint
+from .greeting import MARK
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:

@@ -1,0 +1,287 @@
+"""Finds the command that would start the server after a step: its Java, its jars, its options and its zoo.cfg. It runs nothing."""
+
+import os
+import re
+import shlex
+
+from ..files.records import plain_record
+from ..files.safe_files import open_file, read_whole
+from ..files.start_paths import links_unit_path, parked_drop_in_path, plain_folder, start_folder
+from ..files.zoo_cfg import properties, zoo_cfg_in_use
+from ..links.ports import open_by
+from ..process.java_command import expanded, flags_in
+from ..process.server_owner import server_users
+from ..process.server_processes import servers_on
+from ..process.shared_unit import why_not_stopped
+from ..process.systemd import systemctl
+from ..shell.words import UNKNOWN, file_test
+from ..software.jar_places import RELEASE_DROP_IN, RELEASE_DROP_INS, jars_in_folder, places_of_unit
+from ..software.releases import folder_of, is_installed, starts_current
+from ..software.start_software import (
+    is_server_jar,
+    jars_of_entry,
+    java_major_of,
+    release_of_jar,
+    server_jars_of,
+)
+from ..software.unit_command import JavaStart, files_named_by, start_of_command, start_of_unit, unit_variables
+from ..software.unit_files import drop_ins_of, fragment_of, service_name, unit_settings
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List, Optional, Set
+
+
+RUNNING_SYSTEMD = "/run/systemd/system"
+MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
+UNKNOWN_OPTION = re.compile(r"\A(?:-|-D|-X(?!log)[^=]*|@.*|-Djute\.maxbuffer=.*)?" + UNKNOWN)
+
+
+class StartCommand:
+    """`facts`: the fields of `StartFacts`, as far as they have been read. `planned`: name → text of each file that the step writes."""
+
+    def __init__(self, wanted: "Dict[str, Any]") -> None:
+        self.wanted = wanted
+        self.planned = wanted["files"]  # type: Dict[str, str]
+        self.zoo_cfg = zoo_cfg_in_use(wanted)
+        users = server_users(self.zoo_cfg, wanted["user"], wanted["data_folders"])
+        self.server = next(servers_on(self.zoo_cfg, users), None)
+        self.pid = self.server.pid if self.server else 0
+        self.start = JavaStart()
+        self.unit = ""
+        self.has_own_mounts = False
+        self.java_files = []  # type: List[str]
+        self.opened = open_by(self.pid) if self.pid else None
+        self.settings = {}  # type: Dict[str, List[str]]
+        self.facts = {"obstacles": [], "unknown": []}  # type: Dict[str, Any]
+
+    def add_obstacle(self, part: str, text: str) -> None:
+        if all(obstacle["text"] != text for obstacle in self.facts["obstacles"]):
+            self.facts["obstacles"].append({"part": part, "text": text})
+
+    def add_unknown(self, text: str) -> None:
+        if text not in self.facts["unknown"]:
+            self.facts["unknown"].append(text)
+
+    def read_software(self) -> None:
+        start = self.start_of_host()
+        if start is None:
+            return
+        self.start = start
+        start.options = [option for word in start.options for option in self.flags_of(word)]
+        if not self.settings.get("ExecStartPre"):
+            self.java_files = files_named_by(start.options)
+        written = [self.wanted["config_dir"] + "/" + name for name in self.planned]
+        self.java_files = [path for path in self.java_files if path not in written]
+        needed = [path for path in dict.fromkeys(start.needs + self.java_files) if path not in written]
+        missing = [path for path in needed if file_test("-e", path) is False]
+        for path in missing:
+            self.add_obstacle("files", path + " does not exist")
+        if not start.java and not start.classpath:
+            if not missing:
+                self.add_unknown("the start command does not show which Java and jars it uses")
+            return
+        self.read_java(start)
+        self.read_jars(start)
+
+    def flags_of(self, word: str) -> "List[str]":
+        """The word, or the flags that its file will have."""
+        if word == "@" + self.wanted["config_dir"] + "/jvm_flags" and "jvm_flags" in self.planned:
+            return flags_in(self.planned["jvm_flags"])
+        is_hidden = word.startswith("@") and (UNKNOWN in word or not os.access(word[1:], os.R_OK))
+        return [UNKNOWN] if is_hidden else expanded(word)
+
+    def start_of_host(self) -> "Optional[JavaStart]":
+        """None if an obstacle or the reason why the start is unknown has been noted."""
+        wanted = self.wanted
+        if wanted["unknown_start"]:
+            self.add_unknown(wanted["unknown_start"])
+            return None
+        if wanted["unit"] and not self.has_usable_unit(wanted["unit"]):
+            return None
+        environment = dict(os.environ, PWD=os.getcwd())
+        if wanted["java_command"]:
+            return start_of_command(wanted["java_command"], dict(environment, PWD=wanted["log_dir"]))
+        command = shlex.split(wanted["start_command"])
+        if len(command) == 3 and (os.path.basename(command[0]), command[1]) == ("systemctl", "start"):
+            return self.start_by_unit(command[2]) if fragment_of(command[2]) else JavaStart()
+        if not command:
+            return self.start_by_unit(wanted["unit"])
+        start = start_of_command(command, environment)
+        # the command may get another PATH than this program
+        if not start.java_path:
+            start.java = ""
+        return start
+
+    def has_usable_unit(self, unit: str) -> bool:
+        name = service_name(unit)
+        fragment = fragment_of(unit)
+        shared = why_not_stopped(unit, self.pid)
+        if shared:
+            self.add_obstacle("starter", shared)
+        elif not fragment:
+            self.add_obstacle("starter", "there is no unit {}, and no zkprov_start_command".format(name))
+        elif not os.path.getsize(fragment):
+            self.add_obstacle("masked", name + " is masked")
+        else:
+            return True
+        return False
+
+    def start_by_unit(self, unit: str) -> "Optional[JavaStart]":
+        self.unit = unit
+        own_settings = unit_settings(unit, without=RELEASE_DROP_INS)
+        if self.wanted["as_before_adoption"]:
+            self.settings = unit_settings(unit, without=[RELEASE_DROP_IN], also=[parked_drop_in_path(unit)])
+        else:
+            self.settings = unit_settings(unit, planned=self.planned.get("unit", ""))
+        self.has_own_mounts = any(own_settings.get(key) for key in (*MOUNT_SETTINGS, "RootDirectory", "RootImage"))
+        if self.has_own_mounts:
+            self.add_unknown(service_name(unit) + " sees other files than the host, because it has mounts of its own")
+            return None
+        start = start_of_unit(unit, self.settings, manager_environment())
+        has_mounts = any(self.settings.get(key) for key in MOUNT_SETTINGS)
+        has_drop_in = RELEASE_DROP_IN in map(os.path.basename, drop_ins_of(unit))
+        is_adopted = has_drop_in and not self.wanted["as_before_adoption"]
+        if has_mounts and is_adopted:
+            self.apply_drop_in(start, unit)
+        elif has_mounts:
+            apply_plain_drop_in(start, unit, self.settings)
+        elif is_adopted:
+            # an earlier zkprov wrote it, with a command line
+            self.facts["outdated_drop_in"] = True
+        if self.wanted["release"] and start.classpath:
+            self.switch_release(start, unit)
+        return start
+
+    def apply_drop_in(self, start: "JavaStart", unit: str) -> None:
+        """Changes `start` to what the unit sees through the mounts of zkprov's drop-in."""
+        missing = missing_parts_of_drop_in(unit, self.settings)
+        if missing:
+            start.needs += missing
+            self.facts["outdated_drop_in"] = True
+
+        install_dir = self.wanted["install_dir"]
+        if starts_current(install_dir, unit):
+            # the operator's own jars stay visible
+            start.classpath = [install_dir + "/current/lib/*", *start.classpath]
+            start.complete = True
+        else:
+            self.facts["outdated_drop_in"] = True
+
+    def switch_release(self, start: "JavaStart", unit: str) -> None:
+        """Changes the classpath to the one after `current` has been switched."""
+        link = self.wanted["install_dir"] + "/current/"
+        folder = folder_of(self.wanted["install_dir"], self.wanted["release"]) + "/"
+        if not is_installed(self.wanted["install_dir"], self.wanted["release"]):
+            self.add_obstacle("jars", "{} is not installed in {}".format(self.wanted["release"], folder[:-1]))
+        if self.wanted["as_before_adoption"]:
+            start.classpath.insert(0, folder + "lib/*")
+        elif not any(entry.startswith(link) for entry in start.classpath) and start.complete:
+            self.add_obstacle("release", "{} does not start the release in {}".format(service_name(unit), link[:-1]))
+        for at, entry in enumerate(start.classpath):
+            if entry.startswith(link):
+                start.classpath[at] = folder + entry[len(link) :]
+
+    def read_java(self, start: "JavaStart") -> None:
+        runs = file_test("-x", start.java_path) if start.java_path else False
+        if not start.java or runs is None:
+            self.add_unknown("the start command does not show which Java it uses")
+        elif not start.java_path:
+            self.add_obstacle("java", "no folder of its PATH has " + start.java)
+        elif not runs:
+            state = "is not executable" if os.path.exists(start.java_path) else "does not exist"
+            self.add_obstacle("java", "{} {}".format(start.java_path, state))
+        else:
+            self.facts["java"] = start.java_path
+            self.facts["java_major"] = java_major_of(start.java_path)
+
+    def read_jars(self, start: "JavaStart") -> None:
+        jars = server_jars_of(start.classpath)
+        if not jars:
+            self.note_no_jar(start)
+            return
+        self.facts["jars"] = [{"path": jar, "release": release_of_jar(jar)} for jar in jars]
+        self.facts["same_jar"] = self.opened is not None and self.opened.issuperset(jars)
+
+    def note_no_jar(self, start: "JavaStart") -> None:
+        link = self.wanted["install_dir"] + "/current"
+        folders = [entry[:-2] for entry in start.classpath if entry.endswith("/*")]
+        hidden = any(os.path.exists(folder) and not os.access(folder, os.R_OK) for folder in folders)
+        hidden = hidden or any(file_test("-e", entry) is None for entry in start.classpath)
+        # a vendor may have ZooKeeper in a jar of another name
+        had_one = had_server_jar(self.opened) and not self.wanted["release"]
+        expected = had_one or not any(jars_of_entry(entry) for entry in start.classpath)
+        if hidden or not start.complete or not expected:
+            self.add_unknown("the start command does not show which jars it uses")
+        elif any(folder.startswith(link + "/") for folder in folders):
+            self.add_obstacle("jars", link + " does not lead to ZooKeeper's jars")
+        else:
+            places = [entry for entry in start.classpath if entry.endswith(("/*", ".jar"))]
+            likely = [place for place in places if os.path.exists(os.path.dirname(place))] or places
+            searched = ":".join(likely[:3]) or "its classpath"
+            self.add_obstacle("jars", "ZooKeeper's jar is not in " + searched)
+
+    def next_zoo_cfg(self) -> bytes:
+        """Of two lines with the same key, the later one counts."""
+        text = self.planned["zoo.cfg"].encode() if "zoo.cfg" in self.planned else content_of(self.zoo_cfg)
+        return b"\n\n".join([text, *(line.encode() for line in self.wanted["new_lines"])])
+
+    def next_settings(self) -> "Dict[str, str]":
+        return properties(self.next_zoo_cfg().decode("latin-1") + "\n")
+
+    def next_flags(self) -> "Optional[List[str]]":
+        """The options of Java at the next start, with those in its files; None if some of them are unknown."""
+        return None if any(map(UNKNOWN_OPTION.match, self.start.options)) else self.start.options
+
+    def present_flags(self) -> "List[str]":
+        """The options of the running server, with those that its files have now."""
+        words = self.server.words[1:] if self.server else []
+        return [flag for word in words for flag in expanded(os.fsdecode(word))]
+
+
+def content_of(path: str) -> bytes:
+    with open_file(path) as file:
+        return read_whole(file)
+
+
+def missing_parts_of_drop_in(unit: str, settings: "Dict[str, List[str]]") -> "List[str]":
+    """The files of zkprov without which the unit with its drop-in does not start."""
+    own = start_folder(unit)
+    sources = [mount.partition(":")[0] for mount in settings.get("BindReadOnlyPaths", [])]
+    needed = [links_unit_path(unit), own + "/link-jars.sh", *(path for path in sources if path.startswith(own))]
+    return [path for path in needed if file_test("-e", path) is False]
+
+
+def apply_plain_drop_in(start: "JavaStart", unit: str, settings: "Dict[str, List[str]]") -> None:
+    """Changes `start` to what the unit sees through the mounts of the drop-in that `zkprov leave` writes."""
+    plain = plain_folder(unit)
+    mounts = [mount.split(":") for key in MOUNT_SETTINGS for mount in settings.get(key, [])]
+    start.needs += [mount[0] for mount in mounts if mount[0].startswith(plain)]
+
+    places = places_of_unit(unit)
+    replaced = {os.path.realpath(path) for path in (places.get("folder"), *places.get("files", [])) if path}
+    if not replaced <= {os.path.realpath(mount[-1]) for mount in mounts}:
+        return  # the operator has given the unit other jars since
+
+    record = plain_record(unit)
+    linked = [os.path.realpath(f"{plain}/jars/{name}") for name in jars_in_folder(plain + "/jars")]
+    # only inside the unit, `former` shows the folder that the mount hides
+    jars = [jar.replace(os.path.realpath(plain) + "/former", record.get("fixed", ""), 1) for jar in linked]
+    others = [
+        entry
+        for entry in start.classpath
+        if replaced.isdisjoint(map(os.path.realpath, (entry, os.path.dirname(entry))))
+    ]
+    start.classpath = [*record.get("logging", []), *jars, *others]
+    start.complete = True
+
+
+def had_server_jar(opened: "Optional[Set[str]]") -> bool:
+    return any(is_server_jar(path.replace(" (deleted)", "")) for path in opened or ())
+
+
+def manager_environment() -> "Dict[str, str]":
+    """The variables that systemd gives to all units."""
+    if not os.path.isdir(RUNNING_SYSTEMD):
+        return {}
+    return unit_variables(systemctl("show-environment"))

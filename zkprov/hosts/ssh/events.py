@@ -15,6 +15,7 @@ _PROJECT = re.compile(r"\A.*/\.play-[^/]+/project/")
 """The temporary folder with the copies of all playbooks."""
 _VAGUE_MESSAGES = ("non-zero return code", "MODULE FAILURE", "Module result deserialization failed")
 """Messages of Ansible that do not say why a task has failed."""
+_MOST_CHARACTERS = 400
 
 
 class PlaySummary(msgspec.Struct):
@@ -130,10 +131,13 @@ def message_of(result: Mapping[str, Any]) -> str:
         first_line = message.splitlines()[0]
         last_output = output.strip().splitlines()[-1]
         message = f"{first_line}: {last_output}"
+    if result.get("unreachable") and len(message) > _MOST_CHARACTERS:
+        # ssh prints the host's banner before the reason
+        message = message.strip().splitlines()[-1]
     return condensed(message)
 
 
 def condensed(text: str) -> str:
     """At most 400 characters in one line, with only harmless values."""
     line = re.sub(r"\s+", " ", "".join(c if c.isprintable() else " " for c in text)).strip()
-    return public_text(line)[:400]
+    return public_text(line)[:_MOST_CHARACTERS]

@@ -29,6 +29,13 @@ def test_the_record_of_an_event_has_no_values() -> None:
     assert message_of({}) == "it failed without a message"
 
 
+def test_a_long_banner_does_not_hide_why_ssh_has_failed() -> None:
+    banner = "Authorized users only. All activity may be monitored and reported.\n" * 20
+    reason = "ops@zk1: Permission denied (publickey)."
+    failure = {"unreachable": True, "msg": f"Failed to connect to the host via ssh: {banner}{reason}\r\n"}
+    assert message_of(failure) == reason
+
+
 def test_our_playbooks_are_valid() -> None:
     ours = sorted(resource_folder("playbooks").glob("*.yml"))
     assert {p.stem for p in ours} == {

@@ -23,6 +23,12 @@
     group: root
     creates: "{{ zookeeper_home }}/lib"
 
+- name: Folders that the archive has no entry for
+  ansible.builtin.file:
+    path: "{{ item }}"
+    mode: "0755"
+  loop: ["{{ zookeeper_home }}", "{{ zookeeper_home }}/lib"]
+
 - name: Id
   ansible.builtin.template:
     src: myid.j2

@@ -25,8 +25,13 @@ final class Failure extends IOException {
                 parts.add(cause == null ? wordsOfRoot(each) : contextOf(each));
             }
         }
-        parts.removeIf(String::isEmpty);
-        String words = String.join(": ", parts);
+        String words = "";
+        for (String part : parts) {
+            // many errors repeat the message of their cause
+            if (!words.contains(part.replaceFirst("^\\w+: ", ""))) {
+                words += (words.isEmpty() ? "" : ": ") + part;
+            }
+        }
         return words.replaceAll("\\s+", " ").replaceAll("\\b(?:[a-z0-9]+\\.)+(\\w+(?:Exception|Error))", "$1").trim();
     }
 

@@ -24,6 +24,9 @@ import javax.net.ssl.X509TrustManager;
 
 /** ZooKeeper opens its stores only for the first connection with TLS. So the trial makes such connections. */
 final class Handshakes {
+    private static final String OTHER_AUTHORITY =
+        "it trusts another CA with the same name. Before 3.9.6, only the last CA of a name in a PEM file counts";
+
     private Handshakes() {}
 
     static void check(Properties alone) throws Exception {
@@ -91,8 +94,8 @@ final class Handshakes {
             }
             server.get();
         } catch (Exception error) {
-            String hint = isOfPath(error) ? "; before 3.9.6, only the last CA of a name in a PEM file counts" : "";
-            throw new Failure("ssl.quorum: it rejects its own certificate: " + Failure.wordsOf(error) + hint);
+            String why = isOfPath(error) ? OTHER_AUTHORITY : Failure.wordsOf(error);
+            throw new Failure("ssl.quorum: it rejects its own certificate: " + why);
         }
     }
 

@@ -1,10 +1,10 @@
 """The command line of the Java process that runs this host's server."""
 
 import os
-import shlex
 from typing import List, NamedTuple, Optional
 
 from ..files.safe_files import open_file
+from .java_options import options_in_file
 from .server_owner import server_users
 from .server_processes import java_started_at, servers_on
 
@@ -35,13 +35,6 @@ def expanded(word: str) -> List[str]:
         return [word]
     try:
         with open_file(word[1:]) as file:
-            return flags_in(file.read(100000).decode("utf-8", "replace"))
+            return options_in_file(file.read(100000).decode("utf-8", "replace"))
     except (OSError, ValueError):
         return []
-
-
-def flags_in(text: str) -> List[str]:
-    try:
-        return shlex.split(text, comments=True)
-    except ValueError:
-        return text.split()  # Java ends an open quote with its line

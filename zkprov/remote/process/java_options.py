@@ -50,10 +50,14 @@ def _as_started(option: str, server: ServerCommand) -> "list[str]":
             written = os.fstat(file.fileno()).st_mtime
     except (OSError, ValueError):
         return [option]
-    text = re.sub("(" + _QUOTED + ")|#.*", r"\1", os.fsdecode(content))
-    is_plain = len(content) < MOST_BYTES and "\\" not in text
+    options = options_in_file(os.fsdecode(content))
+    is_plain = len(content) < MOST_BYTES and "\\" not in "".join(options)
     is_unchanged = written < java_started_at(server.pid, server.started) + START_UNCERTAIN_S
-    return _words(text) if is_plain and is_unchanged else [option]
+    return options if is_plain and is_unchanged else [option]
+
+
+def options_in_file(text: str) -> "list[str]":
+    return _words(re.sub("(" + _QUOTED + ")|#.*", r"\1", text))
 
 
 def _words(text: str) -> "list[str]":

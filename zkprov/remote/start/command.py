@@ -9,7 +9,8 @@ from ..files.safe_files import open_file, read_whole
 from ..files.start_paths import links_unit_path, parked_drop_in_path, plain_folder, start_folder
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
 from ..links.ports import open_by
-from ..process.java_command import expanded, flags_in
+from ..process.java_command import expanded
+from ..process.java_options import options_in_file
 from ..process.server_owner import server_users
 from ..process.server_processes import servers_on
 from ..process.shared_unit import why_not_stopped
@@ -86,8 +87,11 @@ class StartCommand:
 
     def flags_of(self, word: str) -> "List[str]":
         """The word, or the flags that its file will have."""
+        word = re.sub(r"\A-XX:VMOptionsFile=", "@", word)
+        if word.startswith("@") and UNKNOWN not in word:
+            word = "@" + os.path.join(self.start.working_folder, word[1:])
         if word == "@" + self.wanted["config_dir"] + "/jvm_flags" and "jvm_flags" in self.planned:
-            return flags_in(self.planned["jvm_flags"])
+            return options_in_file(self.planned["jvm_flags"])
         is_hidden = word.startswith("@") and (UNKNOWN in word or not os.access(word[1:], os.R_OK))
         return [UNKNOWN] if is_hidden else expanded(word)
 

@@ -106,6 +106,12 @@ def test_a_rollback_that_fails_says_why() -> None:
     assert "abort" in scene.last.commands
 
 
+def test_a_resume_without_a_quorum_says_why_its_server_does_not_start() -> None:
+    scene = Scene("healthy 3", "new setting", "restart --config", "at after stop zk1: kill", checked=False)
+    outcome = scene.play("crash zk2", "break start zk1", "wait 15s", "resume")
+    assert "Could not find or load main class" in " ".join(outcome.text.split())
+
+
 def test_new_files_that_fail_on_a_later_member_lead_to_a_corrected_inventory() -> None:
     scene = Scene("healthy 3", "edit all settings.maxClientCnxns=500")
     breaks = partial(setattr, scene["zk2"], "start_fails")

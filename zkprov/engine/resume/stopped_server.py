@@ -14,6 +14,7 @@ from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.leader_watch import Outage
+from zkprov.engine.run.logged_causes import logged_causes
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
 from zkprov.hosts.host import Host
@@ -64,11 +65,12 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
     for member in _maybe_stopped(run.plan, step):
         starter.try_start(member)
 
-    if starter.any_runs:
+    if starter.running:
         if not starter.notes:
             _announce_wait(run)
         if served := await_leader(run, step, survey):
             return served
+        starter.notes += map(str, logged_causes(run, starter.running))
 
     done = "; ".join(starter.notes) or f"run {run.plan.id} has stopped no server that is still down"
     with contextlib.suppress(ZkprovError):
@@ -104,8 +106,8 @@ class _Starter:
         self._survey = survey
         self.notes: list[str] = []
         """What was done, and what has failed, in words."""
-        self.any_runs = False
-        """Whether a server was started or is running, so that there may be an election."""
+        self.running: list[str] = []
+        """The servers that were started or are running, so that there may be an election."""
 
     def try_start(self, member: Restarted) -> None:
         """Starts the member if it is down and its host has the run's fence. An error of the host becomes a note."""
@@ -114,7 +116,7 @@ class _Starter:
             if host.fence.held_by() != self._run.plan.id:
                 return
             if host.service.is_active():
-                self.any_runs = True
+                self.running.append(member.host)
                 return
             host.fence.take(self._run.holder)
             self._restore_release_and_files(member, host)
@@ -155,7 +157,7 @@ class _Starter:
         report_other_release(run, member.host, planned_release)
 
         host.service.start_as_before()
-        self.any_runs = True
+        self.running.append(member.host)
         self.notes.append(f"{member.host} was started")
 
 

@@ -15,7 +15,7 @@ from zkprov.engine.journal.result import Outcome, Result
 from zkprov.engine.journal.store import Journal
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.engine.run.gates import GateFailed
-from zkprov.engine.run.logged_causes import logged_causes
+from zkprov.engine.run.logged_causes import logged_causes, suspects_of
 from zkprov.engine.run.suggestions import RunError, suggestions_then
 from zkprov.model.errors import ZkprovError
 from zkprov.model.exit_codes import ExitCode
@@ -165,7 +165,7 @@ def describe_failure(run: PlanRun, error: RunError) -> Outcome:
             reason += f" ({gate.rule})"
         evidence = [line for line in gate.lines if line != gate.summary]
         if not error.is_explained:
-            evidence += map(str, logged_causes(run, gate))
+            evidence += map(str, logged_causes(run, suspects_of(run, gate)))
         if error.limit is not None:
             evidence.append(str(error.limit))
 

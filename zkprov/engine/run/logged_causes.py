@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from zkprov.checks.cluster.server_failure import evidence_of
@@ -16,8 +17,8 @@ if TYPE_CHECKING:
 MOST_LOGS = 3
 
 
-def logged_causes(run: PlanRun, gate: GateResult) -> list[Evidence]:
-    """The first failure that each suspected server has logged during the current step."""
+def logged_causes(run: PlanRun, names: Sequence[str]) -> list[Evidence]:
+    """The first failure that each of these servers has logged during the current step."""
     ensemble = run.ensemble
 
     def quote(name: str) -> list[Evidence]:
@@ -26,14 +27,13 @@ def logged_causes(run: PlanRun, gate: GateResult) -> list[Evidence]:
             return []
         return [Evidence(name, line) for line in evidence_of(failure, ensemble.inventory_host(name))]
 
-    return [line for lines in at_once(ensemble.tasks, quote, _suspects(run, gate)) for line in lines]
+    return [line for lines in at_once(ensemble.tasks, quote, names[:MOST_LOGS]) for line in lines]
 
 
-def _suspects(run: PlanRun, gate: GateResult) -> list[str]:
+def suspects_of(run: PlanRun, gate: GateResult) -> list[str]:
     """The servers that the gate names, otherwise those of the step. A silent host is left out: it would delay the undo."""
     step = run.current_step
     named = [evidence.server for evidence in gate.evidence if run.ensemble.inventory.host(evidence.server)]
     of_step = [name for name in (step.host, *step.hosts) if run.ensemble.inventory.host(name)]
     survey = run.judged_survey
-    names = [name for name in dict.fromkeys(named or of_step) if survey is None or is_alive(survey, name)]
-    return names[:MOST_LOGS]
+    return [name for name in dict.fromkeys(named or of_step) if survey is None or is_alive(survey, name)]

@@ -217,7 +217,7 @@ def test_a_step_that_cannot_be_undone_leaves_the_run_unfinished(scene: Scene) ->
     scene.play(ADD, "at after reconfig #2: crash zk1")
     result = result_of(scene, State.STOPPED, 7)
     assert (result.undone, result.stands) == ("", "zk4 is a voter and remains one")
-    assert result.next == ("bring zk1 back", "zkprov resume", "zkprov abort")
+    assert result.next == ("bring zk1 back", "zkprov resume")
     assert steps_in_records(scene) == (3, 3)
 
 

@@ -351,7 +351,10 @@ class Executor(ActiveRun):
         if REPAIR_ZOO_CFG in failure.advice:
             # `adopt` cannot repair zoo.cfg while this run is unfinished
             return each_once(*self.handler.advice_before_repair(self), RESUME, ABORT, REPAIR_ZOO_CFG)
-        return each_once(*failure.advice, RESUME, *(alternatives or (ABORT,)))
+        # `abort` ends a restart cleanly, but would leave a change of members half done
+        if not alternatives and (failure.undone is not None or failure.step.kind is StepKind.RESTART):
+            alternatives = (ABORT,)
+        return each_once(*failure.advice, RESUME, *alternatives)
 
     def _stop_after_failed_undo(self, failure: _Failure, error: RunError) -> Stop:
         """Stops the run after a second error, during the undo or after it."""

@@ -64,6 +64,8 @@ def store_obstacles(disk: Disk, *, gets_zoo_cfg: bool) -> tuple[str, ...]:
     for field, store in stores.items():
         if store.lock is Lock.NO_PASSWORD and has_unseen_password(present.get(field)):
             continue
+        if store.lock is Lock.WRONG_FLAG and disk.recreation is None:
+            continue  # the trial has the flags of the next start, and this is one of the running server
         if store.missing:
             obstacles.setdefault(store.path, f"{store.path} does not exist")
         elif why := why_not_loaded(store, field):

@@ -8,7 +8,7 @@ import fnmatch
 import os
 import re
 
-from ..files.safe_files import Refused, is_public, open_file
+from ..files.safe_files import Refused, is_public, is_trusted, may_read, open_file
 from .syntax import NO_COMMAND, ScriptTooHard, parse_script
 from .words import UNKNOWN, Scope, file_test, matching_files, negated
 
@@ -121,6 +121,18 @@ class ShellTrace:
         self.calls = []  # type: List[JavaCall]
         self.functions = {}  # type: Dict[str, Node]
         self.steps = 0
+        self.authors = []  # type: List[os.stat_result]
+
+    def read_script(self, path: str) -> "Optional[str]":
+        """Like `script_text`. What a script gives Java reaches the trial, so it gets no file that its owner may not read."""
+        try:
+            if not all(may_read(path, author) for author in self.authors):
+                return None
+            status = os.stat(path)
+        except (OSError, ValueError):
+            return None
+        self.authors += [] if is_trusted(status) else [status]
+        return script_text(path)
 
     def follow(self, node: "Node", scope: "Scope") -> "Optional[bool]":
         """Applies a node to `scope`. Returns whether it succeeds; None if unknown."""
@@ -279,7 +291,7 @@ class ShellTrace:
     def source(self, scope: "Scope", path: str) -> None:
         if path.endswith(INIT_LIBRARIES) or file_test("-e", path) is False:
             return
-        text = script_text(path)
+        text = self.read_script(path)
         if text is None:
             forget_java(scope)
             return
@@ -311,7 +323,7 @@ class ShellTrace:
         return bool(SHEBANG.match(script_text(find_program(word, scope.values)) or ""))
 
     def run_script(self, scope: "Scope", path: str, arguments: "List[str]") -> None:
-        self.run_text(scope, script_text(path) or "", [path, *arguments])
+        self.run_text(scope, self.read_script(path) or "", [path, *arguments])
 
     def run_text(self, scope: "Scope", text: str, arguments: "List[str]") -> None:
         inner = Scope(scope.environment(), arguments, scope.output_of)

@@ -52,6 +52,7 @@ class StartCommand:
         self.unit = ""
         self.has_own_mounts = False
         self.java_files = []  # type: List[str]
+        self.option_files = []  # type: List[str]
         self.opened = open_by(self.pid) if self.pid else None
         self.settings = {}  # type: Dict[str, List[str]]
         self.facts = {"obstacles": [], "unknown": []}  # type: Dict[str, Any]
@@ -71,7 +72,7 @@ class StartCommand:
         self.start = start
         start.options = [option for word in start.options for option in self.flags_of(word)]
         if not self.settings.get("ExecStartPre"):
-            self.java_files = files_named_by(start.options)
+            self.java_files = self.option_files + files_named_by(start.options)
         written = [self.wanted["config_dir"] + "/" + name for name in self.planned]
         self.java_files = [path for path in self.java_files if path not in written]
         needed = [path for path in dict.fromkeys(start.needs + self.java_files) if path not in written]
@@ -93,6 +94,8 @@ class StartCommand:
         if word == "@" + self.wanted["config_dir"] + "/jvm_flags" and "jvm_flags" in self.planned:
             return options_in_file(self.planned["jvm_flags"])
         is_hidden = word.startswith("@") and (UNKNOWN in word or not os.access(word[1:], os.R_OK))
+        if word.startswith("@") and not is_hidden:
+            self.option_files.append(word[1:])
         return [UNKNOWN] if is_hidden else expanded(word)
 
     def start_of_host(self) -> "Optional[JavaStart]":

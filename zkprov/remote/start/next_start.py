@@ -105,6 +105,10 @@ class StartSurvey(StartCommand):
         start = self.start_to_try()
         if start is None:
             return
+        if any(why_closed(path, MAY_READ, self.account) for path in self.option_files):
+            # otherwise that user would get the content
+            self.add_unknown("its start is not tried, because the server's user cannot read its file of flags")
+            return
         if os.geteuid() not in (0, self.account[0]):
             self.add_unknown("only root can try its start as the server's user")
             return
@@ -160,7 +164,7 @@ class StartSurvey(StartCommand):
 
     def inputs_of(self, start: "JavaStart", jars: "List[str]") -> "List[str]":
         settings = self.next_settings()
-        paths = [*files_of_java(start.java_path), *jars, *set(map(os.path.dirname, jars))]
+        paths = [*files_of_java(start.java_path), *self.option_files, *jars, *set(map(os.path.dirname, jars))]
         paths += files_in(
             [*start.options, *settings.values(), settings.get("dataDir", "") + "/myid"], start.working_folder
         )

@@ -29,7 +29,7 @@ LEFT_OUT = re.compile(
 ONLY_READ = ("-XX:SharedArchiveFile=", "-XX:AOTCache=")
 READ_AT_BOOT = ("-Djava.", "-Djdk.", "-Dsun.", "-Dcom.sun.", "-Dfile.", "-Duser.")
 JMX = "-Dcom.sun.management."
-JMX_PORTS = ("com.sun.management.jmxremote.port", "com.sun.management.jmxremote.rmi.port")
+JMX_PORTS = ("jmxremote.port", "jmxremote.rmi.port", "jmxremote.local.port")
 LOG_FILE = re.compile(r"""(-Xloggc:|-Xlog:[^:]*:(?!std(?:out|err)\b)(?:file=)?)"?([^:"]+)"?(.*)""")
 """Groups: what stands before the path of Java's own log, the path, and the rest."""
 
@@ -59,7 +59,7 @@ def limiting_options(options: "List[str]") -> "List[str]":
 
 def for_trial(options: "List[str]", scratch: str) -> "Tuple[List[str], Dict[str, str]]":
     """The options without their effects on the host, and the system properties that need not be in the command line."""
-    has_jmx_port = JMX_PORTS[0] in properties_in(options)
+    has_jmx_port = any(option.startswith(JMX + JMX_PORTS[0]) for option in options)
     words = []
     later = []
     for before, option in zip(["", *options], options):
@@ -70,7 +70,7 @@ def for_trial(options: "List[str]", scratch: str) -> "Tuple[List[str], Dict[str,
         elif not LEFT_OUT.match(option) and (has_jmx_port or not option.startswith(JMX)):
             words.append(without_effect(option, scratch))
     if has_jmx_port:
-        words += ["-D%s=0" % name for name in JMX_PORTS] + [JMX + "jmxremote.host=127.0.0.1"]
+        words += [JMX + name + "=0" for name in JMX_PORTS] + [JMX + "jmxremote.host=127.0.0.1"]
     return words, properties_in(later)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import pytest
@@ -197,3 +198,13 @@ def test_an_optional_agent_is_not_needed(host: Host) -> None:
 )
 def test_escapes_are_decoded_as_systemd_does(written: str, word: str) -> None:
     assert command_of_line(f"/bin/echo {written}", {"FLAGS": r"a\ \x20"}) == ["/bin/echo", word]
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file to another user")
+def test_a_script_of_another_user_reads_no_private_file_of_root(host: Host) -> None:
+    host.write("private", "TOKEN=c4nary")
+    (host.root / "private").chmod(0o600)
+    host.write("start", f"#!/bin/sh\n. ROOT/private\nexec ROOT/path/java -Dx=$TOKEN -cp a.jar {MAIN} zoo.cfg")
+    assert "-Dx=c4nary" in host.start("ExecStart=ROOT/start").options
+    os.chown(host.root / "start", 65534, 65534)
+    assert "c4nary" not in "".join(host.start("ExecStart=ROOT/start").options)

@@ -337,3 +337,13 @@ def test_new_flags_must_keep_those_for_logins(host: Host, server_port: int, monk
     assert lost in obstacles(host, read(host, unit, files=new))
     assert lost not in obstacles(host, read(host, unit))
     assert lost not in obstacles(host, read(host, BY_CURRENT.replace("-cp", f"{present[0]} -cp"), files=new))
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_file_of_flags_that_the_server_may_not_read_reaches_no_trial(host: Host, monkeypatch) -> None:
+    monkeypatch.setattr("zkprov.remote.start.access.is_allowed", lambda path, *_: not path.endswith("private"))
+    host.write("private", "-Dc4nary")
+    unit = with_options("-XX:VMOptionsFile=ROOT/private")
+    assert obstacles(host, read(host, unit)) == ["files: the server's user cannot read ROOT/private"]
+    assert read(host, unit, "ExecStartPre=/bin/true").unknown
+    assert not trials(host)

@@ -39,7 +39,7 @@ def test_a_unit_that_starts_as_root_is_not_tried(user, monkeypatch):
         ("-Xloggc:/l/gc.log -Xlog:gc*:file=/l/gc.log:time", "-Xloggc:/s/java.log -Xlog:gc*:file=/s/java.log:time"),
         ("-Xlog:gc -Xlog:gc:stdout:time -Xlog:gc::time", "-Xlog:gc -Xlog:gc:stdout:time -Xlog:gc::time"),
         (f"{JMX} {JMX}.local.only=false", ""),
-        (f"{JMX}.port=9999", f"{JMX}.port=9999 {JMX}.port=0 {JMX}.rmi.port=0 {JMX}.host=127.0.0.1"),
+        (f"{JMX}.port=9999", f"{JMX}.port=9999 {JMX}.port=0 {JMX}.rmi.port=0 {JMX}.local.port=0 {JMX}.host=127.0.0.1"),
     ],
 )
 def test_options_lose_their_effects(given, kept):

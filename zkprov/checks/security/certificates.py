@@ -53,7 +53,6 @@ from zkprov.model.host.certificates import (
 )
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release
-from zkprov.model.security.sasl import in_fips_mode
 from zkprov.model.suggestion import manual_step
 from zkprov.model.text.shell import shell_command
 
@@ -215,8 +214,7 @@ def _names_for_peers(server: ServerSecurity, servers: Sequence[ServerSecurity]) 
     return RequiredNames(
         addresses=server.addresses if any(peer.wants_names for peer in peers) else None,
         strictly=server.new or bool(comparing),
-        # in FIPS mode, Java compares the names, and it looks nothing up (measured on 3.9.7)
-        by_lookup=not server.new and not any(in_fips_mode(peer.settings, peer.release) for peer in comparing),
+        by_lookup=not server.new and all(peer.looks_up_names for peer in comparing),
     )
 
 

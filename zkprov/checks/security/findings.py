@@ -89,6 +89,13 @@ class ServerSecurity(msgspec.Struct, frozen=True):
             return self.wants_names
         return self.wants_names and not in_fips_mode(self.settings, self.release)
 
+    @property
+    def looks_up_names(self) -> bool:
+        """Whether it accepts the name that an address resolves to. In FIPS mode, Java compares, and looks nothing up."""
+        by_default = self.release is None or self.release < Release(3, 10, 0)
+        allows = self.settings.get("ssl.quorum.allowReverseDnsLookup", str(by_default)).lower() == "true"
+        return allows and not in_fips_mode(self.settings, self.release)
+
 
 class Finding(msgspec.Struct, frozen=True):
     """One finding about one server. `fails`: False for a warning, None if it is unknown."""

@@ -130,6 +130,7 @@ def test_in_fips_mode_a_name_does_not_stand_for_an_address(hosts: Hosts) -> None
     assert gate(made).verdict is Verdict.PASS
     assert certificates_with_release(made.topology, newer).verdict is Verdict.FAIL
     assert certificates_with_release(comparing(made).topology, newer).verdict is Verdict.PASS
+    assert certificates_with_release(comparing(made).topology, Release(3, 10, 0)).verdict is Verdict.FAIL
 
 
 @pytest.mark.parametrize(("odd", "what", "remedy"), REFUSED)

@@ -29,7 +29,7 @@ final class Logins {
         }
     }
 
-    /** If a keytab has no key that Java can use, ZooKeeper only says that it lacks a password. */
+    /** ZooKeeper does not say that it has asked a KDC. If a keytab has no key for Java, it says that it lacks a password. */
     static void checkKeytabs(Exception error, Properties settings) throws Failure {
         if (!isOfLogin(error)) {
             return;
@@ -39,11 +39,16 @@ final class Logins {
             settings.getProperty("quorum.auth.server.saslLoginContext", "QuorumServer").trim(),
             settings.getProperty("quorum.auth.learner.saslLoginContext", "QuorumLearner").trim(),
         };
+        boolean asksKdc = false;
         for (String section : sections) {
             AppConfigurationEntry[] modules = Configuration.getConfiguration().getAppConfigurationEntry(section);
             for (AppConfigurationEntry module : modules == null ? new AppConfigurationEntry[0] : modules) {
                 checkKeytab(module.getOptions());
+                asksKdc |= module.getLoginModuleName().endsWith(".Krb5LoginModule");
             }
+        }
+        if (asksKdc) {
+            throw new Failure("its Kerberos login fails: " + Failure.wordsOf(error).replaceFirst(".*(?=LoginException)", ""));
         }
     }
 

@@ -94,7 +94,7 @@ def test_a_dead_keytab_is_refused_before_a_stop(make_kerberos_lab: MakeLab, tmp_
     zkprov("plan", "restart").expect(0)
 
     lab.realm.stop()
-    zkprov("restart", *QUICK).expect(4, "Cannot contact any KDC")
+    zkprov("restart", *QUICK).expect(4, "its Kerberos login fails: LoginException: Connection refused")
     assert pids(lab) == before
 
 

@@ -140,3 +140,12 @@ def test_a_plan_does_not_begin_with_a_backup_that_lacks_a_snapshot(
     assert scene.last.commands[0].endswith("--no-backup")
     assert scene.play("follow").exit_code == 0
     assert "a backup needs a snapshot" in scene.play("zkprov backup create").text
+
+
+def test_a_restart_with_new_files_cures_a_zoo_cfg_that_zookeeper_refuses() -> None:
+    scene = Scene("healthy 3")
+    machine = scene["zk2"]
+    machine.files[machine.host.zoo_cfg] += "syncLimit=soon\n"
+    assert "syncLimit must be a number" in scene.play("restart").text and not scene.acts
+    assert scene.play("restart --config").exit_code == 0
+    assert "soon" not in machine.files[machine.host.zoo_cfg]

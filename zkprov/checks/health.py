@@ -162,7 +162,7 @@ def check_health(  # noqa: PLR0913 - independent keyword options; most callers h
         no_standalone(topology, purpose),
         members_answer(topology, purpose, excused),
         with_property_warnings(config, topology) if purpose is Purpose.LOOK else config,
-        next_start(topology, excused, readiness.starts if readiness else None),
+        next_start(topology, excused, readiness.starts if readiness else None, restarts),
         voting_as_planned(topology, purpose, excused, restarts),
         synced(topology, purpose, earlier, excused, restarts),
         same_history(topology, purpose, excused),

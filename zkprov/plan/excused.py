@@ -19,7 +19,8 @@ def restarts_from(plan: Plan, number: int, *, stops_now: bool) -> Restarts:
     if plan.kind != PlanKind.RESTART or not steps:
         return NO_RESTARTS
     is_next = stops_now and steps[0].number == number
-    return Restarts(frozenset(step.server for step in steps), steps[0].server if is_next else None)
+    new_zoo_cfg = frozenset(step.server for step in steps if "zoo.cfg" in step.files)
+    return Restarts(frozenset(step.server for step in steps), steps[0].server if is_next else None, new_zoo_cfg)
 
 
 def _not_back_yet(plan: Plan, number: int) -> set[int]:

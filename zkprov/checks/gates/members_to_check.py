@@ -26,10 +26,12 @@ class Restarts(NamedTuple):
 
     `pending`: the ids of their servers
     `stopping`: the one that stops next. It may have faults for which the others must not rely on it.
+    `new_zoo_cfg`: those that get zoo.cfg from the inventory
     """
 
     pending: frozenset[int] = frozenset()
     stopping: int | None = None
+    new_zoo_cfg: frozenset[int] = frozenset()
 
 
 NO_RESTARTS = Restarts()

@@ -9,7 +9,14 @@ import msgspec
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.members_to_check import NO_CONFIG, CheckedMember, members_to_check, why_disk_unknown
+from zkprov.checks.gates.members_to_check import (
+    NO_CONFIG,
+    NO_RESTARTS,
+    CheckedMember,
+    Restarts,
+    members_to_check,
+    why_disk_unknown,
+)
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Unanswered, Unknown, gate_result, names_in
 from zkprov.model.host.disk_facts import Disk
@@ -22,7 +29,10 @@ CORRECT_LINES = manual_step("correct these lines; that needs no restart")
 
 
 def next_start(
-    topology: Topology, excused: Set[int] = frozenset(), starts: Mapping[str, StartVerdict] | None = None
+    topology: Topology,
+    excused: Set[int] = frozenset(),
+    starts: Mapping[str, StartVerdict] | None = None,
+    restarts: Restarts = NO_RESTARTS,
 ) -> GateResult:
     """Fails if ZooKeeper would refuse a member's files, or if `starts` says that it would not start on its host.
 
@@ -39,7 +49,8 @@ def next_start(
         elif elsewhere := facts.disk.value.server_elsewhere:
             unknown.append(OutOfReach(facts.name, elsewhere))
         else:
-            in_files = why_next_start_fails(topology, facts.name)
+            # the trial judges a zoo.cfg that a restart is about to write
+            in_files = () if server.id in restarts.new_zoo_cfg else why_next_start_fails(topology, facts.name)
             failed += [Evidence(facts.name, f"would not start again: {why}") for why in in_files]
             suggestions += [CORRECT_LINES] if in_files else []
 

@@ -99,7 +99,9 @@ def _judge(observation: Observation, asked: Sequence[Leaver], options: Options) 
     return observation.judge(
         excused_in_restart(observation.topology, asked, options),
         may_change=not (options.configure or options.reboot),
-        restarts=Restarts(frozenset(ids), stopping=next(iter(ids), None)),
+        restarts=Restarts(
+            frozenset(ids), next(iter(ids), None), new_zoo_cfg=frozenset(ids if options.configure else ())
+        ),
     )
 
 

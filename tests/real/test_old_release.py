@@ -127,7 +127,12 @@ def test_members_without_a_snapshot_are_upgraded(old: tuple[Zkprov, tuple[Invent
     lacking = [h.name for h in hosts if not has_snapshot(h)]
     assert lacking, "3.4 has written no snapshot yet"
     before = [(Path(h.config_dir) / "zoo.cfg").read_text() for h in hosts]
-    running = zkprov.start("upgrade", "--to", NEW, *ADD, "--soak", "1s")
+    upgrade = ("upgrade", "--to", NEW, *ADD, "--soak", "1s")
+    # a follower has a snapshot only if the first election has brought it one
+    if len(lacking) == len(hosts):
+        zkprov(*upgrade).expect(4, "a backup needs a snapshot", "--no-backup")
+        upgrade += ("--no-backup",)
+    running = zkprov.start(*upgrade)
     while not any("snapshot.trust.empty" in (Path(h.config_dir) / "zoo.cfg").read_text() for h in hosts):
         assert running.process.poll() is None, running.wait()
         time.sleep(0.02)

@@ -58,7 +58,7 @@ def update_java(old: Years) -> None:
 
 
 def test_java_is_updated_and_the_ensemble_grows(make_machines: MakeMachines, tmp_path: Path) -> None:
-    old = Years(make_machines, tmp_path, LAYOUT, 4, known=("3.9.7",))
+    old = Years(make_machines, tmp_path, LAYOUT, 4, known=(LAYOUT.release,))
     members = old.hosts[:3]
     assert old.running() == [LAYOUT.release] * 3
 

@@ -84,7 +84,7 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
         first.name, {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}
     )
     done = broken(*UPGRADE, "--step-timeout", "30", timeout_s=200)
-    done.expect(4, f"{first.name} would not start again", "zookeeper.jar is damaged")
+    done.expect(4, f"{first.name} fails in a trial start", "zookeeper.jar is damaged")
     assert old.pids() == before
     all_run(old, "3.8.6")
     old.made.machines[first.name].shell(f"rm -rf {NINE}")

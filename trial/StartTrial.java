@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.lang.reflect.Field;
 import java.lang.reflect.Method;
 import java.net.InetSocketAddress;
+import java.net.Proxy;
 import java.net.Socket;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
@@ -62,6 +63,9 @@ public final class StartTrial {
         Logins.checkFile();
 
         Properties alone = scratch.settingsAlone(settings, config);
+        if (!scratch.isStandalone && StartTrial.class.getResource("checks-routes") != null) {
+            Routes.check(config);
+        }
         try {
             serve(scratch.write("alone.cfg", alone), Integer.parseInt(alone.getProperty("clientPort")));
         } catch (Exception error) {
@@ -137,7 +141,8 @@ public final class StartTrial {
     private static boolean opensSession(int port) {
         // a ConnectRequest: its length, the protocol, the last zxid, the timeout, no session, and an empty password
         ByteBuffer request = ByteBuffer.allocate(48).putInt(44).putInt(0).putLong(0).putInt(30_000).putLong(0).putInt(16);
-        try (Socket socket = new Socket(Scratch.LOOPBACK, port)) {
+        try (Socket socket = new Socket(Proxy.NO_PROXY)) {
+            socket.connect(new InetSocketAddress(Scratch.LOOPBACK, port));
             socket.getOutputStream().write(request.array());
             return socket.getInputStream().read() >= 0;
         } catch (IOException error) {

@@ -126,6 +126,9 @@ FAULTS = {
     "the sandbox hides the data": Fault(
         "systemd", *_drop_in("Service", "ReadWritePaths="), "is not writable", Where.HOSTS
     ),
+    "the unit allows too few threads": Fault(
+        "systemd", *_drop_in("Service", "LimitNPROC=20"), "LimitNPROC=20", Where.HOSTS
+    ),
     "an agent is gone": Fault("the JVM", *_flag("-javaagent:/gone/jmx.jar"), "/gone/jmx.jar does not exist"),
     # -- the start: the configuration
     "zoo.cfg cannot be parsed": Fault(

@@ -53,7 +53,7 @@ def trial_processes(mark: str) -> list[int]:
 
 @pytest.mark.timeout(900)
 def test_flags_and_settings_are_judged_by_java_and_zookeeper(make_lab, tmp_path: Path) -> None:
-    lab = make_lab(3, spares=0)
+    lab = make_lab(3, spares=1)
     host = lab.host(1)
     gc_log = tmp_path / "gc.log"
     with_effects = (
@@ -66,6 +66,7 @@ def test_flags_and_settings_are_judged_by_java_and_zookeeper(make_lab, tmp_path:
     assert tried(lab, flags=with_effects) == ""
     assert not gc_log.exists() and sorted(Path(host.config_dir).iterdir()) == before
 
+    closed_port = lab.host(4).client_port
     for flag, cause in {
         "-XX:+UseConcMarkSweepGC": "Unrecognized VM option 'UseConcMarkSweepGC'",
         "-XX:NumberOfGCLogFiles=5": "Unrecognized VM option 'NumberOfGCLogFiles=5'",
@@ -73,6 +74,8 @@ def test_flags_and_settings_are_judged_by_java_and_zookeeper(make_lab, tmp_path:
         "Xmx1g": "Xmx1g",
         "-Xlog:gc:/no/such/gc.log": "/no/such is not writable",
         "-Djute.maxbuffer=10": "jute.maxbuffer=10",
+        # by default, loopback is reached without the proxy
+        f"-DsocksProxyHost=127.0.0.1\n-DsocksProxyPort={closed_port}\n-DsocksNonProxyHosts=": "SOCKS proxy",
     }.items():
         assert cause in tried(lab, flags=(flag,))
     for line, cause in {

@@ -225,6 +225,8 @@ def _differences_on_disk(server_id: int, disk: Disk, live: Members) -> Iterator[
         yield f"its zoo.cfg has lost its {POINTER} (R10): {consequence}"
     elif not disk.acting.members.same_config(live):
         yield f"{disk.acting.source} has {disk.acting.members.config_text}; the ensemble has {live.config_text}"
+        if disk.acting.members.config_text == live.config_text:
+            yield from (f"only that file has {line}" for line in disk.acting.members.lines if line not in live.lines)
         if disk.config_writable is False:
             yield CANNOT_WRITE
 

@@ -265,8 +265,9 @@ def _is_address(host: str) -> bool:
 def settings_obstacles(topology: Topology, facts: ServerFacts | None, on_host: StartFacts) -> Iterator[str]:
     """A sentence for each setting with which the server would not start, load its data, or follow its leader."""
     if on_host.limits is not None:
-        yield from _heap_obstacles(on_host.limits, _least_data_bytes(facts) if facts else 0)
-        yield from _lower_max_buffer(on_host.limits)
+        data_bytes = _least_data_bytes(facts) if facts else 0
+        yield from _heap_obstacles(on_host.limits, data_bytes)
+        yield from _lower_max_buffer(on_host.limits, data_bytes, on_host.data.largest)
     for leader in filter(leads, topology.members):
         ping_ms = round(tick_s(leader) * 1000 / 2)
         if leader.conf.value and 0 < on_host.sync_limit_ms < ping_ms:
@@ -295,12 +296,14 @@ def _heap_obstacles(limits: JavaLimits, data_bytes: int) -> Iterator[str]:
         yield f"its heap would be {short_size(heap)}, and the data takes more than {short_size(data_bytes)}"
 
 
-def _lower_max_buffer(limits: JavaLimits) -> Iterator[str]:
+def _lower_max_buffer(limits: JavaLimits, data_bytes: int, largest_transaction: int | None) -> Iterator[str]:
+    """No znode is larger than all data together. `data_bytes`: 0 if unknown."""
     if limits.running is None:
         return
     try:
         running, following = (int(max_buffer_in(x) or DEFAULT_MAX_BUFFER, 0) for x in (limits.running, limits.next))
     except ValueError:
         return
-    if following < running:
+    all_fits = data_bytes and largest_transaction is not None and max(data_bytes, largest_transaction) < following
+    if following < running and not all_fits:
         yield f"its jute.maxbuffer would be {following} instead of {running}, and the data may have larger znodes"

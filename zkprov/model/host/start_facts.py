@@ -87,12 +87,14 @@ class DataFacts(msgspec.Struct, frozen=True):
     `faults`: in the order in which a start meets them. Some releases accept some kinds
     `folders`: those that exist
     `jumps`: the zxids before and after each change of the epoch in the logs that a start replays
+    `largest`: at least the bytes of the largest transaction in those logs; None if not all were read
     `accepted`, `current`: the epochs; None if they were not read
     """
 
     faults: tuple[DataFault, ...] = ()
     folders: tuple[str, ...] = ()
     jumps: tuple[tuple[int, int], ...] = ()
+    largest: int | None = None
     accepted: int | None = None
     current: int | None = None
 

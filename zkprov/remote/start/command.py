@@ -25,7 +25,14 @@ from ..software.start_software import (
     release_of_jar,
     server_jars_of,
 )
-from ..software.unit_command import JavaStart, files_named_by, start_of_command, start_of_unit, unit_variables
+from ..software.unit_command import (
+    OPTION_VARIABLES,
+    JavaStart,
+    files_named_by,
+    start_of_command,
+    start_of_unit,
+    unit_variables,
+)
 from ..software.unit_files import drop_ins_of, fragment_of, service_name, unit_settings
 
 TYPE_CHECKING = False
@@ -78,7 +85,8 @@ class StartCommand:
         needed = [path for path in dict.fromkeys(start.needs + self.java_files) if path not in written]
         missing = [path for path in needed if file_test("-e", path) is False]
         for path in missing:
-            self.add_obstacle("files", path + " does not exist")
+            naming = [name for name in OPTION_VARIABLES if path in start.environment.get(name, "")]
+            self.add_obstacle("files", path + " does not exist" + "".join("; %s names it" % name for name in naming))
         if not start.java and not start.classpath:
             if not missing:
                 self.add_unknown("the start command does not show which Java and jars it uses")

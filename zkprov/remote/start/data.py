@@ -54,6 +54,7 @@ class DataReading:
         self.jumps = []  # type: List[Tuple[int, int]]
         self.epochs = {}  # type: Dict[str, Any]
         self.open_log = None  # type: Optional[int]
+        self.largest = 0
         self.is_complete = False
         try:
             self.check_open_log()
@@ -132,7 +133,10 @@ class DataReading:
                 break
             try:
                 with open_file(path) as file:
+                    begin = 0
                     for zxid in records_in(file, checked=True):
+                        self.largest = max(self.largest, file.tell() - begin)
+                        begin = file.tell()
                         if zxid > last + 1:
                             self.note_jump(last, zxid)
                         last = zxid if zxid > last else last
@@ -241,6 +245,7 @@ def read_data(snapshots: str, logs: str, pid: int) -> "Tuple[Dict[str, Any], Lis
         "faults": [{"kind": kind, "text": text} for kind, text in reading.faults],
         "folders": [folder for folder in dict.fromkeys((snapshots, logs)) if os.path.lexists(folder)],
         "jumps": reading.jumps,
+        "largest": None if reading.unknown else reading.largest,
         "accepted": reading.epochs.get("accepted"),
         "current": reading.epochs.get("current"),
     }

@@ -41,7 +41,7 @@ from .logins import LoginFiles, account_of_user, uses_kerberos
 from .options import LEFT_OUT, for_trial, limiting_options, log_folders, running_options, start_time
 from .trial import Trial, sandbox_of
 from .trial_inputs import any_changed, files_in, files_of_java, fingerprint
-from .unit_job import why_no_job
+from .unit_job import too_low_limits, why_no_job
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -51,6 +51,7 @@ if TYPE_CHECKING:
 
 
 OF_PORTS = re.compile(r".*(Port|Address|jmxremote(\.rmi)?\.port)|metricsProvider\.(className|httpHost)")
+JAVA_TMPDIR = "/tmp"  # noqa: S108 - only its mount is read
 OF_TRIAL = ("zoo.cfg.dynamic", "myid", "jaas.conf")
 """The planned files that a trial gets besides zoo.cfg."""
 
@@ -113,10 +114,7 @@ class StartSurvey(StartCommand):
             self.add_unknown("only root can try its start as the server's user")
             return
 
-        files = {name: self.planned[name].encode() for name in OF_TRIAL if name in self.planned}
-        files["zoo.cfg"] = self.next_zoo_cfg()
-        if os.path.isfile(self.zoo_cfg + ".dynamic.next") and not self.wanted["is_new"]:
-            files["zoo.cfg.dynamic.next"] = content_of(self.zoo_cfg + ".dynamic.next")
+        files = self.files_of_trial()
         folders = [folder for folder in data_folders_in(self.next_settings()) or () if os.path.exists(folder)]
         if java_major_of(start.java_path) > 8 and not self.settings.get("ExecStartPre"):
             folders += log_folders(start.options)
@@ -134,10 +132,19 @@ class StartSurvey(StartCommand):
         if why and self.may_be_prepared():
             self.add_unknown("its trial fails, unless ExecStartPre corrects that: " + why)
         elif why:
-            suspects = closed + [jar + " is damaged" for jar in jars if is_damaged_jar(jar)]
-            self.add_obstacle("trial", "; ".join([why, *suspects[:1]]))
+            self.add_obstacle("trial", with_likely_cause(why, closed, jars))
         else:
             self.facts["passed"] = {"inputs": inputs, "needs_kdc": needs_kdc}
+
+    def files_of_trial(self) -> "Dict[str, bytes]":
+        files = {name: self.planned[name].encode() for name in OF_TRIAL if name in self.planned}
+        files["zoo.cfg"] = self.next_zoo_cfg()
+        if os.path.isfile(self.zoo_cfg + ".dynamic.next") and not self.wanted["is_new"]:
+            files["zoo.cfg.dynamic.next"] = content_of(self.zoo_cfg + ".dynamic.next")
+        if self.server or self.wanted["is_new"]:
+            # the members of a server that is down may all have moved
+            files["checks-routes"] = b""
+        return files
 
     def may_be_prepared(self) -> bool:
         """Whether the unit may make files, or change their modes, before the start. A running server's files are made already."""
@@ -201,6 +208,9 @@ class StartSurvey(StartCommand):
     def read_unit(self) -> None:
         if self.unit and os.path.isdir(RUNNING_SYSTEMD) and "unit" not in self.planned:
             for why in why_no_job(self.unit):
+                self.add_obstacle("settings", why)
+        if self.settings and self.opened is not None:
+            for why in too_low_limits(self.settings, self.pid):
                 self.add_obstacle("settings", why)
 
     def read_logins(self) -> None:
@@ -282,6 +292,14 @@ class StartSurvey(StartCommand):
                 self.add_unknown(why + ", unless ExecStartPre corrects that")
             elif why:
                 self.add_obstacle(part, why)
+
+
+def with_likely_cause(why: str, closed: "List[str]", jars: "List[str]") -> str:
+    """Java does not say why it lacks a class or a native library. `closed`: why the server's user cannot read a jar."""
+    causes = closed + [jar + " is damaged" for jar in jars if is_damaged_jar(jar)]
+    if "UnsatisfiedLinkError" in why and os.statvfs(JAVA_TMPDIR).f_flag & os.ST_NOEXEC:
+        causes.insert(0, JAVA_TMPDIR + " is mounted with noexec, so set -Djava.io.tmpdir")
+    return "; ".join([why, *causes[:1]])
 
 
 def next_start_facts(wanted: "Dict[str, Any]") -> "Dict[str, Any]":

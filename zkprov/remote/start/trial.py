@@ -35,12 +35,16 @@ VARIABLES = re.compile(r"PATH|LANG|TZ|JAVA_HOME|(LC|LD|MALLOC)_\w+|KRB5\w+")
 """Those that the trial gets. Others may have secrets, which the command line of systemd-run would show."""
 SANDBOX = re.compile(
     r"User|Group|SupplementaryGroups|NoNewPrivileges|MemoryDenyWriteExecute|LockPersonality|Memory(Max|Limit)|TasksMax"
-    r"|(Protect|Private|Restrict|SystemCall)\w+|Limit[A-Z]+|(ReadWrite|ReadOnly|Inaccessible|Exec|NoExec)Paths"
+    r"|(Protect|Private|Restrict|SystemCall)\w+|Limit(?!NPROC)[A-Z]+|(ReadWrite|ReadOnly|Inaccessible|Exec|NoExec)Paths"
     r"|CapabilityBoundingSet|SELinuxContext|AppArmorProfile"
 )
-"""The settings of a unit that only confine its process. A trial with them has no effect on the host."""
+"""The settings of a unit that only confine its process. A trial with them has no effect on the host.
+
+LimitNPROC is not among them, because it would count the threads of the running server too.
+"""
 OWN_FOLDERS = {"StateDirectory": "/var/lib/", "LogsDirectory": "/var/log/", "CacheDirectory": "/var/cache/"}
 """A trial gets these only as writable paths, because systemd would create them and change their owners."""
+HIDING = ("NoExecPaths", "InaccessiblePaths")
 NO_SHELL = 203
 FAILED_SET_UP = range(200, 244)
 """The exit codes of a process that systemd could not set up (systemd.exec(5))."""
@@ -116,7 +120,8 @@ class Trial:
         done = self.run(command + [word.replace("$", "$$") for word in words], jar)
         if BEGAN in output_of(done):
             return self.words_of(done, scratch)
-        if done.returncode in FAILED_SET_UP and done.returncode != NO_SHELL:
+        forbids_shell = done.returncode == NO_SHELL and any(settings.get(key) for key in HIDING)
+        if done.returncode in FAILED_SET_UP and not forbids_shell:
             return "systemd cannot set up the sandbox of its unit (status %d)" % done.returncode
         return None
 

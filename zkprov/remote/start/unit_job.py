@@ -1,4 +1,6 @@
-"""Asks systemd whether it would begin to start a unit: with its dependencies and its conditions."""
+"""Asks systemd whether it would begin to start a unit: with its dependencies and its conditions, and within its limits."""
+
+import os
 
 from ..process.programs import run_program
 from ..process.systemd import parse_properties, systemctl
@@ -6,7 +8,7 @@ from ..software.unit_files import service_name, unit_settings
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Iterator
+    from typing import Dict, Iterator, List
 
 
 DEPENDENCIES = ("Requires", "Requisite", "BindsTo")
@@ -44,3 +46,20 @@ def unmet_conditions(unit: str) -> "Iterator[str]":
 
 def is_met(condition: str) -> bool:
     return run_program(["systemd-analyze", "condition", condition], ANALYZE_S).returncode == 0
+
+
+def too_low_limits(settings: "Dict[str, List[str]]", pid: int) -> "Iterator[str]":
+    """A sentence for each limit of a unit that the running server exceeds. A trial needs less, because it has no clients."""
+    threads = len(os.listdir("/proc/%d/task" % pid))
+    files = len(os.listdir("/proc/%d/fd" % pid))
+    in_use = {
+        "LimitNPROC": (threads, "threads"),
+        "TasksMax": (threads, "threads"),
+        "LimitNOFILE": (files, "open files"),
+    }
+    for key, (count, what) in in_use.items():
+        # Java raises its soft limit of files to the hard one
+        soft, _, hard = "".join(settings.get(key, [])[-1:]).partition(":")
+        limit = hard if hard and key == "LimitNOFILE" else soft
+        if limit.isdigit() and int(limit) < count:
+            yield "its unit has {}={}, but the running server has {} {}".format(key, limit, count, what)

@@ -347,3 +347,15 @@ def test_a_file_of_flags_that_the_server_may_not_read_reaches_no_trial(host: Hos
     assert obstacles(host, read(host, unit)) == ["files: the server's user cannot read ROOT/private"]
     assert read(host, unit, "ExecStartPre=/bin/true").unknown
     assert not trials(host)
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_limit_of_the_unit_must_allow_what_the_server_uses(host: Host) -> None:
+    assert read(host, BY_SCRIPT, "LimitNPROC=1", "LimitNOFILE=2:4096", "TasksMax=infinity").obstacles == ()
+    (low,) = obstacles(host, read(host, BY_SCRIPT, "LimitNOFILE=2"))
+    assert low.startswith("settings: its unit has LimitNOFILE=2, but the running server has")
+
+
+def test_the_variable_that_names_a_missing_agent_is_named(host: Host) -> None:
+    facts = read(host, BY_CURRENT, "Environment=JAVA_TOOL_OPTIONS=-javaagent:ROOT/apm.jar")
+    assert obstacles(host, facts) == ["files: ROOT/apm.jar does not exist; JAVA_TOOL_OPTIONS names it"]

@@ -88,7 +88,7 @@ def test_the_ca_is_replaced_in_stages(make_lab, tmp_path: Path) -> None:
         assert_refused(locked)
         kept["zkprov_settings"] = listed | {f"{KEYS}.password": "another password"}
         zkprov = zkprov.with_inventory(edited_inventory(lab, tmp_path / "new.yml", everywhere=kept))
-        assert_refused(locked, by=zkprov, command=("restart", *QUICK))
+        assert_refused("keystore password was incorrect", by=zkprov, command=("restart", *QUICK))
         zkprov(*RESTART).expect(0)
 
         trust.write_bytes(trust_store(NEW.pem))

@@ -19,12 +19,13 @@ from tests.support.stores import made_by, pkcs12
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.kerberos import SERVICE
 from zkprov.lab.lab import Lab
-from zkprov.model.host.start_facts import ROUTINE, UNCHANGED, StartChange, StartFacts
+from zkprov.model.host.start_facts import UNCHANGED, StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = pytest.mark.real
 NOW = dt.datetime.now(dt.UTC)
 CA = Authority("ZK CA", now=NOW)
+ROUTINE = StartChange(is_routine=True)
 SECRET = "c4nary"
 DIGEST = "org.apache.zookeeper.server.auth.DigestLoginModule"
 NETTY = "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory"

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import PlanRun
 from zkprov.hosts.transport import FenceHolder
-from zkprov.model.host.start_facts import ROUTINE
+from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.release.release import Release
 from zkprov.plan.step import CORRECTED, CURRENT, Step
 
@@ -46,7 +46,7 @@ def restore_former_start(host: Host, step: Step, former: str, live: Members, hol
 def report_other_release(run: PlanRun, name: str, planned: str) -> None:
     """Emits an event if the next start of server `name` does not run the `planned` release, which is empty if unknown."""
     expected = Release.read(planned)
-    start = run.ensemble.hosts.read_next_start(name, ROUTINE).value
+    start = run.ensemble.hosts.read_next_start(name, UNTRIED).value
     if expected is None or start is None:
         return
     for jar in start.jars:

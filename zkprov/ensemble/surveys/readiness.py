@@ -15,7 +15,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines.protocol import is_accessible
 from zkprov.ensemble.server_files import with_kept_settings
 from zkprov.model.cluster.server import Server
-from zkprov.model.host.start_facts import ROUTINE, StartChange
+from zkprov.model.host.start_facts import UNTRIED, StartChange
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.system.clock import sleep
 from zkprov.system.tasks import at_once
@@ -28,9 +28,9 @@ PACE_PAUSES_S = (0.0, 0.05, 0.1, 0.2, 0.4, 0.8, 1.5)
 
 
 def judge_starts(
-    ensemble: Ensemble, topology: Topology, names: Collection[str], change: StartChange = ROUTINE
+    ensemble: Ensemble, topology: Topology, names: Collection[str], change: StartChange = UNTRIED
 ) -> dict[str, StartVerdict]:
-    """Host → whether its server would start as it is now. `change`: `UNCHANGED` if a stop may depend on the answer."""
+    """Host → whether its server would start as it is now. By default, no trial runs."""
 
     def judge(name: str) -> StartVerdict:
         facts = topology.survey.by_name(name)

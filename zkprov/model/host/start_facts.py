@@ -161,6 +161,7 @@ class StartChange(msgspec.Struct, frozen=True):
     `lines`: those that it then sets in zoo.cfg
     `is_new`: whether the server has no files and no data yet
     `is_routine`: whether no stop depends on the answer. The running server, or the trial of an earlier command, is then proof enough
+    `is_tried`: False if only the facts are wanted, such as the release, and there is no time for a trial
     """
 
     release: str = ""
@@ -170,6 +171,7 @@ class StartChange(msgspec.Struct, frozen=True):
     lines: tuple[str, ...] = ()
     is_new: bool = False
     is_routine: bool = False
+    is_tried: bool = True
 
     def __repr__(self) -> str:
         """Without the texts, which have secrets."""
@@ -177,4 +179,4 @@ class StartChange(msgspec.Struct, frozen=True):
 
 
 UNCHANGED = StartChange()
-ROUTINE = StartChange(is_routine=True)
+UNTRIED = StartChange(is_tried=False)

@@ -44,6 +44,7 @@ def start_arguments(
         "files": dict(change.files),
         "new_lines": list(change.lines),
         "is_new": change.is_new,
+        "is_tried": change.is_tried,
         "passed": passed_inputs(host, change),
         "trusts_running": trusts_running(host, change),
         "trial_jar": base64.b64encode(read_bytes(PACKAGE / "remote/start/trial.jar", STATE_FILE)).decode(),

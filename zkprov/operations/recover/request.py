@@ -11,7 +11,7 @@ from zkprov.hosts import backups, data_copy
 from zkprov.hosts.host import Host
 from zkprov.hosts.paths import folders_of, place_aside
 from zkprov.model.errors import BusyError, NotHealthyError, NotSwitchable, UnreachableError, ZkprovError
-from zkprov.model.host.start_facts import ROUTINE
+from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.repair.backup import DataExtent
 from zkprov.model.repair.recovery import FENCE, RESTORE_FENCE, Recovery
 from zkprov.model.rules import Rule
@@ -110,7 +110,7 @@ def _has_data_at(host: Host, place: str) -> bool:
 
 def release_on(ensemble: Ensemble, name: str) -> str:
     """The release that the host would start now, otherwise the one that zkprov switched it to last; empty if unknown."""
-    start = ensemble.hosts.read_next_start(name, ROUTINE).value
+    start = ensemble.hosts.read_next_start(name, UNTRIED).value
     if start is not None and len(start.jars) == 1 and start.jars[0].release:
         return start.jars[0].release
     if not ensemble.inventory_host(name).can_switch_release:

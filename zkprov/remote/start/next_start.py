@@ -65,7 +65,9 @@ class StartSurvey(StartCommand):
         self.logins: "Optional[LoginFiles]" = None
 
     def read(self) -> "Dict[str, Any]":
-        parts = [self.read_software, self.read_account, self.read_access, self.read_logins, self.try_start]
+        parts = [self.read_software, self.read_account, self.read_access, self.read_logins]
+        if self.wanted["is_tried"]:
+            parts.append(self.try_start)
         if not self.wanted["is_new"]:
             parts += [self.read_ports, self.read_history]
         if self.server:

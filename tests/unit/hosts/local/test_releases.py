@@ -10,6 +10,7 @@ import pytest
 from tests.support.local_hosts import FILES, configure, host, local
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import command_line
+from zkprov.hosts.local.server import flags_for
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost, ReleaseSource
@@ -83,11 +84,11 @@ class TestReleases:
         (tmp_path / "nine.jar").touch()
         flags = ("-Xmx80m", "-XX:AOTCache=/eight.aot", "-XX:SharedArchiveFile=/eight.jsa")
         cached = LocalHost(msgspec.structs.replace(two.host, jvm_flags=flags))
-        assert cached._server._flags(cached._server.software(), flags) == flags
+        assert flags_for(cached.host, cached._server.software(), flags) == flags
         cached.fence.take(FenceHolder("r1"))
         cached.releases.install("3.9.5", FenceHolder("r1"))
         cached.releases.switch("3.9.5", FenceHolder("r1"))
-        assert cached._server._flags(cached._server.software(), flags) == ("-Xmx80m",)
+        assert flags_for(cached.host, cached._server.software(), flags) == ("-Xmx80m",)
 
     def test_the_current_release_is_started(self, two: LocalHost, tmp_path: Path) -> None:
         configure(two, FILES, "r1")

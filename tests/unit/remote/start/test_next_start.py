@@ -230,6 +230,7 @@ def test_options_that_a_program_gives_are_unknown(host: Host, option: str, count
 @pytest.mark.usefixtures("server_port")
 def test_only_a_routine_look_takes_the_running_server_as_proof(host: Host, monkeypatch) -> None:
     monkeypatch.setattr(next_start, "running_options", lambda _: [])
+    assert read(host, with_options("-Xmx1g"), is_tried=False).obstacles == () and not trials(host)
     assert read(host, with_options(""), is_routine=True).obstacles == () and not trials(host)
     host.write("path/java", "#!/bin/sh\necho trial fails denied by a policy")
     denied = ["trial: denied by a policy"]

@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@04ecd092673c25055b578e1b84cb51ff221e9733'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@906d4123a4efd0d831a452e7c654449b1c80eb6e'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

@@ -15,7 +15,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@04ecd092673c25055b578e1b84cb51ff221e9733'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@906d4123a4efd0d831a452e7c654449b1c80eb6e'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.

@@ -28,7 +28,7 @@ final class Failure extends IOException {
         String words = "";
         for (String part : parts) {
             // many errors repeat the message of their cause
-            if (!words.contains(part.replaceFirst("^\\w+: ", ""))) {
+            if (!words.contains(part) && !words.endsWith(": " + part.replaceFirst("^\\w+: ", ""))) {
                 words += (words.isEmpty() ? "" : ": ") + part;
             }
         }

@@ -27,6 +27,7 @@ from ..software.start_software import (
 from ..software.unit_command import JavaStart, start_of_command
 from ..software.unit_files import drop_ins_of, fragment_of
 from .access import (
+    MAY_CHANGE,
     MAY_READ,
     OUT_OF_REACH,
     account_of_process,
@@ -131,7 +132,7 @@ class StartSurvey(StartCommand):
             return
 
         why = self.why_trial_fails(Trial(start, self.account, files, folders))
-        if why and self.may_be_prepared():
+        if why and self.may_be_prepared() and (not self.server or lacks_access(self.account, paths, folders)):
             self.add_unknown("its trial fails, unless ExecStartPre corrects that: " + why)
         elif why:
             self.add_obstacle("trial", with_likely_cause(why, closed, jars))
@@ -294,6 +295,12 @@ class StartSurvey(StartCommand):
                 self.add_unknown(why + ", unless ExecStartPre corrects that")
             elif why:
                 self.add_obstacle(part, why)
+
+
+def lacks_access(account: "Account", files: "List[str]", folders: "List[str]") -> bool:
+    """Whether chown or chmod could cure a failed trial."""
+    needed = [(path, MAY_READ) for path in files if os.path.isfile(path)] + [(path, MAY_CHANGE) for path in folders]
+    return any(why_closed(path, access, account) for path, access in needed)
 
 
 def with_likely_cause(why: str, closed: "List[str]", jars: "List[str]") -> str:

@@ -360,3 +360,12 @@ def test_a_limit_of_the_unit_must_allow_what_the_server_uses(host: Host) -> None
 def test_the_variable_that_names_a_missing_agent_is_named(host: Host) -> None:
     facts = read(host, BY_CURRENT, "Environment=JAVA_TOOL_OPTIONS=-javaagent:ROOT/apm.jar")
     assert obstacles(host, facts) == ["files: ROOT/apm.jar does not exist; JAVA_TOOL_OPTIONS names it"]
+
+
+@pytest.mark.usefixtures("server_port")
+def test_a_chown_before_the_start_excuses_only_a_lack_of_access(host: Host, monkeypatch) -> None:
+    unit = (with_options("-XX:+Removed"), "ExecStartPre=/bin/chown -R zk ROOT/zk")
+    assert obstacles(host, read(host, *unit)) == ["trial: ROOT/path/java fails: Unrecognized VM option 'Removed'"]
+    monkeypatch.setattr("zkprov.remote.start.access.is_allowed", lambda path, *_: not path.endswith(".jar"))
+    facts = read(host)
+    assert facts.obstacles == () and "unless ExecStartPre corrects that" in facts.unknown[-1]

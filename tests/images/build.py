@@ -65,6 +65,12 @@ def zookeeper(
     return cached_image(name or f"localhost/{recipe.repository}:{release}", [system.java_runtime(), tree], settings)
 
 
+def with_own_program(release: str) -> Image:
+    """An image with a program that writes zoo.cfg and `myid`. Raises like `zookeeper`."""
+    files = {"/opt/own/bin/write-members": _FILES / "write-members.sh"}
+    return zookeeper(release, name=f"localhost/own-program:{release}", files=files)
+
+
 def pause() -> Image:
     """The image that holds the namespaces of a pod. Raises `Missing`."""
     # As process 1, `sleep` would ignore SIGTERM. A runtime ends this container with SIGKILL, so that does no harm.

@@ -25,7 +25,8 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with ExitStack() as ending:
         try:
             images = [build.zookeeper(NEW, kind) for kind in ("official", "bitnami", "confluent", "no-shell")]
-            started = ending.enter_context(Cluster(tmp_path_factory.mktemp("cluster"), [*images, build.zookeeper(OLD)]))
+            images += [build.zookeeper(OLD), build.with_own_program(NEW)]
+            started = ending.enter_context(Cluster(tmp_path_factory.mktemp("cluster"), images))
         except (Missing, NotHealthyError) as problem:
             if os.environ.get("CI"):
                 raise

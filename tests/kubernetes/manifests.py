@@ -26,7 +26,7 @@ class Chart:
     replicas: int = 3
     release: str = NEW
     strategy: Literal["OnDelete", "RollingUpdate"] = "OnDelete"
-    kind: Literal["official", "bitnami", "confluent", "no-shell"] = "official"
+    kind: Literal["official", "bitnami", "confluent", "no-shell", "own-program"] = "official"
     members: int | None = None
     max_clients: int = 60
 
@@ -67,6 +67,7 @@ class Chart:
             "bitnami": self._bitnami,
             "confluent": self._confluent,
             "no-shell": self._no_shell,
+            "own-program": self._own_program,
         }
         container = {
             "name": "zookeeper",
@@ -141,6 +142,17 @@ class Chart:
         return {
             "image": f"localhost/zookeeper-no-shell:{self.release}",
             "volumeMounts": [{"name": "data", "mountPath": "/data"}, {"name": "configuration", "mountPath": "/conf"}],
+        }
+
+    def _own_program(self, _namespace: str) -> Document:
+        """A program of the image, which zkprov cannot see, turns the names of the pods into server lines."""
+        pods = [f"{NAME}-{ordinal}" for ordinal in range(self.members or self.replicas)]
+        return {
+            "image": f"localhost/own-program:{self.release}",
+            "command": ["sh", "-c", "bin/write-members /conf/zoo.cfg;\nexec zkServer.sh start-foreground"],
+            "workingDir": "/opt/own",
+            "env": _variables(PEERS=",".join(pods)),
+            "volumeMounts": [{"name": "data", "mountPath": "/data"}],
         }
 
     def _config_map(self, namespace: str) -> Document:

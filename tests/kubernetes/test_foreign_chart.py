@@ -1,15 +1,16 @@
-"""A chart whose start zkprov cannot follow, with TLS and SASL for clients, and with ordered pods."""
+"""Charts whose start zkprov cannot follow. One has TLS and SASL for clients, and ordered pods."""
 
 from __future__ import annotations
 
 import datetime as dt
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from tests.kubernetes.manifests import NEW, Chart, Document
 from tests.kubernetes.namespace import Namespace
-from tests.kubernetes.user import User
+from tests.kubernetes.user import User, documented_role
 from tests.kubernetes.writes import no_write_is_lost
 from tests.support.authorities import Authority, key, key_pem, lay
 from zkprov.model.security.sasl import PROVIDER
@@ -86,3 +87,30 @@ def test_restarts_by_the_evidence_of_the_running_pods(namespace: Namespace, admi
     refused = admin.restart(*login)
     assert refused.code != 0, refused
     refused.expect(refused.code, "the ConfigMap zk has changed", "replace the pods yourself")
+
+
+def test_grows_and_shrinks_although_a_program_writes_the_members(
+    namespace: Namespace, user_with: Callable[[Document], User]
+) -> None:
+    operator = user_with(documented_role("roll"))
+
+    def change_to(replicas: int, members: int) -> None:
+        chart = Chart(replicas, kind="own-program", members=members)
+        operator.check(chart).expect(0, "unproven", "write-members")
+        namespace.apply_chart(chart)
+        operator.restart().expect(0, "unproven")
+        assert members in namespace.voters()
+
+    namespace.install(Chart(kind="own-program"))
+    operator.check(Chart(7, kind="own-program")).expect(3, "second ensemble", "write-members", "1. replicas 4")
+    with no_write_is_lost(namespace):
+        change_to(4, members=4)
+        assert namespace.voters() == {4}
+        while namespace.leaders() == ["zk-3"]:
+            operator.restart("zk-3").expect(0)
+        change_to(4, members=3)
+        operator.check(Chart(kind="own-program")).expect(0)
+        namespace.apply_chart(Chart(kind="own-program"))
+        namespace.wait_until_serving(3)
+    assert namespace.voters() == {3}
+    operator("check").expect(0)

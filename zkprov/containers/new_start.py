@@ -42,6 +42,7 @@ class NewStart(msgspec.Struct, frozen=True):
     `unread_files`: files in its mounts that the spec lacks. Read those that exist, and ask again
     `varies`: whether it is unknown because the same container may get other members at another start
     `is_invalid`: whether it is unknown because ZooKeeper would refuse its configuration
+    `awaited`, `is_contradicted`: as in `Recreation`
     """
 
     members: Members | None = None
@@ -62,6 +63,13 @@ class NewStart(msgspec.Struct, frozen=True):
     varies: bool = False
     is_invalid: bool = False
     evidence: StartEvidence = StartEvidence.PREDICTED
+    awaited: str = ""
+    is_contradicted: bool = False
+
+    @property
+    def is_not_followed(self) -> bool:
+        """Whether the members are unknown only because zkprov cannot follow the start."""
+        return self.members is None and not (self.varies or self.is_invalid or self.is_keeper)
 
     def as_recreation(self, source: str, present_id: int | None) -> Recreation:
         """The fact for a survey. `source`: what defines the container. `present_id`: the id in the data folder."""
@@ -79,6 +87,8 @@ class NewStart(msgspec.Struct, frozen=True):
             keeps_config=self.keeps_config,
             keeps_data=self.keeps_data,
             evidence=self.evidence,
+            awaited=self.awaited,
+            is_contradicted=self.is_contradicted,
         )
 
 

@@ -22,6 +22,7 @@ _BASES = {
     Basis.COMPARISON: "StatefulSet: zkprov's own comparison; a dry run needs the permission to patch statefulsets",
     Basis.DEFINITION: "members: the variables, files and start script of each pod",
     Basis.RUNNING_PODS: "members: those of the running pods, because the manifest does not change how they start",
+    Basis.ASSUMED: "members: assumed, because the manifest changes only the number of servers",
 }
 
 
@@ -41,7 +42,8 @@ class ManifestDocument(msgspec.Struct, frozen=True):
     `findings`: the worst first
     `witness`: two sets of pods that could each elect a leader
     `sequence`: the manifests to apply in its place, each with OnDelete and followed by `zkprov restart`
-    `basis`: the evidence for the StatefulSet (dry-run or comparison), and for the members (definition or running-pods)
+    `basis`: the evidence for the StatefulSet (dry-run or comparison), and for the members (definition, running-pods
+    or assumed)
     """
 
     statefulset: str

@@ -59,6 +59,7 @@ def new_container(topology: Topology, purpose: Purpose, excused: Set[int] = froz
             else:
                 warnings.append(Evidence(facts.name, loss.what))
 
+    advised = [recreation for recreation in recreations if recreation.config is None] or recreations
     basis = "; ".join(dict.fromkeys(recreation.evidence.text for recreation in recreations))
     passed = f"new containers would keep their ids and their data ({basis})"
     result = gate_result(
@@ -69,7 +70,7 @@ def new_container(topology: Topology, purpose: Purpose, excused: Set[int] = froz
         passed="a restart keeps the containers" if warnings else passed,
         sources=tuple(dict.fromkeys(recreation.source for recreation in recreations)),
         if_failed=tuple(map(manual_step, list(dict.fromkeys(remedies))[:1])),
-        if_unknown=tuple(map(manual_step, dict.fromkeys(recreation.if_unknown for recreation in recreations))),
+        if_unknown=tuple(map(manual_step, dict.fromkeys(recreation.if_unknown for recreation in advised))),
     )
     return result.with_warnings(_merged(warnings))
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import msgspec
 
 from zkprov.checks.cluster.newcomers import SEASON_S
-from zkprov.checks.manifest.availability import USE_ON_DELETE
 from zkprov.checks.manifest.servers import Outlook
+from zkprov.checks.manifest.starts import USE_ON_DELETE
 from zkprov.model.kubernetes.statefulset import UpdateStrategy
 from zkprov.model.suggestion import Suggestion, manual_step
 

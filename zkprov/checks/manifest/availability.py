@@ -9,14 +9,12 @@ from msgspec.structs import replace
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.manifest.finding import Finding, danger, danger_by_members, weakness
 from zkprov.checks.manifest.servers import Incarnation, Outlook, PodServer, under_proof
-from zkprov.checks.manifest.starts import SHOW_SERVERS
+from zkprov.checks.manifest.starts import SHOW_SERVERS, USE_ON_DELETE
 from zkprov.checks.verdict import listed
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.suggestion import Suggestion
 from zkprov.model.text.shell import shell_command
 from zkprov.proof.witness import ProofCase
-
-USE_ON_DELETE = manual_step("set updateStrategy.type to OnDelete, so that Kubernetes replaces no pod by itself")
 
 Running = Mapping[str, Incarnation]
 """The servers that run at one moment, by name."""

@@ -6,11 +6,10 @@ from collections.abc import Iterator, Sequence
 
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade
 from zkprov.checks.cluster.server_reports import reported_release
-from zkprov.checks.manifest.availability import USE_ON_DELETE
 from zkprov.checks.manifest.finding import Finding, danger, doubt, weakness
 from zkprov.checks.manifest.rollout import PlannedPod
 from zkprov.checks.manifest.servers import Outlook
-from zkprov.checks.manifest.starts import SHOW_SERVERS
+from zkprov.checks.manifest.starts import SHOW_SERVERS, USE_ON_DELETE
 from zkprov.checks.verdict import listed
 from zkprov.model.release.release import Release, why_bound_to_first_leader
 from zkprov.model.rules import Rule

@@ -82,6 +82,11 @@ def judge_manifest(rollout: Rollout, health: Health) -> ManifestVerdict:
         advice += advice_on_safe(outlook)
         if any(pod.is_rolled for pod in rollout.pods):
             notes.append(_NOT_IN_SYNC)
+        if outlook.why_assumed:
+            notes.append(
+                f"unproven: that a new pod gets the members {outlook.target}, because {outlook.why_assumed}; "
+                "zkprov restart reads what each new pod has started with before it replaces another one"
+            )
     return ManifestVerdict(
         findings=tuple(findings),
         witness=proof.witness,

@@ -44,7 +44,10 @@ def _servers_under_proof(outlook: Outlook, *, with_restarts: bool) -> list[Serve
 
 
 def check_members(outlook: Outlook, proof: Proof) -> Iterator[Finding]:
-    yield from _second_quorum(proof)
+    if finding := _added_pods_as_quorum(outlook):
+        yield finding
+    else:
+        yield from _second_quorum(proof)
     yield from _changed_ids(outlook)
     live, target = outlook.live, outlook.target
     if live is None or target is None:
@@ -54,6 +57,21 @@ def check_members(outlook: Outlook, proof: Proof) -> Iterator[Finding]:
         return
     yield from _new_majority(outlook, live, target)
     yield from _conversion(outlook)
+
+
+def _added_pods_as_quorum(outlook: Outlook) -> Finding | None:
+    """R1 by the counts alone, for pods whose start zkprov cannot follow."""
+    added = [server.pod for server in outlook.wanted if server.pod.is_added]
+    unknown = [pod.following.start for pod in added if pod.following and pod.following.start.is_not_followed]
+    voters = len(outlook.live.voters) if outlook.live else outlook.rollout.before.replicas
+    if not unknown or not 0 < voters < len(added):
+        return None
+    evidence = (
+        f"{listed(pod.name for pod in added)} would be {len(added)} of {len(added) + voters} servers, "
+        "so they could elect a leader without the members, and without any data",
+        f"zkprov cannot follow their start: {unknown[0].why_unknown}",
+    )
+    return danger_by_members(Rule.ONE_QUORUM, "the manifest could create a second ensemble", evidence)
 
 
 def _second_quorum(proof: Proof) -> Iterator[Finding]:

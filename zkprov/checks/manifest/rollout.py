@@ -8,6 +8,7 @@ import msgspec
 
 from zkprov.containers.new_start import NewStart
 from zkprov.containers.pods.volumes import NODE, Storage
+from zkprov.model.cluster.members import Members
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.objects import Reference
@@ -22,6 +23,7 @@ class Basis(StrEnum):
     COMPARISON = "comparison"
     DEFINITION = "definition"
     RUNNING_PODS = "running-pods"
+    ASSUMED = "assumed"
 
 
 class Acceptance(msgspec.Struct, frozen=True):
@@ -79,6 +81,7 @@ class PlannedPod(msgspec.Struct, frozen=True):
     `present`: what the pod has now; None for a pod that the manifest adds
     `after_crash`: what its container starts with in the same pod, with the manifest's ConfigMaps and Secrets
     `following`: what a new pod of this name starts with; None for a pod that the manifest removes
+    `resized`: the members that a new pod should get, if the manifest changes only the number of servers in its start
     """
 
     name: str
@@ -90,6 +93,7 @@ class PlannedPod(msgspec.Struct, frozen=True):
     present: PodStart | None
     after_crash: PodStart | None
     following: PodStart | None
+    resized: Members | None = None
 
     @property
     def is_added(self) -> bool:

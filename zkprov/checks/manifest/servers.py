@@ -9,6 +9,7 @@ import msgspec
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.electorate import standalone_config
 from zkprov.checks.cluster.server_reports import is_standalone, own_config
+from zkprov.checks.cluster.static_lists import same_members
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Health
 from zkprov.checks.manifest.rollout import Basis, PlannedPod, PodStart, Rollout
@@ -54,6 +55,7 @@ class PodServer(msgspec.Struct, frozen=True):
     `is_unseen`: whether it may serve, but has not said with which members
     `is_id_assumed`: whether the pod is new, and only its server line says which id it should get
     `is_from_survey`: whether `following` comes from the running pod, because its definition does not tell
+    `is_assumed`: whether `following` comes from the number of servers in the manifest, for the same reason
     """
 
     pod: PlannedPod
@@ -64,6 +66,7 @@ class PodServer(msgspec.Struct, frozen=True):
     is_unseen: bool
     is_id_assumed: bool
     is_from_survey: bool
+    is_assumed: bool
 
     @property
     def name(self) -> str:
@@ -99,7 +102,15 @@ class Outlook(msgspec.Struct, frozen=True):
         of_statefulset = Basis.DRY_RUN if self.rollout.has_dry_run else Basis.COMPARISON
         is_from_survey = any(server.is_from_survey for server in self.servers)
         of_members = Basis.RUNNING_PODS if is_from_survey else Basis.DEFINITION
+        if self.why_assumed:
+            of_members = Basis.ASSUMED
         return (of_statefulset, of_members) if self.rollout.has_statefulset else (of_members,)
+
+    @property
+    def why_assumed(self) -> str:
+        """Why the members of new pods are only assumed; empty if they are not."""
+        starts = (server.pod.following for server in self.servers if server.is_assumed)
+        return next((each.start.why_unknown for each in starts if each), "")
 
     @property
     def live(self) -> Members | None:
@@ -154,6 +165,7 @@ class _PodReader:
         self._present = {pod.name: self._present_run(pod) for pod in rollout.pods}
         self.is_misread = any(self._has_unexpected_members(pod) for pod in rollout.pods)
         self.gets_ids_from_init = any(self._has_id_from_init(pod) for pod in rollout.pods)
+        self._rollout = rollout
 
     def server_in(self, pod: PlannedPod) -> PodServer:
         facts = self._facts_of(pod)
@@ -169,16 +181,34 @@ class _PodReader:
         if self.is_misread:
             after_crash = following = None
         surveyed = _next_run_in_survey(facts) if following is None and pod.keeps_start else None
+        assumed = self._assumed_run(pod)
+        if assumed is not None and after_crash is None and pod.gets_other_objects:
+            after_crash = msgspec.structs.replace(assumed, source="after a crash")
         return PodServer(
             pod=pod,
             present=present,
             after_crash=after_crash,
-            following=following or surveyed,
+            following=following or surveyed or assumed,
             is_down=is_behind if facts.serving else is_stopped or facts.up,
             is_unseen=not is_stopped and (_seen_members(facts) is None or present is None),
             is_id_assumed=assumed_id is not None,
             is_from_survey=surveyed is not None,
+            is_assumed=assumed is not None,
         )
+
+    def _assumed_run(self, pod: PlannedPod) -> Incarnation | None:
+        """For a start that zkprov cannot follow. All pods that stay must lead to the same members."""
+        staying = [each for each in self._rollout.pods if not each.is_added and not each.is_removed]
+        if pod.following is None or not pod.following.start.is_not_followed or not staying:
+            return None
+        members = pod.resized or staying[0].resized
+        model = self._present[pod.name] or self._present[staying[0].name]
+        if members is None or model is None:
+            return None
+        if not all(each.resized and same_members(each.resized, members) for each in staying):
+            return None
+        position = (self._rollout.after.ordinal_of(pod.name) or 0) - self._rollout.after.first_ordinal
+        return Incarnation(pod.name, members.servers[0].id + position, members, "new pod", model.settings)
 
     def _facts_of(self, pod: PlannedPod) -> ServerFacts:
         return self._topology.survey.by_name(pod.name) or ServerFacts(pod.name, None)

@@ -13,9 +13,11 @@ from zkprov.model.kubernetes.objects import Reference
 from zkprov.model.suggestion import Suggestion, manual_step
 
 SHOW_SERVERS = Suggestion("zkprov status", "shows each server, and what to do")
+USE_ON_DELETE = manual_step("set updateStrategy.type to OnDelete, so that Kubernetes replaces no pod by itself")
 _CHANGES_START = (
     "the running pods cannot tell: the manifest changes replicas, an image, a command, a variable or a file"
 )
+_ONLY_THE_SIZE = manual_step("change only replicas and the member list in this manifest, both by one; otherwise:")
 _TRY_ONE_POD = (
     manual_step("read the script: replicas and the member list may change by one at most; apply it with OnDelete"),
     manual_step("then delete one outdated pod at a time, the leader last"),
@@ -25,6 +27,7 @@ _TRY_ONE_POD = (
 
 def check_starts(outlook: Outlook) -> Iterator[Finding]:
     yield from _unknown_starts(outlook)
+    yield from _rolled_on_assumption(outlook)
     yield from _unknown_ids(outlook)
     yield from _missing_objects(outlook)
     yield from _pods_outside_their_config(outlook)
@@ -79,8 +82,18 @@ def _unknown_starts(outlook: Outlook) -> Iterator[Finding]:
         remedy = (manual_step("correct the configuration in the manifest"),)
     elif not all(server.pod.keeps_start for server in outlook.wanted):
         evidence.append(_CHANGES_START)
-        remedy = _TRY_ONE_POD
+        is_scaled = outlook.rollout.before.replicas != outlook.rollout.after.replicas
+        remedy = (_ONLY_THE_SIZE, *_TRY_ONE_POD) if is_scaled else _TRY_ONE_POD
     yield doubt(f"cannot determine which members {listed(names)} would start with", evidence, *remedy)
+
+
+def _rolled_on_assumption(outlook: Outlook) -> Iterator[Finding]:
+    if rolled := [server.name for server in outlook.wanted if server.is_assumed and server.pod.is_rolled]:
+        yield doubt(
+            f"cannot determine which members {listed(rolled)} would start with",
+            [outlook.why_assumed, "Kubernetes would replace them all, whatever the first new pod starts with"],
+            USE_ON_DELETE,
+        )
 
 
 def _unknown_start(server: PodServer) -> PodStart | None:

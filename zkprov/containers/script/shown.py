@@ -9,7 +9,8 @@ from zkprov.containers.images import FAMILIES
 from zkprov.model.container.spec import ContainerSpec
 
 _USUAL_FILE = re.compile(r"zoo\.cfg(\.dynamic(\.[0-9a-f]+)?)?|zookeeper\.properties|myid")
-_SCRIPT = re.compile(r"[\w-]{1,57}\.sh")
+_SCRIPT = re.compile(r"[\w-]{1,57}\.(sh|py|pl|rb)")
+_PROGRAM_IN_BIN = re.compile(r"\bs?bin/([\w.-]{1,60})")
 # fmt: off
 _USUAL_PROGRAMS = frozenset({
     "curl", "env", "envsubst", "eval", "find", "java", "kubectl", "ln", "perl", "python", "python3", "read", "shift",
@@ -19,9 +20,12 @@ _USUAL_PROGRAMS = frozenset({
 
 
 def shown_program(spec: ContainerSpec, name: str) -> str:
-    """The name of a well-known program or of a shell script; otherwise "a program"."""
+    """The name of a well-known program, of a script, or of one that the command runs from `bin`; otherwise "a program"."""
+    if name in _USUAL_PROGRAMS:
+        return name
+    in_bin = _PROGRAM_IN_BIN.findall(" ".join((*spec.entry_point, *spec.arguments)))
     is_in_variable = any(name in value for value in spec.environment.values())
-    return name if name in _USUAL_PROGRAMS or (_SCRIPT.fullmatch(name) and not is_in_variable) else "a program"
+    return name if (_SCRIPT.fullmatch(name) or name in in_bin) and not is_in_variable else "a program"
 
 
 def shown_path(spec: ContainerSpec, path: str) -> str:

@@ -17,12 +17,14 @@ from zkprov.containers.pods.kept_files import files_for, start_with_kept_files
 from zkprov.containers.pods.pod_template import pod_of, public_reason, spec_in_pod, why_not_created
 from zkprov.containers.pods.same_start import has_same_start, starting_objects
 from zkprov.containers.pods.volumes import mount_of, volume_of
+from zkprov.ensemble.kubernetes.resized_start import Resizing
 from zkprov.ensemble.kubernetes.start_evidence import (
     LastReading,
     are_alike,
     evidence_for,
     repeated_start,
     why_not_repeated,
+    why_objects_differ,
     with_reason,
 )
 from zkprov.model.container.spec import ContainerSpec
@@ -106,22 +108,41 @@ class ClusterState:
         """Why Kubernetes would not create this pod now; empty if it would."""
         return why_not_created(self.statefulset_of(name), name, [existing.pod for existing in self.pods.values()])
 
-    def start_in(self, pod: Pod, cluster_domain: str, last: LastReading | None) -> NewStart:
-        """What ZooKeeper starts with in a new container of `pod`, by the strongest evidence."""
+    def start_in(self, pod: Pod, cluster_domain: str, readings: Mapping[str, LastReading]) -> NewStart:
+        """What ZooKeeper starts with in a new container of `pod`, by the strongest evidence. `readings`: by pod."""
+        last = readings.get(pod.metadata.name)
         predicted = self.predicted_start(pod, cluster_domain, last)
         if last is None or last.members is None or predicted.varies:
             return predicted
         if not has_same_start(last.pod, pod):
-            return with_reason(predicted, "the template has changed since the pod was started")
+            why = "the template has changed since the pod was started"
+            return self._resized_start(predicted, last, pod, readings) or with_reason(predicted, why)
         if predicted.members is not None and are_alike(predicted.members, last.members):
             return predicted if last.reading.has_old_objects else replace(predicted, evidence=evidence_for(last, pod))
         if predicted.members is not None and last.has_inputs_on_volume:
             return predicted
 
         objects = self._read(starting_objects(pod.spec))
-        if why := why_not_repeated(last, pod, objects, len(self.wanted)):
-            return with_reason(predicted, why)
+        highest = self.pods.get(next(reversed(self.wanted), ""))
+        if why := why_not_repeated(last, pod, objects, len(self.wanted), highest.pod if highest else None):
+            return self._resized_start(predicted, last, pod, readings) or with_reason(predicted, why)
         return repeated_start(last, pod)
+
+    def _resized_start(
+        self, predicted: NewStart, last: LastReading, pod: Pod, readings: Mapping[str, LastReading]
+    ) -> NewStart | None:
+        if not predicted.is_not_followed or len(self.statefulsets) > 1:
+            return None
+        witnesses = [readings[name] for name in self.wanted if name in readings and self._is_present(readings[name])]
+        objects = self._read(starting_objects(pod.spec))
+        return Resizing(self.statefulset, objects, witnesses).start_in(pod, last, predicted)
+
+    def _is_present(self, last: LastReading) -> bool:
+        """Whether the reading shows what the present template and the present objects give a pod."""
+        new = self.wanted[last.name]
+        if last.members is None or not has_same_start(last.pod, new):
+            return False
+        return not why_objects_differ(last, new, self._read(starting_objects(new.spec)))
 
     def predicted_start(self, pod: Pod, cluster_domain: str, last: LastReading | None) -> NewStart:
         """The same by its definition and its scripts alone. Secrets count only if it depends on them."""

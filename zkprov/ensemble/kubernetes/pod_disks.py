@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 import msgspec
 
@@ -20,16 +20,20 @@ IF_UNKNOWN = (
     "replace the pods yourself: delete one, and wait until zkprov status shows it as a follower before the next; "
     "zkprov then knows their start"
 )
+GO_BACK = "apply the former manifest again; replace no pod until then"
 
 
 class PodDisk:
     """The disk of the pod `name`. The methods raise like those of `ClusterState`."""
 
-    def __init__(self, name: str, state: ClusterState, cluster_domain: str, last: LastReading | None) -> None:
+    def __init__(
+        self, name: str, state: ClusterState, cluster_domain: str, readings: Mapping[str, LastReading]
+    ) -> None:
         self._name = name
         self._state = state
         self._domain = cluster_domain
-        self._last = last
+        self._readings = readings
+        self._last = readings.get(name)
         self._existing = state.pods.get(name)
         self._wanted = state.wanted.get(name)
         self._statefulset = state.statefulset_of(name)
@@ -90,7 +94,7 @@ class PodDisk:
         return self._fact(disk)
 
     def _start_in(self, pod: Pod) -> NewStart:
-        return self._state.start_in(pod, self._domain, self._last)
+        return self._state.start_in(pod, self._domain, self._readings)
 
     def _process(self) -> ProcessFacts | None:
         if self._existing is None:
@@ -113,9 +117,16 @@ class PodDisk:
             is_outdated=has_old_template or has_old_objects,
             is_on_restart=True,
             revision=revision,
-            if_unknown=IF_UNKNOWN,
+            if_unknown=self._if_unknown(start, has_old_template=has_old_template),
             why_not_created=self._state.why_not_created(self._name),
         )
+
+    def _if_unknown(self, start: NewStart, *, has_old_template: bool) -> str:
+        if start.is_contradicted:
+            return GO_BACK
+        is_starting = start.is_not_followed and self._last is None and not has_old_template
+        awaited = self._name if is_starting else start.awaited
+        return f"wait until {awaited} runs, or {GO_BACK}" if awaited else IF_UNKNOWN
 
     def _moves_data(self, new: Pod, start: NewStart) -> bool:
         """Whether the pod `new` would look for its data on another volume, or in another folder of it."""

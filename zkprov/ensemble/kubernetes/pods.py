@@ -106,7 +106,7 @@ class Pods:
         """The inventory, by the files of all running pods. Raises `ApiError` and `BadInput`."""
         state = self.state()
         with self._as_bad_input():
-            starts = [state.start_in(pod, self._cluster_domain, last=None) for pod in state.wanted.values()]
+            starts = [state.start_in(pod, self._cluster_domain, {}) for pod in state.wanted.values()]
         if any(start.is_keeper for start in starts):
             raise BadInput(KEEPER, place=str(self.access.name), remedy="name a StatefulSet that runs ZooKeeper")
         if not state.wanted and not state.pods:
@@ -171,7 +171,7 @@ class Pods:
         if pod is None or (last is not None and last.pod.metadata.uid == pod.metadata.uid):
             return by_files
 
-        start = state.start_in(pod, self._cluster_domain, last)
+        start = state.start_in(pod, self._cluster_domain, self.last_readings)
         if start.members is None and last is not None:
             return by_files
         folders = (start.zoo_cfg, start.data_dir, start.data_log_dir)
@@ -206,7 +206,7 @@ class Pods:
         return self._disk(name, state).while_running(reading)
 
     def _disk(self, name: str, state: ClusterState) -> PodDisk:
-        return PodDisk(name, state, self._cluster_domain, self._last.get(name))
+        return PodDisk(name, state, self._cluster_domain, self.last_readings)
 
     def _read_container(self, name: str, state: ClusterState) -> PodReading:
         """It is read again if a file on its volume names another one, as zoo.cfg names the dynamic file."""

@@ -25,6 +25,10 @@ class LastReading(NamedTuple):
     reading: PodReading
 
     @property
+    def name(self) -> str:
+        return self.pod.metadata.name
+
+    @property
     def disk(self) -> Disk | None:
         return self.reading.disk.value if self.reading.disk else None
 
@@ -50,24 +54,35 @@ def evidence_for(last: LastReading, new: Pod) -> StartEvidence:
     return StartEvidence.UNCHANGED if last.pod.revision == new.revision else StartEvidence.HARMLESS_CHANGE
 
 
-def why_not_repeated(last: LastReading, new: Pod, objects: Objects, replicas: int) -> str:
+def why_not_repeated(last: LastReading, new: Pod, objects: Objects, replicas: int, highest: Pod | None) -> str:
     """Why a pod with the same start may get other members than the server of `last` has; empty if it gets the same.
 
     `objects`: its `starting_objects`, as far as zkprov may read them
-    `replicas`: how many pods the ensemble should have
+    `replicas`: how many pods the ensemble should have. A program may count them
+    `highest`: the last of these pods, if it exists. A program that has started after it has left it out on purpose
     """
+    if why := why_not_static(last, new, objects):
+        return why
+    size = max(len(last.members.servers), 1) if last.members else 0
+    omits_highest = highest is not None and "" < highest.status.start_time < last.pod.status.start_time
+    if size != replicas and not (omits_highest and size == replicas - 1 > 1):
+        return f"it was started with the members {last.members}, but the number of replicas is {replicas}"
+    return why_objects_differ(last, new, objects)
+
+
+def why_not_static(last: LastReading, new: Pod, objects: Objects) -> str:
+    """Why the members of `last` may depend on more than the definition of its pod; empty if they do not."""
     if last.disk is None or last.members is None:
         return "its zoo.cfg was not read"
     if last.members.version or last.disk.written_since:
         return "its configuration was written again after its start, perhaps by a reconfig"
-    if max(len(last.members.servers), 1) != replicas:
-        return f"it was started with the members {last.members}, but the number of replicas is {replicas}"
     if lookup := lookup_in_start(new.spec, objects):
         return f"its start script uses {lookup}, which may find other members at the next start"
-    return _why_objects_differ(last, new, objects)
+    return ""
 
 
-def _why_objects_differ(last: LastReading, new: Pod, objects: Objects) -> str:
+def why_objects_differ(last: LastReading, new: Pod, objects: Objects) -> str:
+    """Why `new` may get other ConfigMaps or Secrets than the server of `last` has started with; empty if it does not."""
     for reference in starting_objects(new.spec):
         if reference not in objects:
             return f"zkprov may not read the {reference}, which may have changed"

@@ -165,6 +165,8 @@ class StartEvidence(StrEnum):
     UNCHANGED = "unchanged"
     HARMLESS_CHANGE = "harmless-change"
     PREDICTED = "predicted"
+    OTHER_POD = "other-pod"
+    ASSUMED = "assumed"
 
     @property
     def text(self) -> str:
@@ -172,6 +174,8 @@ class StartEvidence(StrEnum):
             self.UNCHANGED: "nothing has changed since their start",
             self.HARMLESS_CHANGE: "no change since their start can affect the members",
             self.PREDICTED: "predicted from their definition",
+            self.OTHER_POD: "another pod has started from their definition",
+            self.ASSUMED: "assumed, because only the number of servers has changed",
         }[self]
 
 
@@ -183,7 +187,7 @@ class Recreation(msgspec.Struct, frozen=True):
     config: ConfigOnDisk | None = None
     """Its configuration, without members for a standalone server; None if unknown."""
     why_unknown: str = ""
-    """Why `config` is None, in words."""
+    """Why `config` is None, or rests on another pod or on an assumption, in words."""
     my_id: int | None = None
     settings: dict[str, str] = {}
     """The settings of its zoo.cfg, with only their harmless values."""
@@ -218,6 +222,10 @@ class Recreation(msgspec.Struct, frozen=True):
     evidence: StartEvidence = StartEvidence.PREDICTED
     if_unknown: str = "write the members into a variable of the image, or into a mounted zoo.cfg; let zkprov read them"
     """What the operator can do if `config` is None."""
+    awaited: str = ""
+    """The new pod whose start will tell `config`; empty if waiting does not help."""
+    is_contradicted: bool = False
+    """Whether `config` is None because the definition does not give the pods the members that it should."""
     why_not_created: str = ""
     """Why no new container would be created now, if the present one ended; empty if one would."""
 

@@ -10,10 +10,10 @@ from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
 from zkprov.containers.pods.applied import applied, last_applied_spec
 from zkprov.containers.pods.manifest import Manifest
 from zkprov.ensemble.kubernetes.pods import pods_of
-from zkprov.ensemble.kubernetes.start_evidence import LastReading
+from zkprov.ensemble.kubernetes.start_evidence import LastReading, why_not_static, why_objects_differ
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.documents import Document, convert
-from zkprov.model.kubernetes.objects import Reference, objects_of_pod
+from zkprov.model.kubernetes.objects import Objects, Reference, objects_of_pod
 from zkprov.model.kubernetes.pod import PodSpec, PodTemplate, read_pod
 from zkprov.model.kubernetes.statefulset import DryRun, StatefulSet, read_statefulset
 from zkprov.operations.manifest.rollout import LiveObjects, SurveyedPod, statefulset_after
@@ -40,15 +40,16 @@ def read_cluster(name: StatefulSetName, manifest: Manifest) -> LiveObjects:
         specs.append(current_template.spec)
     new_pods = [after.pod_name(ordinal) for ordinal in after.ordinals if ordinal not in before.ordinals]
     claims = [f"{claim}-{pod}" for pod in new_pods if pod not in pods for claim in after.claim_names]
+    objects = _read_objects(access, specs)
     return LiveObjects(
         name=access.name,
         statefulset=document,
         pods=pods,
-        objects=_read_objects(access, specs),
+        objects=objects,
         claims=_existing_claims(access, claims),
         current_template=current_template,
         cluster_domain=surveyed.cluster_domain,
-        surveyed={pod_name: _surveyed_pod(last) for pod_name, last in surveyed.last_readings.items()},
+        surveyed={pod_name: _surveyed_pod(last, objects) for pod_name, last in surveyed.last_readings.items()},
         dry_run=dry_run,
         others=others,
     )
@@ -63,11 +64,13 @@ def _dry_run(access: StatefulSetAccess, manifest: Manifest, live: Document) -> D
     return access.api.try_spec(Resource.STATEFULSET, access.name.name, spec, strict=is_from_kubectl)
 
 
-def _surveyed_pod(last: LastReading) -> SurveyedPod:
+def _surveyed_pod(last: LastReading, objects: Objects) -> SurveyedPod:
     _, data_dir, data_log_dir = last.reading.folders
     folders = (data_dir, data_log_dir or data_dir)
     is_known = all(folder.startswith("/") for folder in folders)
-    return SurveyedPod(last.pod, last.reading.kept_files, folders if is_known else ())
+    why_not_own = why_not_static(last, last.pod, objects) or why_objects_differ(last, last.pod, objects)
+    members = None if why_not_own else last.members
+    return SurveyedPod(last.pod, last.reading.kept_files, folders if is_known else (), members)
 
 
 def _read_objects(access: StatefulSetAccess, specs: Iterable[PodSpec]) -> dict[Reference, Document | None]:

@@ -14,9 +14,11 @@ from zkprov.containers.pods.applied import applied, may_keep_rolling_update
 from zkprov.containers.pods.kept_files import KeptFiles, files_for, start_with_kept_files
 from zkprov.containers.pods.manifest import STATEFULSET, Manifest
 from zkprov.containers.pods.pod_template import pod_of, public_reason, spec_in_pod
+from zkprov.containers.pods.resizing import changed_texts, size_after, with_size
 from zkprov.containers.pods.same_spec import changed_immutable_fields, has_same_template
 from zkprov.containers.pods.same_start import has_same_start, starting_objects
 from zkprov.containers.pods.volumes import storage_of
+from zkprov.model.cluster.members import Members
 from zkprov.model.container.spec import ContainerSpec
 from zkprov.model.disclosure import names_password
 from zkprov.model.errors import BadInput
@@ -38,11 +40,16 @@ from zkprov.operations.restart.images import release_of_image
 
 
 class SurveyedPod(NamedTuple):
-    """What a survey has read in a pod. `data_folders`: its `dataDir` and `dataLogDir`; empty if they are unknown."""
+    """What a survey has read in a pod.
+
+    `data_folders`: its `dataDir` and `dataLogDir`; empty if they are unknown
+    `members`: those that its definition and the present objects have given it; None if they may have another source
+    """
 
     pod: Pod
     files: KeptFiles
     data_folders: tuple[str, ...] = ()
+    members: Members | None = None
 
 
 class LiveObjects(msgspec.Struct, frozen=True):
@@ -198,10 +205,13 @@ class _PodPlanner:
 
         following = None
         keeps_start = False
+        resized = None
         if ordinal in self.after.ordinals:
             new = self._new_pod(ordinal)
             keeps_start = new is not None and self._keeps_start(ordinal, new)
-            following = self._following(new, folders if keeps_start else ())
+            if new is not None and pod is not None and surveyed is not None and not keeps_start:
+                resized = self._resized_members(surveyed, pod, new)
+            following = self._following(new, folders if keeps_start or resized else ())
 
         is_outdated = following is not None and pod is not None and self._is_outdated(pod)
         return PlannedPod(
@@ -214,6 +224,7 @@ class _PodPlanner:
             present=present,
             after_crash=after_crash,
             following=following,
+            resized=resized,
         )
 
     def _is_outdated(self, pod: Pod) -> bool:
@@ -244,6 +255,38 @@ class _PodPlanner:
             return is_same and self._changed_objects.isdisjoint(starting_objects(new.spec))
         except NoZooKeeperContainer:
             return False
+
+    def _resized_members(self, surveyed: SurveyedPod, pod: Pod, new: Pod) -> Members | None:
+        """The members that `new` should get, if it differs from the running pod only in the number of servers."""
+        try:
+            changes = changed_texts(pod, new) if self._is_outdated(pod) else []
+            in_objects = self._changed_values(new)
+        except NoZooKeeperContainer:
+            return None
+        if surveyed.members is None or changes is None or in_objects is None or self._cluster.others:
+            return None
+        former_size = len(surveyed.members.servers)
+        size = size_after(former_size, [*changes, *in_objects], self.after)
+        # If only replicas changes, the program may count the pods, or may not.
+        if size is None or former_size == size != self.after.replicas:
+            return None
+        # `restart` cannot see the former text of an object. It then needs an added pod as evidence.
+        if in_objects and size < former_size:
+            return None
+        return with_size(surveyed.members, size, self.after)
+
+    def _changed_values(self, new: Pod) -> list[tuple[str, str]] | None:
+        """Each value that differs in the objects of the start, before and after. None if anything else differs."""
+        changes = []
+        for reference in self._changed_objects.intersection(starting_objects(new.spec)):
+            before, after = self._cluster.objects.get(reference), self._objects_after[reference]
+            if before is None or after is None:
+                return None
+            old, values = data_of(reference, before), data_of(reference, after)
+            if old.keys() != values.keys():
+                return None
+            changes += [(f"{key}={old[key]}", f"{key}={text}") for key, text in values.items() if text != old[key]]
+        return changes
 
     def _following(self, new: Pod | None, data_folders: tuple[str, ...]) -> PodStart:
         if new is None:

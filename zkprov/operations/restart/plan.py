@@ -47,6 +47,7 @@ from zkprov.operations.restart.static_change import (
     gets_other_members,
     is_being_removed,
     refuse_during_change,
+    refuse_unexpected_members,
     with_change,
 )
 from zkprov.operations.restart.traits import change_options
@@ -188,6 +189,7 @@ def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartReque
     refusal = (
         _refuse_not_in_inventory(draft.inventory, asked, request)
         or _refuse_unstartable(topology, roll.members, request.command)
+        or refuse_unexpected_members(draft.health)
         or draft.refuse_for_state(unneeded_gates)
         or ImageCheck(topology, set(request.options.accepted), request.command).refusal(recreations)
         or _refuse_outdated(topology, asked, request)

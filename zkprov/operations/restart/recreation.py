@@ -12,7 +12,7 @@ from zkprov.checks.cluster.releases import new_default_notes, running_releases
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.model.config.zoo_cfg import POINTER
-from zkprov.model.host.disk_facts import Disk, Recreation
+from zkprov.model.host.disk_facts import Disk, Recreation, StartEvidence
 from zkprov.model.release.release import Release
 from zkprov.operations.restart.images import changes_image, release_of_image
 from zkprov.plan.difference import Difference
@@ -101,5 +101,17 @@ def container_notes(topology: Topology, steps: Sequence[Step], recreations: Mapp
             yield from new_default_notes(topology, (old, new))
     if any(step.release for step in steps):
         yield "the release changes without a backup; take one first if you need it"
+    yield from _unproven_start(recreations.values())
     if sources := sorted({recreation.source for recreation in recreations.values() if recreation.is_outdated}):
         yield f"zkprov cannot undo a new container; for a rollback, restore the former {' and '.join(sources)}"
+
+
+def _unproven_start(recreations: Iterable[Recreation]) -> Iterator[str]:
+    """At most one note."""
+    for recreation in recreations:
+        if recreation.config and recreation.evidence in (StartEvidence.OTHER_POD, StartEvidence.ASSUMED):
+            yield (
+                f"unproven: that each replaced pod gets the members {recreation.config.members}, because "
+                f"{recreation.why_unknown}; zkprov reads what each one has started with before it replaces the next"
+            )
+            return

@@ -14,7 +14,8 @@ from zkprov.checks.cluster.newcomers import newcomers_to_await
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.health import Health
+from zkprov.checks.gates.new_container import recreation_of
+from zkprov.checks.health import Condition, Health
 from zkprov.checks.manifest.advice import steps_between
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.model.cluster.members import Members
@@ -36,6 +37,10 @@ def gets_other_members(change: ChangeByOne | None, server_id: int | None) -> boo
 
 def awaited_before_plan(topology: Topology) -> str:
     """What a change by one still waits for, and what needs no restart to come, in words; empty if nothing."""
+    for facts in topology.members:
+        recreation = recreation_of(topology, facts.name)
+        if recreation is not None and recreation.awaited:
+            return f"{recreation.awaited} to start"
     change = topology.change
     if change is None or change.target is None or change.is_only_extra_left:
         return ""
@@ -75,6 +80,20 @@ def _override(change: ChangeByOne, command: str) -> Suggestion:
     elif change.shrinks and change.extra not in change.running:
         purpose = f"or continues without {change.name_of(change.extra)}; writes stop while a server restarts"
     return Suggestion(f"{command} --override R4 --reason …", purpose)
+
+
+def refuse_unexpected_members(health: Health) -> Refusal | None:
+    """Refuse if a pod has shown that its definition gives other members than it should. A danger is left to the gates."""
+    for facts in health.topology.members:
+        recreation = recreation_of(health.topology, facts.name)
+        if recreation is not None and recreation.is_contradicted and health.condition is not Condition.UNSAFE:
+            return Refusal(
+                Rule.ONE_QUORUM,
+                f"{recreation.source} does not give its pods the expected members.",
+                evidence=(recreation.why_unknown,),
+                next=(manual_step(recreation.if_unknown),),
+            )
+    return None
 
 
 def refuse_during_change(health: Health, asked: Sequence[Leaver], overrides: Set[str], command: str) -> Refusal | None:

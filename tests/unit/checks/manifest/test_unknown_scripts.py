@@ -60,7 +60,7 @@ def test_a_change_that_cannot_affect_the_members_is_safe(manifest: Documents) ->
 @pytest.mark.parametrize(
     "manifest",
     [
-        with_spec(OWN, replicas=7),
+        with_spec(OWN, replicas=4),
         with_spec(OWN, replicas=2),
         with_text(OWN, "own:1", "own:2"),
         with_text(OWN, "tickTime=2000", "tickTime=3000"),

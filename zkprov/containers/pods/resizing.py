@@ -38,7 +38,7 @@ def size_after(size: int, changes: Iterable[tuple[str, str]], statefulset: State
 
 def with_size(members: Members, size: int, statefulset: StatefulSet) -> Members | None:
     """The members, if the first `size` pods are the servers. None unless their lines follow the order of the pods."""
-    if members.version or members.hierarchical or members.observers:
+    if size < 1 or members.version or members.hierarchical or members.observers:
         return None
     names = [statefulset.pod_name(statefulset.first_ordinal + number) for number in range(size)]
     named = [(number, line) for number, line in enumerate(members.servers) if _ordinals(line.address.host, statefulset)]

@@ -9,12 +9,13 @@ from zkprov.connect.kubernetes.resources import Resource
 from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
 from zkprov.containers.pods.applied import applied, last_applied_spec
 from zkprov.containers.pods.manifest import Manifest
+from zkprov.containers.pods.volumes import mount_of, volume_of
 from zkprov.ensemble.kubernetes.pods import pods_of
 from zkprov.ensemble.kubernetes.start_evidence import LastReading, why_not_static, why_objects_differ
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 from zkprov.model.kubernetes.documents import Document, convert
 from zkprov.model.kubernetes.objects import Objects, Reference, objects_of_pod
-from zkprov.model.kubernetes.pod import PodSpec, PodTemplate, read_pod
+from zkprov.model.kubernetes.pod import Pod, PodSpec, PodTemplate, read_pod, zookeeper_container
 from zkprov.model.kubernetes.statefulset import DryRun, StatefulSet, read_statefulset
 from zkprov.operations.manifest.rollout import LiveObjects, SurveyedPod, statefulset_after
 
@@ -65,12 +66,19 @@ def _dry_run(access: StatefulSetAccess, manifest: Manifest, live: Document) -> D
 
 
 def _surveyed_pod(last: LastReading, objects: Objects) -> SurveyedPod:
-    _, data_dir, data_log_dir = last.reading.folders
+    zoo_cfg, data_dir, data_log_dir = last.reading.folders
     folders = (data_dir, data_log_dir or data_dir)
     is_known = all(folder.startswith("/") for folder in folders)
     why_not_own = why_not_static(last, last.pod, objects) or why_objects_differ(last, last.pod, objects)
-    members = None if why_not_own else last.members
+    members = None if why_not_own or _is_updated_by_kubelet(last.pod, zoo_cfg) else last.members
     return SurveyedPod(last.pod, last.reading.kept_files, folders if is_known else (), members)
+
+
+def _is_updated_by_kubelet(pod: Pod, path: str) -> bool:
+    """Once its object changes, such a file no longer tells what the server has started with."""
+    mount = mount_of(zookeeper_container(pod.spec), path)
+    volume = volume_of(pod, mount) if mount and not mount.sub_path else None
+    return volume is not None and volume.has_objects
 
 
 def _read_objects(access: StatefulSetAccess, specs: Iterable[PodSpec]) -> dict[Reference, Document | None]:

@@ -114,6 +114,10 @@ def test_another_number_is_not_taken_for_the_number_of_servers() -> None:
     expect(healthy(counted(3)).check(with_text(counted(4), "--keep=3", "--keep=4")), UNKNOWN)
 
 
+def test_a_count_of_no_servers_is_unknown() -> None:
+    expect(healthy(counted(3)).check(with_text(counted(3), "--servers=3", "--servers=0")), UNKNOWN)
+
+
 def test_a_config_map_may_change_only_its_list_and_may_not_shrink() -> None:
     expect(healthy(from_config_map(3)).check(with_text(from_config_map(4), "tickTime=2", "tickTime=3")), UNKNOWN)
     expect(healthy(from_config_map(5)).check(from_config_map(4)), UNKNOWN)

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import copy
+import json
+from pathlib import Path
+
 import pytest
 
 from tests.support.fake_kubernetes import cluster  # noqa: F401
@@ -137,3 +141,23 @@ def test_the_first_replaced_pod_shows_the_members_of_a_smaller_ensemble(zk: Fake
 
     zk.start_pod(1, members=4)
     assert "zk-1 has started with the members {1,2,3,4}, not with {1,2,3}" in why_unknown()
+
+
+def test_the_check_assumes_nothing_if_the_kubelet_updates_zoo_cfg(
+    zk: FakeStatefulSet, zkprov: Commands, tmp_path: Path
+) -> None:
+    """`restart` could not finish that change, because the file would no longer tell the members of an old pod."""
+    zk.cluster.add("configmaps", {"metadata": {"name": "conf"}, "data": {}})
+    zk.document["spec"]["template"]["spec"]["volumes"] = [{"name": "conf", "configMap": {"name": "conf"}}]
+
+    def basis_of_growth(folder: Path) -> list[str]:
+        zk.template["volumeMounts"][1:] = [{"name": "conf", "mountPath": str(folder)}]
+        install(zk, 3)
+        manifest = {"apiVersion": "apps/v1", "kind": "StatefulSet", **copy.deepcopy(zk.document)}
+        manifest["spec"]["replicas"] = 4
+        file = tmp_path / "four.json"
+        file.write_text(json.dumps(manifest).replace("zk-2", "zk-2,zk-3"))
+        return json.loads(zkprov("check", "--manifest", str(file), "-o", "json", *SELECTION).text)["basis"]
+
+    assert "assumed" in basis_of_growth(Path("/elsewhere"))
+    assert "assumed" not in basis_of_growth(tmp_path)

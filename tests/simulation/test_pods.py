@@ -14,6 +14,7 @@ from tests.simulation.statefulset import Deployed
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.rules import Rule
 from zkprov.plan.run_state import State
+from zkprov.reports.plan.summary import weakest_text
 
 ALL = ["zk1", "zk2", "zk3"]
 RESTART = "zkprov restart --soak 5s"
@@ -400,3 +401,45 @@ def test_every_stop_that_is_allowed_keeps_a_leader(size: int, members: int, seed
         assert len(scene.world.leaders) == 1
         scene.world.advance(10)
         assert all(members_in_use(statefulset)[:members])
+
+
+@pytest.mark.parametrize(
+    ("size", "replicas", "members", "weakest"),
+    [
+        (3, 4, 4, (0, ["zk1", "zk2", "zk3"])),
+        (4, 5, 5, (0, ["zk1", "zk2", "zk3"])),
+        (5, 6, 6, (1, ["zk1", "zk2", "zk3", "zk4", "zk5"])),
+        (5, 4, 4, (0, ["zk1", "zk2", "zk3", "zk4"])),
+        (5, 5, 4, (0, ["zk1", "zk2", "zk3", "zk4"])),
+        (4, 4, 3, (0, ["zk1", "zk2", "zk3"])),
+        (6, 5, 5, (0, ["zk1", "zk2", "zk3", "zk4"])),
+    ],
+)
+def test_the_weakest_moment_of_a_change_by_one(
+    size: int, replicas: int, members: int, weakest: tuple[int, list[str]]
+) -> None:
+    statefulset = Deployed(size)
+    if members < size:
+        statefulset.scene.play(f"bounce zk{size}", "wait 20s")
+    statefulset.apply(replicas, members=members)
+    outcome = statefulset.scene.play(RESTART)
+    assert outcome.exit_code == 0 and "writes stop" not in said(outcome)
+    forecast = outcome.plan.forecast
+    hosts = [outcome.plan.step_numbered(number).host for number in forecast.weakest_steps]
+    assert (forecast.tolerates, hosts) == weakest
+
+
+def test_the_step_that_ends_a_change_counts_the_new_members() -> None:
+    statefulset = Deployed(4)
+    statefulset.apply(5, members=5)
+    last = statefulset.scene.play(RESTART).plan.steps[-1]
+    assert (len(last.after.voters), last.spare_after) == (5, 2)
+
+
+def test_the_plan_warns_where_a_change_by_one_stops_writes() -> None:
+    statefulset = Deployed(4)
+    statefulset.scene.play("bounce zk4", "wait 20s")
+    statefulset.apply(3, members=3)
+    plan = statefulset.scene.play("wait 60s", f"{RESTART} {OVERRIDE}").plan
+    assert weakest_text(plan).endswith("so writes stop")
+    assert [plan.step_numbered(number).host for number in plan.forecast.weakest_steps] == ["zk1", "zk2"]

@@ -176,7 +176,7 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
         draft.notes.append(f"not started, and not waited for: {health.topology.names_of(stay_down)}")
     plan = msgspec.structs.replace(draft.as_plan(PlanKind.RESTART), stay_down=stay_down)
     if health.topology.change is not None:
-        plan = with_change(plan, health.topology.change)
+        plan = with_change(plan, health.topology.change, health)
     return msgspec.structs.replace(plan, format=_format_of(plan, request))
 
 

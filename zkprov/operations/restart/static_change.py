@@ -19,6 +19,7 @@ from zkprov.checks.health import Condition, Health
 from zkprov.checks.manifest.advice import steps_between
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.release.release import why_bound_to_first_leader
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import ABORT, Suggestion, manual_step
@@ -154,7 +155,7 @@ def _refusal(change: ChangeByOne, member: Leaver, objection: Objection, command:
     return Refusal(Rule.SPARE_VOTER, headline, evidence, (override,) if _needs_election(change) else (*again, override))
 
 
-def with_change(plan: Plan, change: ChangeByOne) -> Plan:
+def with_change(plan: Plan, change: ChangeByOne, health: Health) -> Plan:
     """The plan with the other configuration of the change. If it finishes the change, its last steps lead to the new members."""
     other = change.smaller if len(plan.base.servers) == len(change.larger.servers) else change.larger
     after = change
@@ -166,7 +167,13 @@ def with_change(plan: Plan, change: ChangeByOne) -> Plan:
     steps = plan.steps
     if is_finished and target == other:
         last = plan.restarted[-1].server.id
-        steps = tuple(msgspec.structs.replace(step, after=other) if step.server == last else step for step in steps)
+        # the last restart is that of the leader, and the election lets in the servers that were locked out
+        in_sync = in_sync_during_change(health) | change.locked_out | {member.server.id for member in plan.restarted}
+        spare = tolerated_failures(other.quorums, in_sync)
+        steps = tuple(
+            msgspec.structs.replace(step, after=other, spare_after=spare) if step.server == last else step
+            for step in steps
+        )
 
     plan = msgspec.structs.replace(plan, steps=steps, other_members=other, names=change.names | plan.names)
     return plan.with_notes(*_notes(change, is_finished=is_finished))

@@ -29,7 +29,9 @@ class WeakestMoment(NamedTuple):
 
 def weakest_moment(plan: Plan, serving: Set[int] = frozenset()) -> WeakestMoment:
     """`serving`: members that serve, even if the plan treats them as down."""
-    in_sync = (plan.base.ids - _down_at_first(plan)) | serving
+    other = plan.other_members
+    ids = plan.base.ids | other.ids if other else plan.base.ids
+    in_sync = (ids - _down_at_first(plan)) | serving
     tolerates_before = _tolerated(plan.base, in_sync) if plan.base.voters else None
 
     during = {}
@@ -39,7 +41,11 @@ def weakest_moment(plan: Plan, serving: Set[int] = frozenset()) -> WeakestMoment
         in_sync_after = _in_sync_after(step, in_sync)
         # the planner may know of more voters that are not in sync
         unaccounted = max(0, _tolerated(step.after, in_sync_after) - step.spare_after)
-        during[step.number] = max(NO_QUORUM, _tolerated_during(step, in_sync) - unaccounted)
+        tolerates = max(NO_QUORUM, _tolerated_during(step, in_sync) - unaccounted)
+        if other is not None and step.after != other and step.kind is StepKind.RESTART:
+            # In a change by one, the leader commits by its own configuration. An election needs a quorum of both.
+            tolerates = min(tolerates, max(0, _tolerated(other, in_sync - {step.server})))
+        during[step.number] = tolerates
         if step.number == plan.first_number and tolerates_before is not None:
             tolerates_before = max(NO_QUORUM, tolerates_before - unaccounted)
         in_sync = in_sync_after
@@ -72,7 +78,8 @@ def _tolerated_during(step: Step, in_sync: Set[int]) -> int:
     if step.kind is StepKind.REUNITE:
         return NO_QUORUM
     if step.kind is StepKind.RESTART:
-        configurations = [step.before, _without_vote(step)] if step.hands_over else [step.before]
+        # `after` differs only for the last restart of a change by one. All other servers use it by then.
+        configurations = [step.after, _without_vote(step)] if step.hands_over else [step.after]
         return min(_tolerated(members, others) for members in configurations)
     if step.kind is StepKind.PROMOTE or _changes_quorum_address(step):
         # the server connects to the others again; a quorum that needs it only waits for that

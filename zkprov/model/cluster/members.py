@@ -161,6 +161,11 @@ class Members(msgspec.Struct, frozen=True, dict=True, cache_hash=True):
         return {} if isinstance(quorums, Majority) else quorums.parts
 
     @property
+    def indispensable(self) -> list[int]:
+        """The voters that every quorum needs."""
+        return [voter for voter in sorted(self.voters) if not self.quorums.contains_quorum(self.voters - {voter})]
+
+    @property
     def seats(self) -> str:
         """`seated` as text: `group 1 {1,2}, group 2 {3*2,4}`."""
         return ", ".join(f"group {g} {voters}" for g, voters in self.seated.items())

@@ -32,6 +32,7 @@ class EnsembleRow(msgspec.Struct, frozen=True):
     """The verdict and what it rests on. `spare`: voters that may fail, −1 without quorum. `config_version` in hex.
 
     `groups`: of a list with groups, who votes in which: `{1*3,2}`, with the weights that are not 1; only those that count.
+    `indispensable`: of a list with groups, the voters that every quorum needs.
     `histories`: what the permanent znode is → the servers that hold it. `clients_beside`: client sessions on rogues.
     `run`: the last run as JSON, with `run` (its id), `state` and `head` (its step).
     `unfinished`: the id of a run that was interrupted and has not been resumed or aborted.
@@ -60,6 +61,7 @@ class EnsembleRow(msgspec.Struct, frozen=True):
     paused: str | None
     run: str | None
     groups: dict[int, str] = {}
+    indispensable: list[str] = []
     unfinished: str | None = None
     quorum: QuorumState = QuorumState.UNKNOWN
     severity: Severity = Severity.UNKNOWN
@@ -202,6 +204,7 @@ def _ensemble_row(health: Health) -> EnsembleRow:
         paused=_pause_reason(topology),
         run=_run(ledger.run) if ledger else None,
         groups=live.seated if live else {},
+        indispensable=[topology.name_of(voter) for voter in live.indispensable] if live and live.groups else [],
         unfinished=ledger.open_run.run if overall.unfinished and ledger and ledger.open_run else None,
         quorum=overall.quorum,
         severity=overall.severity,

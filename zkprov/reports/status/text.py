@@ -142,6 +142,8 @@ def _facts(document: StatusDocument) -> Iterator[str]:
     if head.groups:
         groups = ", ".join(f"{group} {voters}" for group, voters in head.groups.items())
         yield f"a quorum needs most of these groups: {groups}"
+    if head.indispensable:
+        yield f"writes stop without {' or '.join(head.indispensable)}, even if all other voters run"
     yield from _incident_lines(document)
     if len(head.histories) > 1 and not document.incidents:
         for history, holders in head.histories.items():

@@ -18,9 +18,10 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.config.dynamic_config import is_member_key, read_members, version_from_file_name
 from zkprov.model.config.java_properties import scan
+from zkprov.model.config.starting import AUTH_PROVIDER, StartProblem, start_problems
 from zkprov.model.config.zoo_cfg import POINTER, ZooCfg, parse_zoo_cfg
 from zkprov.model.container.spec import ContainerSpec
-from zkprov.model.errors import BadInput
+from zkprov.model.errors import BadInput, InvalidConfig
 from zkprov.model.host.disk_facts import ConfigOnDisk, Recreation, StartEvidence
 
 _DECISIVE = (POINTER, "dataDir", "dataLogDir", "standaloneEnabled", "reconfigEnabled", "oraclePath")
@@ -42,6 +43,7 @@ class NewStart(msgspec.Struct, frozen=True):
     `unread_files`: files in its mounts that the spec lacks. Read those that exist, and ask again
     `varies`: whether it is unknown because the same container may get other members at another start
     `is_invalid`: whether it is unknown because ZooKeeper would refuse its configuration
+    `problems`: the settings that ZooKeeper would refuse; none if zkprov does not know all settings
     `awaited`, `is_contradicted`: as in `Recreation`
     """
 
@@ -62,6 +64,7 @@ class NewStart(msgspec.Struct, frozen=True):
     unread_files: tuple[str, ...] = ()
     varies: bool = False
     is_invalid: bool = False
+    problems: tuple[StartProblem, ...] = ()
     evidence: StartEvidence = StartEvidence.PREDICTED
     awaited: str = ""
     is_contradicted: bool = False
@@ -125,12 +128,17 @@ def _cached_start(key: _SpecKey) -> NewStart:
         start = _unknown_start(spec, family, problem.with_place)
         start = msgspec.structs.replace(start, varies=isinstance(problem, _Varies))
     except BadInput as problem:
-        # the text of the problem quotes the file, which may have secrets
-        file, line = re.findall(r"(?s)(.*?)(:\d+)?\Z", str(problem.place))[0]
-        place = shown_path(spec, file) + line
-        start = _unknown_start(spec, family, f"ZooKeeper does not start with its configuration: see {place}")
+        start = _unknown_start(spec, family, _why_refused(spec, problem))
         start = msgspec.structs.replace(start, is_invalid=True)
     return msgspec.structs.replace(start, unread_files=tuple(sorted(unread)))
+
+
+def _why_refused(spec: ContainerSpec, problem: BadInput) -> str:
+    """The text of the problem quotes the file, which may have secrets. No operator can see the lines of a generated file."""
+    file, line = re.findall(r"(?s)(.*?)(:\d+)?\Z", str(problem.place))[0]
+    cause = problem.cause if isinstance(problem, InvalidConfig) else "it is too large"
+    place = f"; see {shown_path(spec, file)}{line}" if file in spec.files else ""
+    return f"ZooKeeper does not start with its configuration: {cause}{place}"
 
 
 def _unknown_start(spec: ContainerSpec, family: Family | None, why: str) -> NewStart:
@@ -189,7 +197,8 @@ def _agreed_start(spec: ContainerSpec, family: Family | None, unread: set[str]) 
             raise _Varies("its configuration depends on a condition that zkprov cannot decide")
         my_id = first.my_id if other.my_id == first.my_id else None
         settings = dict(first.settings.items() & other.settings.items())
-        first = msgspec.structs.replace(first, my_id=my_id, settings=settings)
+        problems = tuple(problem for problem in first.problems if problem in other.problems)
+        first = msgspec.structs.replace(first, my_id=my_id, settings=settings, problems=problems)
     return first, max(paths, key=lambda path: len(path.files.written))
 
 
@@ -215,6 +224,7 @@ def _start_of(spec: ContainerSpec, family: Family | None, path: StartPath) -> Ne
     if _runs_alone_with_other_line(cfg, members, my_id):
         members = Members(())
     is_written_in_part = family is not None and family.writes_more_settings and path.zoo_cfg in path.files.written
+    has_more_settings = is_unknown(text) or is_written_in_part
     return NewStart(
         members=members,
         members_source=source,
@@ -223,9 +233,16 @@ def _start_of(spec: ContainerSpec, family: Family | None, path: StartPath) -> Ne
         data_dir=data_dir,
         data_log_dir=data_log_dir,
         settings=cfg.public_settings,
-        has_more_settings=is_unknown(text) or is_written_in_part,
+        has_more_settings=has_more_settings,
+        problems=() if has_more_settings else _start_problems(cfg, members, my_id),
         keeps_data=all(spec.keeps(f"{folder}/version-2") for folder in (data_dir, data_log_dir)),
     )
+
+
+def _start_problems(cfg: ZooCfg, members: Members, my_id: int | None) -> tuple[StartProblem, ...]:
+    """Without those of the id, which an init container may write, and of a provider, which a Java flag may name."""
+    flags = {f"authProvider.{cfg.settings.get(AUTH_PROVIDER)}": ""}
+    return start_problems(cfg, members, my_id if my_id in members.ids else None, flags, partial=True)
 
 
 def _without_unknown_settings(text: str) -> str:

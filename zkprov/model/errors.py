@@ -59,6 +59,17 @@ class BadInput(ZkprovError):
     exit_code = ExitCode.WRONG_USAGE
 
 
+class InvalidConfig(BadInput):
+    """A configuration that ZooKeeper refuses.
+
+    `cause`: the problem without any text of the file, which may be from a secret; not needed if `problem` has none
+    """
+
+    def __init__(self, problem: str, *, place: str, remedy: Remedy, cause: str = "") -> None:
+        super().__init__(problem, place=place, remedy=remedy)
+        self.cause = cause or problem
+
+
 class BadInputs(BadInput):
     """Several errors at once, each with its place and remedy."""
 

@@ -182,7 +182,38 @@ def test_says_why_the_members_are_unknown(start, why) -> None:
 @pytest.mark.parametrize("line", ["server.1=s3cret", r"ssl.keyStore.password=\us3cret"])
 def test_does_not_quote_an_invalid_line(line) -> None:
     start = official(mounts=(CONF,), files={"/conf/zoo.cfg": f"dataDir=/data\n{line}\n"})
-    assert start.why_unknown.endswith("see /conf/zoo.cfg:2")
+    assert start.why_unknown.endswith("see /conf/zoo.cfg:2") and "s3cret" not in start.why_unknown
+
+
+@pytest.mark.parametrize(
+    ("lines", "cause"),
+    [
+        ("group.1=1:2", "server 3 is in no group"),
+        ("group.1=1:2:3 group.2=3", "server 3 is in two groups"),
+        ("group.1=1:2:3:4", "group.1 contains server 4, which is no participant"),
+        ("group.1=s3cret", "group.1 is not a list of ids such as 1:2:3"),
+        ("group.s3cret=1", "a key begins with group, but is not group.N"),
+        ("groups3cret=1", "a key begins with group, but is not group.N"),
+        ("weight.1=s3cret", "weight.1 is not a number"),
+        ("server.s3cret=d:1:2", "a server line: not an id"),
+        ("server.4=s3cret", "server.4: not host:quorumPort:electionPort[:role]"),
+        ("server.4=d:s3cret:2", "server.4: a port is not a number"),
+        ("server.4=d:1:99999", "server.4: invalid host name or port"),
+        ("server.4=d:1:1", "server.4: quorum port and election port must differ"),
+        ("server.4=d:1:2:s3cret", "server.4: unknown role"),
+        ("server.4=[s3cret", "server.4: a `[` without `]`"),
+        ("server.4=[s3cret]", "server.4: no port after `]`"),
+        ("server.4=d:1:2;s3cret:1:2", "server.4: the client part is not [address:]port"),
+        ("server.4=d:1:2;1;2;s3cret", "server.4: more than two `;`"),
+        ("server.03=d:1:2", "server.03 and server.3 have the same id"),
+        ("version=s3cret", "the config version is not in hex"),
+        ("dynamicConfigFile=/s3cret", "it has both server lines and a dynamicConfigFile"),
+    ],
+)
+def test_gives_the_cause_for_a_generated_file_without_its_text(lines, cause) -> None:
+    quoted = " ".join(f"'{line}'" for line in ["dataDir=/data", *THREE.split(), *lines.split()])
+    start = official(f'for line in {quoted}; do echo "$line" >>/conf/zoo.cfg; done; {START}')
+    assert start.why_unknown == f"ZooKeeper does not start with its configuration: {cause}"
 
 
 @pytest.mark.parametrize(

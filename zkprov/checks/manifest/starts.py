@@ -31,6 +31,7 @@ def check_starts(outlook: Outlook) -> Iterator[Finding]:
     yield from _unknown_ids(outlook)
     yield from _missing_objects(outlook)
     yield from _pods_outside_their_config(outlook)
+    yield from _refused_settings(outlook)
     if unseen := [server.name for server in outlook.servers if server.is_unseen]:
         yield doubt(f"cannot determine which members {listed(unseen)} run with now", (), SHOW_SERVERS)
     else:
@@ -136,6 +137,19 @@ def _missing_objects(outlook: Outlook) -> Iterator[Finding]:
             (f"the {reference} does not exist, or lacks a key that the pod needs" for reference in missing),
             manual_step("add what is missing to the manifest, or create it first"),
         )
+
+
+def _refused_settings(outlook: Outlook) -> Iterator[Finding]:
+    causes = [
+        (server.name, problem.cause or problem.reason)
+        for server in outlook.wanted
+        if (start := server.pod.following) and not outlook.is_misread
+        for problem in start.start.problems
+        if problem.stops(start.release)
+    ]
+    if causes:
+        what = f"{listed(dict(causes))} would not start"
+        yield weakness(what, (cause for _, cause in causes), manual_step("correct the configuration in the manifest"))
 
 
 def _pods_outside_their_config(outlook: Outlook) -> Iterator[Finding]:

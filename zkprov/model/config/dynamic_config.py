@@ -26,7 +26,7 @@ from zkprov.model.cluster.server import ClientAddress, Role, Server, ServerAddre
 from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.config.java_properties import BYTE_ORDER_MARKS, PropertyLine, given_twice, last_wins, scan, trimmed
 from zkprov.model.disclosure import public_text
-from zkprov.model.errors import BadInput
+from zkprov.model.errors import InvalidConfig
 from zkprov.model.limits import SERVER_LINES
 
 MAX_VERSION = 2**63 - 1
@@ -37,9 +37,10 @@ FORM = "host:quorumPort:electionPort[:participant|:observer][|…][;[address:]cl
 
 
 class _InvalidValue(ValueError):
-    """Why a value is refused. The caller adds the line number."""
+    """Why a value is refused. The caller adds the line number. `cause`: see `InvalidConfig`."""
 
-    def __init__(self, why: str) -> None:
+    def __init__(self, why: str, cause: str = "") -> None:
+        self.cause = cause or why
         # after a backslash at the end of a line, the quoted value includes the next setting
         super().__init__(public_text(why))
 
@@ -59,17 +60,20 @@ def parse_server_line(id_text: str, value: str, place: str) -> Server:
         server_id = _id(id_text)
         parts = _java_split(value, ";")
         if len(parts) > 3:
-            raise _InvalidValue(f"more than two `;` in {value!r}; the form is {FORM}")
+            raise _InvalidValue(f"more than two `;` in {value!r}; the form is {FORM}", "more than two `;`")
         if not parts or not parts[0]:
-            raise _InvalidValue(f"no server address; the form is {FORM}")
+            raise _InvalidValue(f"no server address; the form is {FORM}", "no server address")
         address_part, client_part, secure_part = (*parts, "", "")[:3]
         client = _client(client_part) if client_part else None
         secure = _client(secure_part) if secure_part else None
         addresses, role = _addresses_and_role(address_part)
         return Server(server_id, addresses, role=role, client=client, secure=secure)
     except ValueError as error:
-        raise BadInput(
+        line = "a server line" if id_in(id_text) is None else f"server.{id_text}"
+        cause = error.cause if isinstance(error, _InvalidValue) else "invalid host name or port"
+        raise InvalidConfig(
             f"server.{id_text}: {error}",
+            cause=f"{line}: {cause}",
             place=place,
             remedy=f"ZooKeeper does not start with such a line. Write {FORM}.",
         ) from None
@@ -89,14 +93,15 @@ def parse_members(text: str, place: str, version: int | None = None) -> Members:
     """
     lines = scan(text, place)
     for earlier, later in given_twice(lines):
-        raise BadInput(
+        raise InvalidConfig(
             f"{later.key} is there twice, first in line {earlier.number}",
+            cause="a key is there twice",
             place=f"{place}:{later.number}",
             remedy="Keep the correct line; ZooKeeper uses the last one.",
         )
     members = read_members(lines, place, version)
     if not members.servers:
-        raise BadInput("no server line", place=place, remedy="A member list has at least one `server.N=` line.")
+        raise InvalidConfig("no server line", place=place, remedy="A member list has at least one `server.N=` line.")
     return members
 
 
@@ -128,7 +133,7 @@ def read_members(
             _add_line(weight_lines, _number_in_key(key, "weight", at), line, at)
         elif key == "version" and version is not None:
             what = "a dynamic file must not contain its version, which is in the file's name"
-            raise BadInput(what, place=at, remedy="Remove the line.")
+            raise InvalidConfig(what, place=at, remedy="Remove the line.")
         elif key != "version" and not others:
             raise _foreign_key_error(key, at)
 
@@ -136,7 +141,7 @@ def read_members(
         version = parse_version(version_line.value, f"{place}:{version_line.number}")
     if servers and not any(server.votes for server in servers):
         first = min(line.number for line in server_lines.values())
-        raise BadInput(
+        raise InvalidConfig(
             "observers without participants", place=f"{place}:{first}", remedy="A list needs at least one participant."
         )
 
@@ -149,23 +154,25 @@ def read_members(
 def _number_in_key(key: str, kind: str, at: str) -> int:
     """The N of `group.N` or `weight.N`. `kind`: `group` or `weight`."""
     remedy = f"Write {kind}.N=…, N being a number."
+    cause = f"a key begins with {kind}, but is not {kind}.N"
     if not key.startswith(f"{kind}."):
-        raise BadInput(f"{key}: write {kind}.N", place=at, remedy=remedy)
+        raise InvalidConfig(f"{key}: write {kind}.N", cause=cause, place=at, remedy=remedy)
     try:
         return _id(key.removeprefix(f"{kind}."))
     except _InvalidValue as error:
-        raise BadInput(f"{key}: {error}", place=at, remedy=remedy) from None
+        raise InvalidConfig(f"{key}: {error}", cause=cause, place=at, remedy=remedy) from None
 
 
-def _foreign_key_error(key: str, at: str) -> BadInput:
+def _foreign_key_error(key: str, at: str) -> InvalidConfig:
     if key.startswith(BYTE_ORDER_MARKS):
-        return BadInput(
+        return InvalidConfig(
             "starts with a byte order mark, which ZooKeeper reads as part of the first key",
             place=at,
             remedy="Save the file without a byte order mark.",
         )
-    return BadInput(
+    return InvalidConfig(
         f"{key} does not belong among the server lines",
+        cause="the dynamic file has a setting",
         place=at,
         remedy="Only server.N, group.N, weight.N (and version, in `.next`) are allowed here; settings belong into zoo.cfg.",
     )
@@ -182,8 +189,9 @@ def _check_line_end(key: str, line: PropertyLine, at: str) -> None:
     if not is_numbered or line.value.endswith(value) or has_comment or not value[-1].isdigit():
         return
     written = line.source.rstrip("\r\n")
-    raise BadInput(
+    raise InvalidConfig(
         f"{written!r:.300} ends with blanks, so ZooKeeper 3.5 and later do not start",
+        cause=f"the line {key} ends with blanks",
         place=at,
         remedy="Remove the blanks at the end of each server, group and weight line.",
     )
@@ -191,8 +199,9 @@ def _check_line_end(key: str, line: PropertyLine, at: str) -> None:
 
 def _add_line(lines: _Lines, number: int, line: PropertyLine, at: str) -> None:
     if earlier := lines.get(number):
-        raise BadInput(
+        raise InvalidConfig(
             f"{line.key} and {earlier.key} (line {earlier.number}) have the same id, and ZooKeeper may use either",
+            cause=f"{line.key} and {earlier.key} have the same id",
             place=at,
             remedy="Remove one of them.",
         )
@@ -205,7 +214,9 @@ def _hierarchical(plain: Members, servers: _Lines, groups: _Lines, weights: _Lin
         try:
             weight[server_id] = _id(line.value, "a weight")
         except _InvalidValue as error:
-            raise BadInput(f"{line.key}: {error}", place=f"{place}:{line.number}", remedy="Write a number.") from None
+            at = f"{place}:{line.number}"
+            cause = f"{line.key} is not a number"
+            raise InvalidConfig(f"{line.key}: {error}", cause=cause, place=at, remedy="Write a number.") from None
 
     group_of: dict[int, int] = {}
     voters = plain.voters
@@ -214,19 +225,21 @@ def _hierarchical(plain: Members, servers: _Lines, groups: _Lines, weights: _Lin
         try:
             ids = [_id(part) for part in _java_split(line.value, ":") or [""]]
         except _InvalidValue as error:
-            raise BadInput(f"{line.key}: {error}", place=at, remedy=f"Write {line.key}=1:2:3.") from None
+            cause = f"{line.key} is not a list of ids such as 1:2:3"
+            remedy = f"Write {line.key}=1:2:3."
+            raise InvalidConfig(f"{line.key}: {error}", cause=cause, place=at, remedy=remedy) from None
         for server_id in ids:
             if server_id in group_of:
-                raise BadInput(f"server {server_id} is in two groups", place=at, remedy="Keep it in one group.")
+                raise InvalidConfig(f"server {server_id} is in two groups", place=at, remedy="Keep it in one group.")
             group_of[server_id] = group
             if server_id not in voters and weight.get(server_id) != 0:
-                raise BadInput(
+                raise InvalidConfig(
                     f"{line.key} contains server {server_id}, which is no participant",
                     place=at,
                     remedy=f"Remove server {server_id} from the group, or write weight.{server_id}=0.",
                 )
     for server_id in sorted(voters - group_of.keys()):
-        raise BadInput(
+        raise InvalidConfig(
             f"server {server_id} is in no group",
             place=f"{place}:{servers[server_id].number}",
             remedy="With groups or weights, each participant needs a group.",
@@ -246,7 +259,12 @@ def _hierarchical(plain: Members, servers: _Lines, groups: _Lines, weights: _Lin
 def parse_version(text: str, place: str) -> int:
     """Parse a configuration version in hex, as in `version=`. Raises BadInput for other text."""
     if not re.fullmatch(r"[0-9a-fA-F]{1,16}", text) or int(text, 16) > MAX_VERSION:
-        raise BadInput(f"not a config version in hex: {text!r}", place=place, remedy="Write e.g. version=100000000.")
+        raise InvalidConfig(
+            f"not a config version in hex: {text!r}",
+            cause="the config version is not in hex",
+            place=place,
+            remedy="Write e.g. version=100000000.",
+        )
     return int(text, 16)
 
 
@@ -261,8 +279,9 @@ def version_from_file_name(name: str) -> int:
     if dot and re.fullmatch(r"[0-9a-fA-F]+", suffix) and int(suffix, 16) <= MAX_VERSION:
         return int(suffix, 16)
     if base.endswith(".dynamic") or re.fullmatch(r"[+-][0-9a-fA-F]+", suffix):
-        raise BadInput(
+        raise InvalidConfig(
             f"{suffix!r} at the end of the file name is not a config version in hex, so ZooKeeper reads version 0",
+            cause="the name of the dynamic file does not end with a version in hex",
             place=name,
             remedy="Name the file zoo.cfg.dynamic.<version in hex>.",
         )
@@ -272,7 +291,7 @@ def version_from_file_name(name: str) -> int:
 def _id(text: str, what: str = "an id") -> int:
     number = id_in(text)
     if number is None:
-        raise _InvalidValue(f"not {what}: {text!r}")
+        raise _InvalidValue(f"not {what}: {text!r}", f"not {what}")
     return number
 
 
@@ -291,9 +310,9 @@ def _host_and_ports(text: str) -> list[str]:
         return _java_split(text, ":")
     host, closed, rest = text[1:].partition("]")
     if not closed:
-        raise _InvalidValue(f"{text!r} has a `[` without `]`")
+        raise _InvalidValue(f"{text!r} has a `[` without `]`", "a `[` without `]`")
     if not rest.startswith(":") or rest == ":":
-        raise _InvalidValue(f"{text!r} has no port after `]`")
+        raise _InvalidValue(f"{text!r} has no port after `]`", "no port after `]`")
     return [host, *_java_split(rest[1:], ":")]
 
 
@@ -311,22 +330,24 @@ def _address(text: str) -> tuple[ServerAddress, Role | None]:
     parts = _host_and_ports(text)
     if not 3 <= len(parts) <= 4:
         hint = " (an IPv6 address needs brackets)" if text.count(":") > 3 and not text.startswith("[") else ""
-        raise _InvalidValue(f"{text!r} is not host:quorumPort:electionPort[:role]{hint}")
+        cause = f"not host:quorumPort:electionPort[:role]{hint}"
+        raise _InvalidValue(f"{text!r} is {cause}", cause)
     address = ServerAddress(parts[0] or NO_HOST, _port(parts[1]), _port(parts[2]))
     if address.quorum_port == address.election_port:
-        raise _InvalidValue(f"quorum port and election port must differ ({address.quorum_port})")
+        cause = "quorum port and election port must differ"
+        raise _InvalidValue(f"{cause} ({address.quorum_port})", cause)
     if len(parts) == 3:
         return address, None
     role = trimmed(parts[3]).lower()
     if role not in tuple(Role):
-        raise _InvalidValue(f"unknown role {parts[3]!r}; a role is participant or observer")
+        raise _InvalidValue(f"unknown role {parts[3]!r}; a role is participant or observer", "unknown role")
     return address, Role(role)
 
 
 def _client(text: str) -> ClientAddress:
     parts = _host_and_ports(text)
     if not 1 <= len(parts) <= 2:
-        raise _InvalidValue(f"the client part {text!r} is not [address:]port")
+        raise _InvalidValue(f"the client part {text!r} is not [address:]port", "the client part is not [address:]port")
     port = _port(parts[-1])
     if len(parts) == 1:
         return ClientAddress(port)
@@ -336,5 +357,5 @@ def _client(text: str) -> ClientAddress:
 def _port(text: str) -> int:
     if not re.fullmatch(r"0*[0-9]{1,5}", text):
         comment = "; a comment needs its own line" if re.search(r"\s(#|//)", text) else ""
-        raise _InvalidValue(f"not a port: {text!r}{comment}")
+        raise _InvalidValue(f"not a port: {text!r}{comment}", f"a port is not a number{comment}")
     return int(text)

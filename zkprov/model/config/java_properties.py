@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from zkprov.model.errors import BadInput
+from zkprov.model.errors import InvalidConfig
 from zkprov.model.limits import SETTINGS
 from zkprov.model.text.printable import utf16_escaped
 
@@ -41,7 +41,7 @@ def scan(text: str, place: str) -> tuple[PropertyLine, ...]:
 
     if "\0" in text:
         line = line_count(text[: text.index("\0")]) + 1
-        raise BadInput(
+        raise InvalidConfig(
             "not a text file (NUL bytes)", place=f"{place}:{line}", remedy="Check the program that wrote this file."
         )
     lines: list[PropertyLine] = []
@@ -52,9 +52,10 @@ def scan(text: str, place: str) -> tuple[PropertyLine, ...]:
         for (source, _), element in zip(entries, elements, strict=True):
             if isinstance(element, javaproperties.KeyValue):
                 if element.key != element.key.strip():
-                    raise BadInput(
+                    raise InvalidConfig(
                         f"a name that begins or ends with blanks: {element.key!r}",
                         place=f"{place}:{number}",
+                        cause="a name begins or ends with blanks",
                         remedy="Remove them; ZooKeeper reads such a line as two different settings.",
                     )
                 lines.append(PropertyLine(number, source, element.key, element.value))
@@ -62,8 +63,11 @@ def scan(text: str, place: str) -> tuple[PropertyLine, ...]:
                 lines.append(PropertyLine(number, source))
             number += line_count(source)
     except javaproperties.InvalidUEscapeError as error:
-        raise BadInput(
-            f"not a Java properties line: {error}", place=f"{place}:{number}", remedy="Write a backslash as `\\\\`."
+        raise InvalidConfig(
+            f"not a Java properties line: {error}",
+            cause="a backslash begins an invalid escape",
+            place=f"{place}:{number}",
+            remedy="Write a backslash as `\\\\`.",
         ) from None
     SETTINGS.check(sum(line.key is not None for line in lines), place)
     return tuple(lines)

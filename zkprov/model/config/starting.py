@@ -39,6 +39,7 @@ SINCE_36 = frozenset(
         "multiAddress.reachabilityCheckTimeoutMs",
     }
 )
+AUTH_PROVIDER = "ssl.authProvider"
 PURGE = "autopurge.purgeInterval"
 METRICS = "metricsProvider.className"
 OWN_METRICS = frozenset(
@@ -53,12 +54,14 @@ class StartProblem(msgspec.Struct, frozen=True):
     `place`: file:line
     `since`: the first release that refuses it
     `before`: the first later release that accepts it
+    `cause`: the reason without the values of settings, which may be from a secret; empty if it has none
     """
 
     place: str
     reason: str
     since: Release = OLDEST
     before: Release | None = None
+    cause: str = ""
 
     def stops(self, release: Release | None) -> bool:
         """Whether a server with `release` does not start.
@@ -131,18 +134,21 @@ def _value_problems(settings: Mapping[str, str]) -> Iterator[StartProblem]:
     """Settings with a value that ZooKeeper cannot read."""
     role = settings.get("peerType", "participant")
     if role.lower() not in ("observer", "participant"):
-        yield StartProblem("peerType", f"peerType must be participant or observer, not {_value_text('peerType', role)}")
+        cause = "peerType must be participant or observer"
+        yield StartProblem("peerType", f"{cause}, not {_value_text('peerType', role)}", cause=cause)
 
     metrics = settings.get(METRICS)
     if metrics is not None and metrics not in OWN_METRICS:
         is_of_another_vendor = metrics and not metrics.startswith("org.apache.zookeeper.")
         if not is_of_another_vendor:
-            yield StartProblem(METRICS, f"ZooKeeper has no metrics class {_value_text(METRICS, metrics)}", since=R36)
+            reason = f"ZooKeeper has no metrics class {_value_text(METRICS, metrics)}"
+            yield StartProblem(METRICS, reason, since=R36, cause=f"{METRICS} is no class of ZooKeeper")
 
     for key, value in settings.items():
         if key in BOOLEANS and value.lower() not in ("true", "false"):
             since = OLDEST if key in CHECKED_BEFORE_37 else R37
-            yield StartProblem(key, f"{key} must be true or false, not {_value_text(key, value)}", since)
+            cause = f"{key} must be true or false"
+            yield StartProblem(key, f"{cause}, not {_value_text(key, value)}", since, cause=cause)
         elif key in INTEGERS:
             yield from _number_problems(key, value)
 
@@ -157,9 +163,9 @@ def _number_problems(key: str, value: str) -> Iterator[StartProblem]:
         is_purge_with_unit = key == PURGE and re.fullmatch(r"[+-]?\d+(ms|MS|[smhdSMHD])", value)
         since = R36 if key in SINCE_36 else OLDEST
         before = R310 if is_purge_with_unit else None
-        yield StartProblem(key, reason, since=since, before=before)
+        yield StartProblem(key, reason, since=since, before=before, cause=f"{key} must be {expected}")
     elif key in ("clientPort", "secureClientPort") and not 0 <= number < 65536:
-        yield StartProblem(key, f"{key} is not a port: {value}")
+        yield StartProblem(key, f"{key} is not a port: {value}", cause=f"{key} is not a port")
     elif key == "electionAlg" and number != 3:
         yield StartProblem(key, "electionAlg must be 3", since=R36)
 
@@ -192,9 +198,9 @@ def _client_port_problems(settings: Mapping[str, str], properties: Mapping[str, 
         elif integer(settings[port_key]) == 0:
             yield StartProblem(address_key, f"{address_key} is set, but {port_key} is 0", before=R39)
 
-    scheme = properties.get("ssl.authProvider", "x509")
+    scheme = properties.get(AUTH_PROVIDER, "x509")
     if "secureClientPort" in settings and scheme != "x509" and f"authProvider.{scheme}" not in properties:
-        yield StartProblem("ssl.authProvider", f"ssl.authProvider is {scheme}, but authProvider.{scheme} is not set")
+        yield StartProblem(AUTH_PROVIDER, f"{AUTH_PROVIDER} is {scheme}, but authProvider.{scheme} is not set")
 
 
 def _timeout_problems(settings: Mapping[str, str]) -> Iterator[StartProblem]:
@@ -214,7 +220,8 @@ def _timeout_problems(settings: Mapping[str, str]) -> Iterator[StartProblem]:
     if least > most:
         written = [key for key in ("minSessionTimeout", "maxSessionTimeout") if key in settings]
         culprit = written[0] if written else "tickTime"
-        yield StartProblem(culprit, f"the minimum session timeout ({least} ms) is longer than the maximum ({most} ms)")
+        reason = f"the minimum session timeout ({least} ms) is longer than the maximum ({most} ms)"
+        yield StartProblem(culprit, reason, cause="the minimum session timeout is longer than the maximum")
 
 
 def _may_run_alone(settings: Mapping[str, str]) -> bool:
@@ -266,9 +273,10 @@ def _port_mismatch(settings: Mapping[str, str], key: str, in_line: ClientAddress
     if port is not None and port != in_line.port:
         # up to 3.8, port 0 means no port
         problem = f"{key} is {port}, but {line} has {in_line.port}"
-        yield StartProblem(key, problem, since if port else max(since, R39))
+        yield StartProblem(key, problem, since if port else max(since, R39), cause=f"{key} differs from that of {line}")
     elif port and _differ(host, in_line.host or "0.0.0.0"):  # noqa: S104 — compared
-        yield StartProblem(f"{key}Address", f"{key}Address is {host}, but {line} has {in_line}", since)
+        problem = f"{key}Address is {host}, but {line} has {in_line}"
+        yield StartProblem(f"{key}Address", problem, since, cause=f"{key}Address differs from that of {line}")
 
 
 def _differ(host: str, in_line: str) -> bool:

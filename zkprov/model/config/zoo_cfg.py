@@ -24,7 +24,7 @@ from zkprov.model.config.java_properties import (
     trimmed,
 )
 from zkprov.model.disclosure import hidden_in_comment, hide, is_harmless, public_value
-from zkprov.model.errors import BadInput
+from zkprov.model.errors import InvalidConfig
 
 POINTER = "dynamicConfigFile"
 SUPER_DIGEST = "DigestAuthenticationProvider.superDigest"
@@ -165,8 +165,9 @@ def parse_zoo_cfg(text: str, place: str) -> ZooCfg:
         return cfg
     if cfg.dynamic_config_file is not None:
         pointer_line = cfg.line_of(POINTER)
-        raise BadInput(
+        raise InvalidConfig(
             f"has server lines and a dynamicConfigFile (line {pointer_line}); ZooKeeper does not start with both",
+            cause="it has both server lines and a dynamicConfigFile",
             place=f"{place}:{cfg.list_line}",
             remedy="Remove the server, group and weight lines here: a running server keeps the dynamic file.",
         )

@@ -8,12 +8,14 @@ from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.manifest.finding import Finding, danger, doubt, weakness
 from zkprov.checks.manifest.rollout import PlannedPod
-from zkprov.checks.manifest.servers import Outlook
+from zkprov.checks.manifest.servers import Outlook, PodServer
 from zkprov.checks.manifest.starts import SHOW_SERVERS, USE_ON_DELETE
+from zkprov.checks.readiness.risks import UPGRADE_OR_NAME_ITSELF
 from zkprov.checks.verdict import listed
 from zkprov.model.release.release import Release, why_bound_to_first_leader
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.survey.own_line import means_itself
 from zkprov.model.text.shell import shell_command
 
 _FOLDERS = ("dataDir", "dataLogDir")
@@ -91,21 +93,69 @@ def release_changes(outlook: Outlook) -> list[tuple[Release, Release]]:
     return sorted({(old, new) for old in running.values() for new in following if new is not None and new != old})
 
 
+def _following_release(outlook: Outlook, pod: PlannedPod) -> Release | None:
+    start = pod.following
+    return _running_releases(outlook).get(start.spec.image, start.release) if start else None
+
+
 def _added_with_unfit_release(outlook: Outlook) -> Finding | None:
     live = outlook.live
     for server in outlook.wanted:
-        start = server.pod.following
-        if start is None or live is None or live.version or not server.pod.is_added or server.id in live.ids:
+        if live is None or live.version or not server.pod.is_added or server.id in live.ids:
             continue
-        release = _running_releases(outlook).get(start.spec.image, start.release)
+        release = _following_release(outlook, server.pod)
         if release is not None and (concern := why_bound_to_first_leader(release)):
             what = f"writes would stop if {server.name} is elected, because it would run {release}"
             return danger(Rule.SPARE_VOTER, what, [str(concern)], manual_step("upgrade before you add a server"))
     return None
 
 
+def _why_no_commit_as_leader(outlook: Outlook, server: PodServer, *, is_replaced: bool) -> str:
+    """Why the server of a present pod, or of the pod that replaces it, would accept no write once it is elected."""
+    facts = outlook.topology.survey.by_name(server.name)
+    if facts is None:
+        return ""
+    release = _following_release(outlook, server.pod) if is_replaced else reported_release(facts)
+    has_local_line = facts.has_local_line
+    if is_replaced and (run := server.following) and not (server.is_from_survey or server.is_assumed):
+        own_line = run.members.get(run.id)
+        has_local_line = own_line is not None and means_itself(own_line, run.members)
+    concern = why_bound_to_first_leader(release) if release and has_local_line else None
+    return f"{server.name} with {release}: its own line lacks its address ({concern.ids})" if concern else ""
+
+
+def _unfit_successors(outlook: Outlook) -> Finding | None:
+    """Kubernetes replaces the pods from the highest number down. zkprov replaces the leader last."""
+    live = outlook.live
+    leaders = {leader.id for leader in outlook.health.leaders}
+    leader = next((server for server in outlook.servers if server.id in leaders), None)
+    if live is None or live.version or leader is None:
+        return None
+    is_stopped = leader.pod.is_rolled or leader.pod.is_removed
+    if not is_stopped and not leader.pod.needs_restart:
+        return None
+
+    at_election = []
+    in_the_end = []
+    for server in outlook.wanted:
+        if server is leader or server.id not in live.voters:
+            continue
+        is_earlier = server.pod.is_rolled and outlook.servers.index(server) > outlook.servers.index(leader)
+        is_replaced = server.pod.is_rolled or server.pod.needs_restart
+        at_election.append(_why_no_commit_as_leader(outlook, server, is_replaced=is_earlier))
+        in_the_end.append(_why_no_commit_as_leader(outlook, server, is_replaced=is_replaced))
+
+    what = f"the successor of leader {leader.name} could not commit"
+    remedy = UPGRADE_OR_NAME_ITSELF if any(in_the_end) else ()
+    if is_stopped and any(at_election):
+        return danger(Rule.SPARE_VOTER, f"writes might stop: {what}", filter(None, at_election), USE_ON_DELETE, *remedy)
+    if any(in_the_end):
+        return weakness(f"the change cannot be finished: {what}", filter(None, in_the_end), *remedy)
+    return None
+
+
 def check_releases(outlook: Outlook) -> Iterator[Finding]:
-    if finding := _added_with_unfit_release(outlook):
+    if finding := _added_with_unfit_release(outlook) or _unfit_successors(outlook):
         yield finding
     for old, new in release_changes(outlook):
         step = may_upgrade(old, new) if new > old else may_downgrade(old, new)

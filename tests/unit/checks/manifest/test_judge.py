@@ -6,6 +6,7 @@ import base64
 import json
 from typing import Any
 
+import msgspec
 import pytest
 
 from tests.kubernetes.manifests import NEW, OLD, Chart
@@ -520,3 +521,82 @@ def test_a_pod_whose_files_and_ports_are_closed_to_zkprov_is_unknown() -> None:
 def test_an_invalid_configuration_is_to_be_corrected() -> None:
     verdict = running(Chart()).check(with_text(Chart(), ":2888:3888;", ":2888:port;"))
     assert verdict.exit_code and "correct the configuration in the manifest" in str(verdict.next)
+
+
+# -- Configurations that ZooKeeper refuses
+
+
+def test_a_server_outside_every_group_is_named() -> None:
+    def grouped(size: int) -> Documents:
+        return with_variables(Chart(size), ZOO_CFG_EXTRA="group.1=1:2:3")
+
+    verdict = running(grouped(3)).check(grouped(4))
+    expect(verdict, UNKNOWN, "server 4 is in no group", "correct the configuration")
+    assert "zoo.cfg:" not in text_of(verdict)
+
+
+@pytest.mark.parametrize(
+    ("setting", "cause"),
+    [
+        ("initLimit=s3cret", "initLimit must be a number"),
+        ("syncLimit=0", "syncLimit must not be 0"),
+        ("peerType=s3cret", "peerType must be participant or observer"),
+        ("syncEnabled=s3cret", "syncEnabled must be true or false"),
+        ("clientPort=31337", "clientPort differs from that of server.1"),
+        ("clientPort=2181 clientPortAddress=s3cret tickTime=0", "tickTime must not be 0"),
+        ("minSessionTimeout=3133700", "the minimum session timeout is longer than the maximum"),
+    ],
+)
+def test_a_refused_setting_is_named_without_its_value(setting: str, cause: str) -> None:
+    verdict = running(Chart()).check(with_variables(Chart(), ZOO_CFG_EXTRA=setting))
+    expect(verdict, DEGRADED, "would not start", cause)
+    assert "s3cret" not in text_of(verdict) and "31337" not in text_of(verdict)
+
+
+def test_a_provider_may_come_from_a_java_flag() -> None:
+    manifest = with_variables(Chart(), ZOO_CFG_EXTRA="secureClientPort=2281 ssl.authProvider=own")
+    expect(running(Chart()).check(manifest), SAFE)
+
+
+# -- A wildcard in the own line (ZOOKEEPER-3829)
+
+
+def with_wildcard(chart: Chart) -> Documents:
+    own_line = 'export ZOO_SERVERS=$(echo "$ZOO_SERVERS" | sed "s/=$HOSTNAME[^:]*/=0.0.0.0/"); '
+    (shell, option, script) = container_of(documents_of(chart))["command"]
+    return with_container(chart, command=[shell, option, own_line + script])
+
+
+def running_with_wildcard(chart: Chart, leader: int) -> FakeCluster:
+    def with_local_lines(survey: FakeSurvey) -> FakeSurvey:
+        servers = tuple(msgspec.structs.replace(facts, has_local_line=True) for facts in survey.servers)
+        return msgspec.structs.replace(survey, servers=servers)
+
+    return running(with_wildcard(chart), leader=leader).surveyed(with_local_lines)
+
+
+@pytest.mark.parametrize(
+    ("strategy", "leader", "release", "has_wildcard", "condition"),
+    [
+        pytest.param("OnDelete", 3, "3.5.8", True, DEGRADED, id="restart would refuse"),
+        pytest.param("OnDelete", 3, "3.5.10", True, SAFE, id="an upgrade, the leader last"),
+        pytest.param("OnDelete", 3, "3.5.8", False, SAFE, id="real addresses, the leader last"),
+        pytest.param(ROLLING, 1, "3.5.8", True, UNSAFE, id="new pods are unfit too"),
+        pytest.param(ROLLING, 2, "3.5.10", True, UNSAFE, id="an old pod may be elected"),
+        pytest.param(ROLLING, 1, "3.5.10", True, SAFE, id="Kubernetes replaces the leader last"),
+    ],
+)
+def test_the_successor_of_the_leader_must_be_able_to_commit(
+    strategy: Any, leader: int, release: str, has_wildcard: bool, condition: Condition
+) -> None:
+    cluster = running_with_wildcard(Chart(release="3.5.8", strategy=strategy), leader)
+    chart = Chart(release=release, strategy=strategy, max_clients=100)
+    verdict = cluster.check(with_wildcard(chart) if has_wildcard else chart)
+    expect(verdict, condition)
+    assert ("ZOOKEEPER-3829" in text_of(verdict)) == (condition is not SAFE)
+
+
+def test_a_wildcard_matters_only_if_pods_are_replaced() -> None:
+    chart = Chart(release="3.5.8", strategy=ROLLING)
+    expect(running_with_wildcard(chart, leader=3).check(with_wildcard(chart)), SAFE)
+    expect(running(chart).check(with_wildcard(chart)), UNSAFE, "ZOOKEEPER-3829")

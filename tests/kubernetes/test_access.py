@@ -163,3 +163,18 @@ def run_this_checkout(pod: Document) -> None:
         name = f"folder{number}"
         container.setdefault("volumeMounts", []).append({"name": name, "mountPath": folder, "readOnly": True})
         pod.setdefault("volumes", []).append({"name": name, "hostPath": {"path": f"/machine{folder}"}})
+
+
+def test_three_connections_from_one_address_are_enough(namespace: Namespace, admin: User) -> None:
+    """The pod's own probe connects from the loopback address too."""
+    documents = Chart(max_clients=3).documents(namespace.name)
+    (server,) = documents[-1]["spec"]["template"]["spec"]["containers"]
+    ruok = "exec 3<>/dev/tcp/127.0.0.1/2181; printf ruok >&3; grep -q imok <&3"
+    server["readinessProbe"] = {"exec": {"command": ["bash", "-c", ruok]}, "periodSeconds": 2, "timeoutSeconds": 10}
+    namespace.apply(*documents)
+    namespace.wait_until_serving(3)
+    before = namespace.uids()
+
+    admin("check").expect(0, "SAFE")
+    admin.restart().expect(0, " 0 lost, 0 duplicated")
+    assert not set(namespace.uids().values()) & set(before.values())

@@ -118,7 +118,7 @@ class Executor(ActiveRun):
         self.current_step = self.whole_plan.step_numbered(first)
         connect = partial(self.ensemble.clients.connect, self._endpoints, self.stop)
         folder = self.journal.path.parent / "canary"
-        self.canary = self.ensemble.servers.canary(self.ensemble, connect, self.ledger.acl, folder)
+        self.canary = self.ensemble.servers.canary(self.ensemble, connect, self.client, self.ledger.acl, folder)
         with writing(self.canary):
             return carry_out(self, self._take_all_steps, self._after_error)
 

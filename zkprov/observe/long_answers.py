@@ -15,7 +15,7 @@ from zkprov.connect.dial import Dialer, Unanswered
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.limits import MAX_ANSWER
 from zkprov.model.survey.facts import Fact, FactOutcome
-from zkprov.observe.four_letter_words import VALUE, parse_or_raise
+from zkprov.observe.four_letter_words import LAST_LINES, VALUE, parse_or_raise
 
 T = TypeVar("T")
 
@@ -74,6 +74,8 @@ class _Answer:
                     is_long_mntr = word == "mntr" and len(received) > LONG
                     if is_long_mntr and (enough := needed_of_mntr(received)):
                         self.reply.set_result(enough)
+                    if dialer.ends_late(at) and LAST_LINES[word].search(part):
+                        break
                 self._settle(received)
         except Exception as error:
             self._settle(error)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import defaultdict
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Any, NamedTuple
@@ -16,6 +17,7 @@ from zkprov.model.inventory.dependents import Dependent, DependentState
 from zkprov.model.security.admin_access import AdminAccess
 from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts, SharedAddress
 from zkprov.model.survey.own_line import means_itself, with_own_addresses
+from zkprov.model.survey.server_settings import allows_few_connections
 from zkprov.observe import admin_server, four_letter_words, znodes
 from zkprov.observe.absent_hosts import patience_s
 from zkprov.observe.admin_owner import own_answers
@@ -37,7 +39,10 @@ that, and are skipped if it does.
 LIST_WITHIN_S = 0.25
 SRVR_WITHIN_S = 0.75
 COMMIT_WITHIN_S = 0.25
-WORDS = ("mntr", "conf", "cons")
+WORDS = ("conf", "cons", "mntr")
+"""`mntr` is last, because a port-forward reports its end late."""
+CROWDED_PAUSES_S = (0.1, 0.3, 0.7)
+"""Before a crowded server is asked again. A port-forward keeps a connection for a second after zkprov has cut it."""
 ANSWERED = frozenset({FactOutcome.OK, FactOutcome.CLOSED, FactOutcome.NOT_SERVING})
 """Outcomes of a four-letter word that ZooKeeper has read."""
 ASKED_WRONGLY = frozenset({FactOutcome.CLOSED, FactOutcome.JUNK, FactOutcome.TRUNCATED, FactOutcome.DENIED})
@@ -67,6 +72,7 @@ class Questions:
     def __init__(self, held: Sessions, timeout_s: float, scope: Scope, disks: DiskReadings) -> None:
         self._disks = disks
         self._sessions = held
+        self._crowded = frozenset(held.crowded)
         self._timeout_s = timeout_s
         self._want_sessions = scope.sessions
         self._words_asked = [word for word in WORDS if word in scope.words]
@@ -78,6 +84,7 @@ class Questions:
         self._discovery: Discovery | None = None
         self._behind: dict[str, list[Backend]] = {}
         self._srvr_tasks: dict[int, asyncio.Task[None]] = {}
+        self._words_read: defaultdict[int, asyncio.Event] = defaultdict(asyncio.Event)
         self._tasks: set[asyncio.Task[None]] = set()
         self._target_of_task: dict[asyncio.Task[None], int] = {}
         self._bug: BaseException | None = None
@@ -150,6 +157,8 @@ class Questions:
             debug_log.name_server(address, target.name)
         if target.client:
             self._facts[number]["srvr"] = await self._ask_word(target.client, "srvr")
+            for pause_s in CROWDED_PAUSES_S if target.client in self._crowded else ():
+                await self._repeat_if_dropped(number, target.client, "srvr", pause_s)
 
     async def _refused(self, number: int) -> Fact[Any] | None:
         """The `srvr` fact of a server whose port refuses connections, otherwise None."""
@@ -168,7 +177,14 @@ class Questions:
             facts |= znodes.without_session(at, refused)._asdict()
             return
 
+        is_crowded = at in self._crowded
+        if is_crowded:
+            await self._words_read[number].wait()
         tree = await znodes.read_facts(self._sessions, at, self._dialer)
+        for pause_s in CROWDED_PAUSES_S if is_crowded and value_of(facts, "srvr") else ():
+            if tree.config.outcome is FactOutcome.TRUNCATED:
+                await asyncio.sleep(pause_s)
+                tree = await znodes.read_facts(self._sessions, at, self._dialer)
         facts |= tree._asdict()
         config = tree.config
         facts["session"] = self._opened_by(at, config)
@@ -325,10 +341,13 @@ class Questions:
         if refused := await self._refused(number):
             for word in self._words_asked:
                 self._facts[number][word] = _also_refused(f"{word}@{at}", refused)
+        else:
+            self._facts[number] |= await self._read_words(number, at)
+            await self._repeat_dropped(number, at)
+        self._words_read[number].set()
+        if refused:
             return
 
-        self._facts[number] |= await self._read_words(number, at)
-        await self._repeat_dropped(number, at)
         self.start(self._measure_mismatches(number, at))
         if self._discovery:
             conf = value_of(self._facts[number], "conf")
@@ -341,6 +360,9 @@ class Questions:
         if mntr := await self._recent_mntr(number, at):
             answers["mntr"] = mntr
         words = [word for word in self._words_asked if word not in answers]
+        if at in self._crowded:
+            await asyncio.wait({self._srvr_tasks[number]})
+            return answers | {word: await self._ask_word(at, word) for word in words}
         asked = [self._ask_word(at, word) for word in words]
         answers |= zip(words, await asyncio.gather(*asked), strict=True)
         return answers
@@ -358,7 +380,8 @@ class Questions:
     async def _repeat_dropped(self, number: int, at: HostPort) -> None:
         """Ask again, one at a time, if a server has dropped some questions and answered others.
 
-        With a low `maxClientCnxns`, zkprov's own questions and sessions crowd each other out.
+        Until a survey has shown a low `maxClientCnxns`, zkprov's own questions crowd each other out. Later, other
+        clients from the same address still may.
         """
         await asyncio.wait({self._srvr_tasks[number]})
         facts = self._facts[number]
@@ -368,10 +391,14 @@ class Questions:
         if self._was_dropped(number, "config"):
             await self._read_znodes(number)
         for word in asked:
-            if self._was_dropped(number, word):
-                again = await self._ask_word(at, word)
-                if again.outcome in ANSWERED:
-                    facts[word] = again
+            await self._repeat_if_dropped(number, at, word)
+
+    async def _repeat_if_dropped(self, number: int, at: HostPort, word: str, pause_s: float = 0.0) -> None:
+        if self._was_dropped(number, word):
+            await asyncio.sleep(pause_s)
+            again = await self._ask_word(at, word)
+            if again.outcome in ANSWERED:
+                self._facts[number][word] = again
 
     def _was_dropped(self, number: int, name: str) -> bool:
         fact: Fact[Any] | None = self._facts[number].get(name)
@@ -432,8 +459,19 @@ class Questions:
         session_ids |= {address.name: None for address in shared}
         servers = own_answers(with_own_addresses(servers))
         self._sessions.silent.note(servers)
+        self._note_crowded(servers)
         servers = [server for server in servers if belongs_in_survey(server)]
         return Asked(merge_aliases(servers, session_ids), shared, frozenset(self._dialer.local_ends))
+
+    def _note_crowded(self, servers: Sequence[ServerFacts]) -> None:
+        for server in servers:
+            is_crowded = allows_few_connections(server)
+            if server.client is None or is_crowded is None:
+                continue
+            if is_crowded:
+                self._sessions.crowded.add(server.client)
+            else:
+                self._sessions.crowded.discard(server.client)
 
 
 def _also_refused(source: str, refused: Fact[Any]) -> Fact[Any]:

@@ -140,6 +140,8 @@ class Sessions:
         self.own_expired = 0
         """How many of these sessions `close_cut` has found expired."""
         self._admin: dict[HostPort, AdminConnection] = {}
+        self.crowded: set[HostPort] = set()
+        """The servers with a low `maxClientCnxns`. They get one question at a time, and no session is kept there."""
         self.silent = FailedGuesses()
         self.stalled_hosts: set[str] = set()
         """See `DiskReadings`."""
@@ -285,7 +287,17 @@ class Sessions:
 
     def run(self, work: Coroutine[Any, Any, T], timeout_s: float) -> T:
         """See `Loop.run`."""
-        return self.loop.run(work, timeout_s)
+        result = self.loop.run(work, timeout_s)
+        if self.crowded:
+            with contextlib.suppress(TimeoutError):
+                self.loop.run(self._leave_crowded(), CLOSE_S + 2)
+        return result
+
+    async def _leave_crowded(self) -> None:
+        """Close the sessions to crowded servers, and forget their ids, which would pile up in a watch."""
+        leaving = [session for at, session in self._by_server.items() if at in self.crowded and session.alive]
+        await asyncio.gather(*(session.close() for session in leaving))
+        self._ids -= {session.id for session in leaving}
 
     def close(self) -> None:
         """Close all sessions, and the loop unless it is shared. A second call does nothing."""

@@ -162,7 +162,9 @@ class SimulatedServers:
     ) -> Any:
         return lock.take(self._process, client, path, who, wait_s, stop, meanwhile)
 
-    def canary(self, ensemble: EnsembleView, connect: Callable[[], Any], acl: list[Any], folder: Path) -> _IdleCanary:
+    def canary(
+        self, ensemble: EnsembleView, connect: Callable[[], Any], client: Any, acl: list[Any], folder: Path
+    ) -> _IdleCanary:
         return _IdleCanary()
 
     def find_dependents(self, at: HostPort, timeout_s: float) -> Fact[Found]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import queue
 from collections.abc import Callable
 
 import msgspec
@@ -61,6 +62,19 @@ def sang(monkeypatch: pytest.MonkeyPatch, *took_s: float | None) -> tuple[Canary
     monkeypatch.setattr(canary._stop, "wait", wait)
     canary._write_on(None)  # type: ignore[arg-type]
     return canary, time
+
+
+def test_a_borrowed_client_is_used_and_stays_open(monkeypatch: pytest.MonkeyPatch) -> None:
+    client = object()
+    used: queue.Queue[object] = queue.Queue()
+    closed: list[object] = []
+    monkeypatch.setattr(canary_module, "close", closed.append)
+    canary = Canary(object, [], borrowed=client)  # type: ignore[arg-type]
+    monkeypatch.setattr(canary, "_write", used.put)
+    canary.start()
+    first = used.get()
+    canary.finish(0)
+    assert first is client and not closed
 
 
 def test_pauses_are_reported_with_their_times_and_the_longest_always(monkeypatch: pytest.MonkeyPatch) -> None:

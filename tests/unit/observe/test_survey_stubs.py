@@ -13,6 +13,7 @@ import socket
 import struct
 import threading
 import time
+from functools import partial
 
 import pytest
 
@@ -32,13 +33,15 @@ from tests.support.peers import (
     stubs,
     tree,
 )
-from tests.unit.observe.test_four_letter_words import CONF
+from tests.unit.observe.test_four_letter_words import CONF, CONS, MNTR
 from zkprov.connect.dial import MAX_SOCKETS, sockets_at_once
 from zkprov.model.cluster.server import ClientAddress, HostPort, Server, ServerAddress
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target, client_of
+from zkprov.system.waiting import Deadline, wait_until
 
 __all__ = ["stubs"]  # the fixture
 
@@ -370,3 +373,50 @@ def test_a_ledger_with_too_many_entries_is_not_taken_for_complete(stubs: Stubs, 
     entries = {f"/zkprov/members/{number}": b'{"format":1}' for number in (1, 2, 3)}
     ledger = one(client=stubs.listen(tree({"/zkprov": b"", **entries}))).ledger
     assert "/zkprov/members has 3 entries; the limit is 2" in ledger.detail
+
+
+class FewConnections:
+    """A server with `maxClientCnxns=3`. Like ZooKeeper, it closes a connection beyond the limit without an answer."""
+
+    def __init__(self) -> None:
+        self.open = 0
+        self.dropped = 0
+        self.is_probed = False
+        """Whether the next connection meets one of a probe."""
+        conf = CONF.replace("maxClientCnxns=60", "maxClientCnxns=3")
+        self._answers = {b"srvr": SRVR, b"conf": conf.encode(), b"mntr": MNTR.encode(), b"cons": CONS.encode()}
+
+    async def handle(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if self.open + self.is_probed >= 3:
+            self.is_probed = False
+            self.dropped += 1
+            return
+        self.open += 1
+        try:
+            head = await reader.readexactly(4)
+            await asyncio.sleep(0.02)
+            if head in self._answers:
+                writer.write(self._answers[head])
+            else:
+                reader._buffer[:0] = head
+                await tree(config("server.3=127.0.0.1:1:2"))(reader, writer)
+        finally:
+            self.open -= 1
+
+
+@pytest.mark.parametrize("is_probed", [False, True])
+def test_one_free_connection_is_enough_and_is_left_free(stubs: Stubs, is_probed: bool) -> None:
+    server = FewConnections()
+    targets = [Target("zk3", stubs.listen(server.handle))]
+    with Sessions() as sessions:
+        survey = partial(take_survey, targets, ensemble="test", timeout_s=AMPLE_S, sessions=sessions, discover=False)
+        survey()
+        assert wait_until(lambda: server.open == 0, Deadline(AMPLE_S), every_s=0.01)
+
+        # the lock and the canary of a run
+        server.open, server.dropped, server.is_probed = 2, 0, is_probed
+        (facts,) = survey().servers
+        answers = (facts.srvr, facts.mntr, facts.conf, facts.cons, facts.config)
+        assert [fact.outcome for fact in answers] == [FactOutcome.OK] * 5
+        assert server.dropped == is_probed
+        assert wait_until(lambda: server.open == 2, Deadline(AMPLE_S), every_s=0.01)

@@ -39,12 +39,18 @@ class Canary:
     """Writes every 0.1 s in a thread of its own.
 
     `connect` opens its session in that thread. If that raises `ZkprovError`, nothing is measured.
+    `borrowed`: a client to use instead, which stays open
     """
 
     def __init__(
-        self, connect: Callable[[], KazooClient], acl: list[Any], numbers: NumberedWrites | None = None
+        self,
+        connect: Callable[[], KazooClient],
+        acl: list[Any],
+        numbers: NumberedWrites | None = None,
+        borrowed: KazooClient | None = None,
     ) -> None:
         self._connect = connect
+        self._borrowed = borrowed
         self._acl = acl
         self._numbers = numbers
         self._client: KazooClient | None = None
@@ -75,6 +81,9 @@ class Canary:
             close(client)
 
     def _write_until_stopped(self) -> None:
+        if self._borrowed is not None:
+            self._write_on(self._borrowed)
+            return
         with contextlib.suppress(ZkprovError):
             self._client = self._connect()
             self._write_on(self._client)

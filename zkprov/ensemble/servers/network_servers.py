@@ -119,12 +119,18 @@ class NetworkServers:
         return lock.take(client, path, who, wait_s, stop, meanwhile)
 
     def canary(
-        self, ensemble: EnsembleView, connect: Callable[[], KazooClient], acl: list[Any], folder: Path
+        self,
+        ensemble: EnsembleView,
+        connect: Callable[[], KazooClient],
+        client: KazooClient,
+        acl: list[Any],
+        folder: Path,
     ) -> RunCanary:
         from zkprov.ensemble.canary.numbered_writes import NumberedWrites
         from zkprov.ensemble.canary.pauses import Canary
 
-        return Canary(connect, acl, NumberedWrites(ensemble, acl, folder))
+        borrowed = client if self.sessions.crowded else None
+        return Canary(connect, acl, NumberedWrites(ensemble, acl, folder), borrowed)
 
     def find_dependents(self, at: HostPort, timeout_s: float) -> Fact[Found]:
         from zkprov.observe.dependents import find_dependents

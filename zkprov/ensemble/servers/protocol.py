@@ -124,9 +124,17 @@ class Writing(Protocol):
         """See `lock.take`."""
 
     def canary(
-        self, ensemble: EnsembleView, connect: Callable[[], KazooClient], acl: list[Any], folder: Path
+        self,
+        ensemble: EnsembleView,
+        connect: Callable[[], KazooClient],
+        client: KazooClient,
+        acl: list[Any],
+        folder: Path,
     ) -> RunCanary:
-        """A canary that has not started. `acl`: of its znodes. `folder`: where its dead letter file is."""
+        """A canary that has not started. `acl`: of its znodes. `folder`: where its dead letter file is.
+
+        `client`: that of the run, which the canary uses instead of `connect` if a server allows few connections
+        """
 
 
 class Watching(Protocol):

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from zkprov.model.config.starting import integer
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 
 UPGRADING = "localSessionsUpgradingEnabled"
 OBSERVER_DELAYS = ("observer.reconnectDelayMs", "observer.election.DelayMs")
+AMPLE_CONNECTIONS = 10
+"""From one address: the four sessions of a run, the four words of a survey, a probing session, and a pod's own probe."""
 _ADMIN_ANSWERED = frozenset({FactOutcome.OK, FactOutcome.NOT_SERVING})
 
 
@@ -31,6 +34,13 @@ def may_lead_unseen(facts: ServerFacts) -> bool:
 
 def makes_no_digests(facts: ServerFacts) -> bool:
     return _setting(facts, "digest.enabled") not in ("", "true")
+
+
+def allows_few_connections(facts: ServerFacts) -> bool | None:
+    """Whether zkprov alone may reach the server's `maxClientCnxns`; None if its settings are unknown."""
+    if facts.conf.value is None and not (facts.disk.value and facts.disk.value.settings):
+        return None
+    return 0 < (integer(_setting(facts, "maxClientCnxns")) or 0) < AMPLE_CONNECTIONS
 
 
 def observer_delay_s(facts: ServerFacts) -> float:

@@ -80,12 +80,14 @@ def _peer(ensemble: Ensemble, topology: Topology, name: str, server: Server) -> 
     if present is not None and present.addresses != server.addresses:
         peer = peer._replace(former=present)
     host = ensemble.inventory.host(name)
-    if host is not None and host.has_image:
-        return peer._replace(why_untried="zkprov runs no test inside containers")
+    if host is not None and host.is_pod:
+        return peer._replace(why_untried="zkprov runs no test inside pods")
     if runs and facts is not None and facts.is_disk_unanswered:
         return peer._replace(why_untried=f"{name}: {facts.disk}", is_unanswered=True)
     if host is None or not is_accessible(host) or (runs and peer.disk is None):
         return peer._replace(why_untried="zkprov needs access to the hosts for that")
+    if host.container and not (peer.disk and peer.disk.process):
+        return peer._replace(why_untried=f"the container of {name} does not run yet")
     return peer._replace(host=with_kept_settings(host, topology.survey, peer.disk if runs else None))
 
 

@@ -87,7 +87,7 @@ class ListenerReport(msgspec.Struct, frozen=True):
 class LinkReport(msgspec.Struct, frozen=True):
     """What one host found. `outcomes`: one for each of its attempts, unless there is a `problem`.
 
-    `has_own_network`: whether the problem is that zkprov runs no test in the server's network
+    `has_own_network`: whether the problem is that zkprov cannot enter the server's network
     """
 
     outcomes: tuple[str, ...] = ()

@@ -9,8 +9,9 @@ import socket
 import struct
 from concurrent.futures import ThreadPoolExecutor
 
-from .greeting import become_user_of, error_text, greeting, has_own_network, read_greeting
+from .greeting import become_user_of, error_text, greeting, read_greeting
 from .names import address_of, hosts_file_of
+from .network import NotEntered, enter_network_of
 from .quorum_tls import contexts_of, try_plain_text, try_tls
 
 TYPE_CHECKING = False
@@ -59,20 +60,22 @@ def greet(connection: socket.socket, test: str, reply: str) -> str:
     return "open" if is_listener else "something else answers"
 
 
-def try_links(request: "dict[str, Any]", as_server_user: bool = False) -> "dict[str, Any]":
+def try_links(request: "dict[str, Any]", as_server: bool = False) -> "dict[str, Any]":
     """`outcomes`: in the order of the attempts, which are made at the same time. Or `problem`: why none was made.
 
-    `as_server_user`: see `become_user_of`
+    `as_server`: whether this process takes the network and the user of the server
     """
-    if has_own_network(request["pid"]):
-        return {"problem": "its server has a network of its own", "has_own_network": True}
     contexts = None
     if any(wanted["protocol"] == "tls" for wanted in request["attempts"]):
         # the server's user may be unable to read Python's library
         contexts = contexts_of(request["store_settings"], request["pid"], request["config_dir"])
-    if as_server_user:
-        become_user_of(request["pid"])
     hosts_file = hosts_file_of(request["pid"], request["planned_flags"])
+    if as_server:
+        try:
+            hosts_file = enter_network_of(request["pid"], hosts_file)
+        except NotEntered as problem:
+            return {"problem": str(problem), "has_own_network": True}
+        become_user_of(request["pid"])
 
     def attempt(wanted: "dict[str, Any]") -> str:
         def connect_and(talk: "Callable[[socket.socket], str] | None") -> str:
@@ -89,4 +92,4 @@ def try_links(request: "dict[str, Any]", as_server_user: bool = False) -> "dict[
 
 
 if "ARGUMENTS" in globals():
-    print(json.dumps(try_links(globals()["ARGUMENTS"], as_server_user=True)))
+    print(json.dumps(try_links(globals()["ARGUMENTS"], as_server=True)))

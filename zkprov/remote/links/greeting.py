@@ -1,4 +1,4 @@
-"""What the two ends of a tested link share: their greeting, and the network and the user of the server that they stand for."""
+"""What the two ends of a tested link share: their greeting, and the user of the server that they stand for."""
 
 import os
 import socket
@@ -24,14 +24,6 @@ def read_greeting(connection: socket.socket) -> bytes:
             break
         received += part
     return received
-
-
-def has_own_network(pid: int) -> bool:
-    """Whether the process is known to be in another network namespace than this program."""
-    try:
-        return os.readlink("/proc/%d/ns/net" % pid) != os.readlink("/proc/self/ns/net")
-    except OSError:
-        return False
 
 
 def become_user_of(pid: int) -> None:

@@ -22,10 +22,10 @@ from .greeting import (
     become_user_of,
     error_text,
     greeting,
-    has_own_network,
     read_greeting,
 )
 from .names import address_of, hosts_file_of
+from .network import NotEntered, enter_network_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -84,11 +84,18 @@ def open_port(host: str, port: int, hosts_file: str, opened: contextlib.ExitStac
     return listening
 
 
-def listen(request: "dict[str, Any]", say_ready: "Callable[[], None]") -> "dict[str, Any]":
-    """`state`: a value of `zkprov.model.host.links.ListenerState`. `detail`: the address, or the error."""
-    if has_own_network(request["pid"]):
-        return {"state": "failed", "detail": "its server has a network of its own"}
+def listen(request: "dict[str, Any]", say_ready: "Callable[[], None]", as_server: bool = False) -> "dict[str, Any]":
+    """`state`: a value of `zkprov.model.host.links.ListenerState`. `detail`: the address, or the error.
+
+    `as_server`: whether this process takes the network and the user of the server
+    """
     hosts_file = hosts_file_of(request["pid"], request["planned_flags"])
+    if as_server:
+        try:
+            hosts_file = enter_network_of(request["pid"], hosts_file)
+        except NotEntered as problem:
+            return {"state": "failed", "detail": str(problem)}
+        become_user_of(request["pid"])
     with contextlib.ExitStack() as opened:
         sockets = []
         missing = ""
@@ -109,5 +116,4 @@ def listen(request: "dict[str, Any]", say_ready: "Callable[[], None]") -> "dict[
 
 
 if "ARGUMENTS" in globals():
-    become_user_of(globals()["ARGUMENTS"]["pid"])
-    print(json.dumps(listen(globals()["ARGUMENTS"], lambda: print(flush=True))))
+    print(json.dumps(listen(globals()["ARGUMENTS"], lambda: print(flush=True), as_server=True)))

@@ -1,0 +1,67 @@
+"""Moves this program into the network of a server, so that it connects and resolves names as that server does.
+
+Only for a program that has a process of its own, and no other thread yet. No code of a container is loaded or run.
+"""
+
+import os
+
+from ..container.view import ContainerView
+
+NEW_NETWORK = 0x40000000
+NEW_MOUNTS = 0x20000
+PRIVATE_RECURSIVELY = 0x40000 | 0x4000
+NAME_CACHE = "/var/run/nscd"
+"""Through the socket in this folder, the host would answer in place of the container's name server."""
+
+
+class NotEntered(Exception):
+    """The text says why this program cannot use the server's network."""
+
+
+def differs_from_own(pid: int, entry: str) -> bool:
+    """Whether the process is known to have another `entry` of /proc than this program."""
+    try:
+        return not os.path.samestat(os.stat("/proc/%d/%s" % (pid, entry)), os.stat("/proc/self/" + entry))
+    except OSError:
+        return False
+
+
+def enter_network_of(pid: int, hosts_file: str = "") -> str:
+    """Returns where this program finds `hosts_file` then: see `HOSTS_FILE_FLAG`. Raises `NotEntered`."""
+    has_own_files = differs_from_own(pid, "root/")
+    try:
+        if differs_from_own(pid, "ns/net"):
+            with open("/proc/%d/ns/net" % pid) as network:
+                call_libc("setns", network.fileno(), NEW_NETWORK)
+        if has_own_files:
+            take_resolver_of(pid, hosts_file or "/etc/hosts")
+    except (ImportError, AttributeError, OSError) as error:
+        raise NotEntered(f"zkprov cannot enter its server's network ({error})") from None
+    return "/etc/hosts" if hosts_file and has_own_files else hosts_file
+
+
+def take_resolver_of(pid: int, hosts_file: str) -> None:
+    """Gives this process an /etc of its own, with the files by which the container resolves names. Raises OSError."""
+    view = ContainerView([], pid)
+    files = {
+        "hosts": view.text(hosts_file),
+        "resolv.conf": view.text("/etc/resolv.conf"),
+        "nsswitch.conf": "hosts: files dns\n",
+    }
+    call_libc("unshare", NEW_MOUNTS)
+    # without this, the mounts below would also appear on the host
+    call_libc("mount", None, b"/", None, PRIVATE_RECURSIVELY, None)
+    for folder in filter(os.path.isdir, ("/etc", NAME_CACHE)):
+        call_libc("mount", b"tmpfs", folder.encode(), b"tmpfs", 0, None)
+    for name, text in files.items():
+        with open("/etc/" + name, "w", encoding="latin-1") as file:
+            file.write(text or "")
+            os.fchmod(file.fileno(), 0o644)
+
+
+def call_libc(function: str, *arguments: object) -> None:
+    """Raises OSError. Python has `setns` and `unshare` only since 3.12."""
+    import ctypes
+
+    if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments) != 0:
+        raise OSError(f"{function}: {os.strerror(ctypes.get_errno())}")

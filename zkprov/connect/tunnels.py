@@ -34,7 +34,12 @@ class Tunnels:
 
     def __init__(self, hosts: Sequence[InventoryHost], connections: Callable[[], Connections]) -> None:
         self._connections = connections
-        self._hosts = {at: host for host in hosts for at in host.tunnels}
+        self._hosts: dict[HostPort, InventoryHost] = {}
+        for host in hosts:
+            self.add(host)
+
+    def add(self, host: InventoryHost) -> None:
+        self._hosts |= dict.fromkeys(host.tunnels, host)
 
     def __contains__(self, at: HostPort) -> bool:
         return at in self._hosts

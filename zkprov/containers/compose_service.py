@@ -1,7 +1,8 @@
-"""Reads one service in the output of `config`, by Compose 1, Compose 2 or podman-compose."""
+"""Reads the services in the output of `config`, by Compose 1, Compose 2 or podman-compose."""
 
 from __future__ import annotations
 
+import contextlib
 import posixpath
 import re
 import shlex
@@ -20,6 +21,7 @@ from zkprov.model.container.definition import (
     variables_in,
     volume_of,
 )
+from zkprov.model.container.project import ComposeProject, ComposeService
 
 _Scalar = str | int | float | bool | None
 _SECRETS = "/run/secrets"
@@ -79,6 +81,25 @@ class _Service(msgspec.Struct):
     pull_policy: str = ""
 
 
+class _Network(msgspec.Struct):
+    aliases: list[str] | None = None
+    ipv4_address: str = ""
+    ipv6_address: str = ""
+
+
+class _Neighbour(msgspec.Struct):
+    """What other services need to know about a service."""
+
+    image: str = ""
+    container_name: str = ""
+    hostname: str = ""
+    ports: list[str | int | _Port] = []
+    network_mode: str = ""
+    networks: dict[str, _Network | None] | list[str] = []
+    extra_hosts: dict[str, Any] | list[str] = []
+    volumes: list[Any] = []
+
+
 class _Source(msgspec.Struct):
     """A volume, a config or a secret at the top of the file."""
 
@@ -106,6 +127,52 @@ def compose_definition(resolved: object, service: str, project: Project) -> Defi
     except ValueError:
         # the error may quote a value
         raise UnknownDefinition(f"zkprov does not understand the service {service}") from None
+
+
+def compose_project(resolved: object, project: Project, edition: int) -> ComposeProject:
+    """Call it after `compose_definition`. A service that zkprov does not understand is left out."""
+    document = msgspec.convert(resolved, _Document)
+    name = _project_name(document, project)
+    # only Compose 2 prints the name of the project
+    separator = "-" if document.name and not project.by_podman else "_"
+    services = []
+    for service, written in document.services.items():
+        with contextlib.suppress(ValueError):
+            usual_name = separator.join((name, service, "1"))
+            services.append(_neighbour(service, msgspec.convert(written, _Neighbour), usual_name))
+    return ComposeProject(name, tuple(services), edition)
+
+
+def _neighbour(name: str, service: _Neighbour, usual_container_name: str) -> ComposeService:
+    container_name = service.container_name or usual_container_name
+    networks = service.networks if isinstance(service.networks, dict) else dict.fromkeys(service.networks)
+    if not networks and not service.network_mode:
+        networks = {"default": None}
+
+    def names_in(network: _Network) -> frozenset[str]:
+        names = [name, container_name, service.hostname, *(network.aliases or ())]
+        return frozenset(text.lower() for text in (*names, network.ipv4_address, network.ipv6_address) if text)
+
+    return ComposeService(
+        name,
+        service.image,
+        container_name,
+        names={key: names_in(network or _Network()) for key, network in networks.items()},
+        published=_published(service),
+        extra_hosts=frozenset(re.split("[:=]", entry)[0].lower() for entry in service.extra_hosts),
+        hostname=service.hostname,
+        has_own_container_name=bool(service.container_name),
+        has_volumes=bool(service.volumes),
+    )
+
+
+def _published(service: _Service | _Neighbour) -> dict[int, int] | None:
+    return None if service.network_mode == "host" else published_ports(map(_port_text, service.ports))
+
+
+def _project_name(document: _Document, project: Project) -> str:
+    by_folder = re.sub(r"[^-_a-z0-9]", "", posixpath.basename(project.folder).lower())
+    return project.name or document.name or by_folder
 
 
 def _unescaped(value: object) -> object:
@@ -139,7 +206,7 @@ def _definition(service: _Service, document: _Document, project: Project) -> Def
         domain=service.domainname,
         user=str(service.user),
         volumes=tuple(volumes),
-        published=None if service.network_mode == "host" else published_ports(map(_port_text, service.ports)),
+        published=_published(service),
         keeps_anonymous=not project.by_podman,
         always_pulls=service.pull_policy not in ("", "missing", "if_not_present", "never", "build"),
     )
@@ -186,8 +253,7 @@ def _with_full_name(volume: Volume, document: _Document, project: Project) -> Vo
     elif declared.name or declared.external:
         name = declared.name or volume.source
     else:
-        by_folder = re.sub(r"[^-_a-z0-9]", "", posixpath.basename(project.folder).lower())
-        name = f"{project.name or document.name or by_folder}_{volume.source}"
+        name = f"{_project_name(document, project)}_{volume.source}"
     return msgspec.structs.replace(volume, source=name)
 
 

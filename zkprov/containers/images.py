@@ -5,6 +5,9 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
+from zkprov.model.container.project import MemberVariables
 from zkprov.model.container.spec import ContainerSpec
 
 
@@ -13,7 +16,6 @@ class Family(NamedTuple):
 
     `entry_point`, `arguments`: what such an image starts by default
     `environment`: the variables that it has by default, as far as they decide on zoo.cfg
-    `members_variable`: the variable that has the members
     `writes_more_settings`: whether its entry point writes more into zoo.cfg than zkprov predicts
     `volumes`: those that the image declares, as far as a mount of a parent folder seems to cover them
     """
@@ -21,7 +23,7 @@ class Family(NamedTuple):
     entry_point: tuple[str, ...]
     arguments: tuple[str, ...]
     environment: dict[str, str]
-    members_variable: str
+    variables: MemberVariables
     zoo_cfg: str
     data_dir: str
     data_log_dir: str
@@ -47,7 +49,7 @@ OFFICIAL = Family(
         "ZOO_ADMINSERVER_ENABLED": "true",
         "ZOOCFGDIR": "/conf",
     },
-    members_variable="ZOO_SERVERS",
+    variables=MemberVariables("ZOO_SERVERS", "ZOO_MY_ID", " server.{id}={address}{client}"),
     zoo_cfg="/conf/zoo.cfg",
     data_dir="/data",
     data_log_dir="/datalog",
@@ -56,7 +58,7 @@ BITNAMI = Family(
     entry_point=("/opt/bitnami/scripts/zookeeper/entrypoint.sh",),
     arguments=("/opt/bitnami/scripts/zookeeper/run.sh",),
     environment={},
-    members_variable="ZOO_SERVERS",
+    variables=MemberVariables("ZOO_SERVERS", "ZOO_SERVER_ID", ",{address}", "ZOO_PORT_NUMBER"),
     zoo_cfg="/opt/bitnami/zookeeper/conf/zoo.cfg",
     data_dir="/bitnami/zookeeper/data",
     data_log_dir="/bitnami/zookeeper/data",
@@ -66,7 +68,7 @@ CONFLUENT = Family(
     entry_point=(),
     arguments=("/etc/confluent/docker/run",),
     environment={},
-    members_variable="ZOOKEEPER_SERVERS",
+    variables=MemberVariables("ZOOKEEPER_SERVERS", "ZOOKEEPER_SERVER_ID", ";{address}", "ZOOKEEPER_CLIENT_PORT"),
     zoo_cfg="/etc/kafka/zookeeper.properties",
     data_dir="/var/lib/zookeeper/data",
     data_log_dir="/var/lib/zookeeper/log",
@@ -114,6 +116,16 @@ def _family_by_variables(repository: str, names: set[str]) -> Family | None:
     if families:
         return families[0] if len(families) == 1 else None
     return OFFICIAL if repository.rpartition("/")[2] == "zookeeper" or "ZOO_SERVERS" in names else None
+
+
+def member_variables(spec: ContainerSpec, members_source: str) -> MemberVariables | None:
+    """None unless the members come from the variable of a known image. `members_source`: see `NewStart`."""
+    family = family_of(spec)
+    if family is None or members_source != family.variables.members:
+        return None
+    if family is BITNAMI and "::" in spec.environment[members_source]:
+        return replace(family.variables, entry=",{address}::{id}")
+    return family.variables
 
 
 def has_official_name(spec: ContainerSpec) -> bool:

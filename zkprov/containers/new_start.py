@@ -219,8 +219,8 @@ def _start_of(spec: ContainerSpec, family: Family | None, path: StartPath) -> Ne
     my_id_text = path.files.read(f"{data_dir}/{MY_ID}") or ""
     my_id = None if is_unknown(my_id_text) else id_in(my_id_text.partition("\n")[0])
     members, source = _members(cfg, path)
-    if family and source in path.files.written and family.members_variable in spec.environment:
-        source = family.members_variable
+    if family and source in path.files.written and family.variables.members in spec.environment:
+        source = family.variables.members
     if _runs_alone_with_other_line(cfg, members, my_id):
         members = Members(())
     is_written_in_part = family is not None and family.writes_more_settings and path.zoo_cfg in path.files.written

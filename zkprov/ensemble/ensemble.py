@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from zkprov.connect.tls import Tls, admin_context, context_of, tls_of
 from zkprov.connect.tunnels import Tunnels
+from zkprov.ensemble.machines.compose_hosts import ComposeHosts
 from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.machines.protocol import Machines, PlaySettings
 from zkprov.ensemble.machines.real_machines import RealMachines
@@ -130,6 +131,7 @@ class Ensemble:
     def _new_surveys(self) -> Surveys:
         surveys = Surveys(
             targets=SurveyTargets(self.hosts, self.machines, self.tunnels),
+            compose=ComposeHosts(self.hosts),
             ask=lambda questions: self.servers.survey(questions, self.timeout_s),
             own_session_ids=lambda: self.clients.own_session_ids(),  # noqa: PLW0108 - `clients` is made later
         )

@@ -45,7 +45,7 @@ def run_preflight(  # noqa: PLR0913, PLR0917 - a move and a join get these value
     gates = [joiner_sasl(topology, host, server, excused), certificates]
     if host.quorum_sasl:
         gates.append(_compare_passwords(ensemble, name, live))
-    if reachability := check_reachability(ensemble, name, live, server):
+    if reachability := check_reachability(ensemble, topology.survey, name, live, server):
         gates.append(preflight(reachability))
     return tuple(gates)
 

@@ -120,7 +120,7 @@ def as_static(files: Mapping[str, str], members: Members, host: InventoryHost) -
     lines = [line for line in files["zoo.cfg"].splitlines() if line.partition("=")[0].strip() not in left_out]
 
     if host.client_part is not None:
-        lines.append(f"clientPort={host.client_port}")
+        lines.append(f"clientPort={host.listening_port}")
         if host.client_host:
             lines.append(f"clientPortAddress={host.client_host}")
 

@@ -8,6 +8,7 @@ from zkprov.checks.changes.data_size import DataSize, data_size
 from zkprov.checks.cluster.time_limits import cut_short
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.cluster.unheard import may_answer_next_time
+from zkprov.ensemble.machines.compose_hosts import ComposeHosts
 from zkprov.ensemble.servers.protocol import Questions
 from zkprov.ensemble.targets import SurveyTargets
 from zkprov.model.disclosure import Withheld
@@ -28,10 +29,12 @@ class Surveys:
     def __init__(
         self,
         targets: SurveyTargets,
+        compose: ComposeHosts,
         ask: Callable[[Questions], Survey],
         own_session_ids: Callable[[], frozenset[str]],
     ) -> None:
         self.targets = targets
+        self.compose = compose
         self.dependents: tuple[Dependent, ...] = ()
         """The systems whose znodes every survey reads."""
         self._retired: tuple[Retired, ...] = ()
@@ -86,11 +89,15 @@ class Surveys:
     def accept(self, survey: Survey) -> bool:
         """Take note of a full survey.
 
-        Returns False instead if its ledger names retired servers that were not asked. The next survey asks them.
+        Returns False instead if it shows servers that were not asked: retired ones in its ledger, or further services
+        in a Compose project. The next survey asks them.
         """
         retired = retired_in(survey)
+        lacks_services = self.compose.complete(survey, frozenset(server.host for server in retired))
         if not set(retired).issubset(self._retired):
             self._retired = retired
+            return False
+        if lacks_services:
             return False
 
         if any(facts.srvr.value for facts in survey.servers):

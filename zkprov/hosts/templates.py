@@ -151,7 +151,7 @@ def _client_settings(host: InventoryHost, server: Server, live: Disk | None) -> 
         server = live.acting.members.get(server.id) or server
         port = live.settings.get("clientPort")
     else:
-        port = None if host.posture is TlsMode.TLS_ONLY else str(host.client_port)
+        port = None if host.posture is TlsMode.TLS_ONLY else str(host.listening_port)
     if server.client or port is None:
         return {}
 

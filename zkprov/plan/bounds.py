@@ -171,6 +171,7 @@ def _forbidden_acts(step: Step, plan: Plan, permits: Permit) -> Iterator[str]:
 def _names_wrong_host(step: Step, plan: Plan) -> bool:
     subjects: dict[StepKind, Sequence[Joiner | Restarted | Leaver | Moved]] = {
         StepKind.START: plan.joiners,
+        StepKind.CREATE: plan.joiners,
         StepKind.RESTART: plan.restarted,
         StepKind.RETIRE: plan.leavers,
         StepKind.MOVE: plan.moved,

@@ -20,7 +20,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import RECONFIGURING, StepKind
 
-FORMAT = 10
+FORMAT = 11
 """The highest format of plan documents.
 
 A newer zkprov reads all older formats; an older one refuses newer formats. A plan has the format of the oldest zkprov that can
@@ -37,6 +37,7 @@ run all of it:
 2: it reboots hosts
 1: any other plan
 """
+CREATING_FORMAT = 11
 LEAVING_FORMAT = 10
 SASL_FORMAT = 9
 RECREATING_FORMAT = 8

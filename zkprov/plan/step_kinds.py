@@ -20,6 +20,7 @@ class StepKind(StrEnum):
     REMOVE = "remove"  # remove a server from the configuration
     RETIRE = "retire"  # wait for its clients, stop and disable it, move its data aside, record that (R7)
     RESTART = "restart"  # stop a server (a leader hands over first), write files if asked, start it, wait for its sync
+    CREATE = "create"  # create the container of a new static member, which has its members from its definition
     REVIVE = "revive"  # start a member that is down, with its own data, while there is no quorum
     RETURN = "return"  # start a member without data with the live configuration; in sync, it is a newcomer
     MOVE = "move"  # change a member's ports or host name
@@ -69,7 +70,7 @@ STOPPING = frozenset({StepKind.RESTART, StepKind.RETIRE, StepKind.MOVE})
 """Stop a server, so that its clients must find another one."""
 BRINGING_BACK = frozenset({StepKind.RESTART, StepKind.RETURN, StepKind.SEED, StepKind.MOVE})
 """Start a member, which need not answer meanwhile."""
-SYNCING = frozenset({StepKind.START, StepKind.RETURN, StepKind.RESTART, StepKind.MOVE})
+SYNCING = frozenset({StepKind.START, StepKind.CREATE, StepKind.RETURN, StepKind.RESTART, StepKind.MOVE})
 """Start a server that must then get the data from the leader within initLimit."""
 INSTALLING = frozenset({StepKind.FOUND, StepKind.START, StepKind.RETURN, StepKind.SEED})
 """Set up a server on a host that has none."""
@@ -125,6 +126,7 @@ TITLES = {
     StepKind.HAND_OVER: "hand over leadership from {name}",
     StepKind.DEMOTE: "make {name} an observer",
     StepKind.REMOVE: "remove {name}",
+    StepKind.CREATE: "create {name}, and wait until it is in sync",
     StepKind.REVIVE: "start {name} with its data",
     StepKind.RETURN: "bring {name} back with an empty disk",
     StepKind.FENCE: "fence {name}: stop, disable, move data aside",

@@ -206,7 +206,9 @@ def show_refusal(refused: Refusal) -> None:
     out = console(err=True)
     paragraph(out, str(refused), "", "  ", style="bold")
     for line in refused.evidence:
-        paragraph(out, line, "  ", "    ")
+        # lines to add to a file are indented
+        indent = " " * (2 + len(line) - len(line.lstrip(" ")))
+        paragraph(out, line, indent, f"{indent}  ")
     fitting = [
         len(command) for command, what in refused.next if what and len(f"next  {command}  # {what}") <= out.width
     ]

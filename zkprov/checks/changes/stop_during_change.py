@@ -66,6 +66,8 @@ def _without_quorum(change: ChangeByOne, staying: Set[int], in_sync: Set[int]) -
 
 
 def _how_to_complete(change: ChangeByOne, missing: Set[int]) -> str:
+    if change.is_extra_unlisted and change.extra in missing:
+        return f"{change.name_of(change.extra)} is not in the inventory: add it"
     if change.shrinks and missing == {change.extra}:
         extra = change.name_of(change.extra)
         return f"first start {extra} again with {change.larger}; it must run until all others use {change.smaller}"

@@ -20,6 +20,7 @@ from zkprov.checks.cluster.server_reports import (
 )
 from zkprov.checks.cluster.static_lists import differs_by_one, same_members
 from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 
 
@@ -31,6 +32,7 @@ class ChangeByOne(msgspec.Struct, frozen=True):
     `leader`: its id; None if there is none
     `names`: id → name, for each server that the survey has
     `serving`, `waiting`: the ids of the servers that serve, and of those that answer that they do not
+    `is_extra_unlisted`: whether the extra server is not in the inventory, and has not answered elsewhere
     """
 
     smaller: Members
@@ -41,11 +43,16 @@ class ChangeByOne(msgspec.Struct, frozen=True):
     names: dict[int, str]
     serving: frozenset[int]
     waiting: frozenset[int]
+    is_extra_unlisted: bool = False
 
     @property
     def extra(self) -> int:
         """The id of the server that is added or removed."""
         return min(self.larger.ids - self.smaller.ids)
+
+    @property
+    def extra_server(self) -> Server:
+        return next(server for server in self.larger.servers if server.id == self.extra)
 
     @property
     def target(self) -> Members | None:
@@ -87,6 +94,16 @@ class ChangeByOne(msgspec.Struct, frozen=True):
         return self.leader in members.voters and members.quorums.contains_quorum(joined & members.voters)
 
     @property
+    def leader_to_replace(self) -> frozenset[int]:
+        """The id of the server that is being removed, if it leads and would start with the same members again.
+
+        The others could not follow it with their new members. After its restart, one of them leads.
+        """
+        leads_all = self.leader == self.extra and not self.using(self.smaller)
+        is_replaceable = self.shrinks and leads_all and self.starting.get(self.extra) == self.larger
+        return frozenset({self.extra} if is_replaceable else ())
+
+    @property
     def outdated(self) -> frozenset[int]:
         """The servers that run with other members than they would start with."""
         return frozenset(
@@ -108,10 +125,17 @@ class ChangeByOne(msgspec.Struct, frozen=True):
         leader = None if self.leader == server_id else self.leader
         return msgspec.structs.replace(self, running=running, leader=leader, serving=self.serving | {server_id})
 
+    def with_extra_started(self) -> ChangeByOne:
+        return msgspec.structs.replace(self, starting=self.starting | {self.extra: self.larger}).after_restart(
+            self.extra
+        )
+
     def ids_of(self, names: Sequence[str]) -> frozenset[int]:
         return frozenset(server_id for server_id, name in self.names.items() if name in names)
 
     def name_of(self, server_id: int) -> str:
+        if self.is_extra_unlisted and server_id == self.extra:
+            return f"server {server_id} ({self.extra_server.address.host})"
         return self.names.get(server_id, f"server {server_id}")
 
     def names_of(self, ids: Iterable[int]) -> str:
@@ -162,7 +186,11 @@ def change_by_one(survey: Survey, live: Members | None) -> ChangeByOne | None:
         serving=frozenset(server_id for server_id, facts in servers.items() if facts.serving),
         waiting=frozenset(server_id for server_id, facts in servers.items() if _waits(facts)),
     )
-    is_defined = any(_is_recreated_with(facts, other) for facts in servers.values())
+    extra = survey.by_name(change.names.get(change.extra, ""))
+    is_seen = extra is not None and (extra.up or "inventory" in extra.known_as)
+    if not is_seen and not any(facts.is_recreated for facts in survey.servers):
+        change = msgspec.structs.replace(change, is_extra_unlisted=True)
+    is_defined = any(_is_recreated_with(facts, other) for facts in survey.servers)
     return change if is_defined or change.using(other) else None
 
 

@@ -145,7 +145,9 @@ def _change_in_progress(change: ChangeByOne, purpose: Purpose) -> GateResult:
         if ids := change.using(members):
             verb = "runs" if len(ids) == 1 else "run"
             evidence.append(Evidence(change.names_of(ids), f"{verb} with {members.config_text}"))
-    if change.grows and change.extra not in change.running:
+    if change.is_extra_unlisted:
+        evidence.append(Evidence(change.name_of(change.extra), "is not in the inventory"))
+    elif change.grows and change.extra not in change.running:
         evidence.append(Evidence(change.name_of(change.extra), "does not run yet"))
     if change.locked_out:
         evidence.append(Evidence(change.names_of(change.locked_out), "cannot join this leader with these members"))
@@ -158,6 +160,8 @@ def _how_to_continue(change: ChangeByOne) -> Suggestions:
     extra = change.name_of(change.extra)
     if change.is_only_extra_left:
         return (manual_step(f"stop {extra} for good; or, to add it, give all servers the members {change.larger}"),)
+    if change.is_extra_unlisted:
+        return (manual_step(f"add {extra} to the inventory, then: zkprov restart"),)
     if change.target is None:
         return (manual_step("give all servers the same members, then: zkprov restart"),)
     return (Suggestion("zkprov restart", "finishes the change, the leader last"),)

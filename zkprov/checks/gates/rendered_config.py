@@ -285,15 +285,15 @@ def _check_client_port(cfg: ZooCfg, host: InventoryHost, own: Server | None, liv
             yield Violation(
                 Rule.FILES, place, f"clientPort must be {kept.client.port}, as in the server line, not {port}"
             )
-        if live is None and kept.client.port != host.client_port:
-            yield Violation(Rule.FILES, DYNAMIC, f"the client port must be {host.client_port}, as in the inventory")
+        if live is None and kept.client.port != host.listening_port:
+            yield Violation(Rule.FILES, DYNAMIC, f"the client port must be {host.listening_port}, as in the inventory")
         return
     if live is not None:
         wanted = live.settings.get("clientPort")
     elif host.posture is TlsMode.TLS_ONLY:
         wanted = None
     else:
-        wanted = str(host.client_port)
+        wanted = str(host.listening_port)
     if port != wanted:
         yield Violation(Rule.FILES, place, f"clientPort must be {wanted or 'unset'}, not {port or 'unset'}")
 

@@ -8,7 +8,7 @@ import click
 
 from zkprov.cli.common.output import exit_with
 from zkprov.cli.options import completion
-from zkprov.cli.options.general import with_options
+from zkprov.cli.options.general import was_typed, with_options
 from zkprov.cli.options.steps import season_option
 from zkprov.cli.running.change_command import ChangeDefinition
 from zkprov.cli.running.planning import ChangeInput, PlanningOutcome
@@ -61,6 +61,18 @@ def _make_plan(args: AddNodeArguments, change: ChangeInput) -> PlanningOutcome:
         if not hosts:
             return _nothing_to_add(change, survey)
 
+    if any(host.container for host in ensemble.inventory.hosts):
+        import msgspec
+
+        from zkprov.operations.add_node.containers import request_in_containers
+
+        survey = survey or ensemble.survey()
+        options = change.options(role=Role(args.role or Role.PARTICIPANT))
+        if not was_typed("settle_s"):
+            options = msgspec.structs.replace(options, settle_s=0.0)  # as for `restart`
+        if decision := request_in_containers(ensemble, survey, hosts, options, change.made_by):
+            return decision
+
     role = Role(args.role) if args.role else role_of(ensemble, hosts)
     return request_add(ensemble, hosts, change.options(role=role), change.made_by, survey)
 
@@ -88,9 +100,11 @@ _definition = ChangeDefinition(
     make_plan=_make_plan,
     plan_help="Plan to add servers, one at a time.",
     run_help=(
-        "HOST is a host of the inventory. zkprov shows the plan, asks for confirmation and runs it.\n\n"
+        "HOST is a host of the inventory, or a service in the members' Compose project. "
+        "zkprov shows the plan, asks for confirmation and runs it.\n\n"
         "Each server first joins as an observer and gets its vote when it is in sync. zkprov checks the ensemble before "
-        "each step. If a server fails before it has its vote, zkprov removes it again."
+        "each step. If a server fails before it has its vote, zkprov removes it again.\n\n"
+        "If containers have their members from a variable, add the server there. zkprov then starts it, and restarts the others."
     ),
 )
 plan_add_node = _definition.build_plan_command()

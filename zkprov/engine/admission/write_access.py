@@ -100,9 +100,7 @@ def _corrected_acls_text(znodes: Sequence[str]) -> str:
     names = ", ".join(znodes[:MOST_ZNODES])
     if len(znodes) > MOST_ZNODES:
         names += ", …"
-    return (
-        f"any client could write {names}; the ACLs are corrected. Check the content: zkprov status, zkprov retired list"
-    )
+    return f"closed {names} to other clients, which could write there until now"
 
 
 def _killed_runs_lock_s(survey: Survey) -> float:

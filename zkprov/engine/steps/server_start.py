@@ -47,7 +47,12 @@ PROCESS_CHECK_INTERVAL_S = 2.0
 LOG_READ_INTERVAL_S = 5.0
 """Shortest time between two readings of the log of a server that does not serve yet."""
 
-_GATE_OF_STEP = {StepKind.RESTART: Gate.RESTART, StepKind.RETURN: Gate.RETURN, StepKind.MOVE: Gate.MOVE}
+_GATE_OF_STEP = {
+    StepKind.CREATE: Gate.JOINER,
+    StepKind.RESTART: Gate.RESTART,
+    StepKind.RETURN: Gate.RETURN,
+    StepKind.MOVE: Gate.MOVE,
+}
 """The gate that fails if the server of such a step does not serve."""
 
 

@@ -73,7 +73,11 @@ class EnsembleHosts:
 
     def read_next_start(self, name: str, change: StartChange = UNCHANGED) -> Fact[StartFacts]:
         """What would start on a host after `change`. Never raises for what the host does."""
-        read = partial(self._machines.next_start, self.named(name), self._play_settings().playbooks, change)
+        return self.read_next_start_of(self.named(name), change)
+
+    def read_next_start_of(self, host: InventoryHost, change: StartChange = UNCHANGED) -> Fact[StartFacts]:
+        """Like `read_next_start`, for a host that need not be in the inventory."""
+        read = partial(self._machines.next_start, host, self._play_settings().playbooks, change)
         first = read()
         return read() if first.is_worth_repeating else first
 

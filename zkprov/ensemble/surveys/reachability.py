@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Set
+from collections.abc import Collection, Iterable, Set
 from typing import TYPE_CHECKING
 
 from zkprov.ensemble.machines.protocol import over_ssh
@@ -10,16 +10,19 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort, Server, ServerAddress
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.facts import Reach
+from zkprov.model.survey.facts import Reach, Survey
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ensemble import Ensemble
 
 
-def check_reachability(ensemble: Ensemble, name: str, live: Members, server: Server) -> tuple[Reach, ...]:
+def check_reachability(
+    ensemble: Ensemble, survey: Survey, name: str, live: Members, server: Server
+) -> tuple[Reach, ...]:
     """What the joiner `name` and the members report about each other's addresses; empty for a joiner on this machine.
 
-    Members that cannot be asked are included, with the reason.
+    Members that cannot be asked are included, with the reason. Addresses that only containers know are left to the test of
+    the links, which runs inside them.
     """
     joiner = ensemble.inventory_host(name)
     if not over_ssh(joiner):
@@ -29,17 +32,27 @@ def check_reachability(ensemble: Ensemble, name: str, live: Members, server: Ser
         (host, member) for host, member in members_on_hosts(ensemble, live, except_host=name) if over_ssh(host)
     ]
     others = [member for member in live.servers if member.id != server.id]
-    ports_to_try = [(joiner, _peer_ports(others))]
-    ports_to_try += [(host, _peer_ports([server])) for host, _ in over_ssh_members]
-    names = dict.fromkeys(address.host for address in _addresses([*live.servers, server]))
-    answers = ensemble.machines.reachability(ports_to_try, list(names))
+    all_names = dict.fromkeys(address.host for address in _addresses([*live.servers, server]))
+    names = [name for name in all_names if name not in _known_only_in_containers(survey, all_names)]
+    ports_to_try = [(joiner, _peer_ports(others, names))]
+    ports_to_try += [(host, _peer_ports([server], names)) for host, _ in over_ssh_members]
+    answers = ensemble.machines.reachability(ports_to_try, names)
     if any(reach.problem for reach in answers):
-        again = ensemble.machines.reachability(ports_to_try, list(names))
+        again = ensemble.machines.reachability(ports_to_try, names)
         answers = tuple(second if first.problem else first for first, second in zip(answers, again, strict=True))
 
     unasked_ids = {member.id for member in others} - {member.id for _, member in over_ssh_members}
     why = "not asked: it is not an inventory host with an SSH connection"
     return (*answers, *(Reach(str(server_id), problem=why, was_asked=False) for server_id in sorted(unasked_ids)))
+
+
+def _known_only_in_containers(survey: Survey, names: Collection[str]) -> set[str]:
+    recreations = [facts.disk.value.recreation for facts in survey.servers if facts.disk.value]
+    known: set[str] = set()
+    for project in (recreation.project for recreation in recreations if recreation and recreation.project):
+        known |= project.inner_addresses(names)
+        known |= {name for name in names if any(name.lower() in service.extra_hosts for service in project.services)}
+    return known
 
 
 def members_on_hosts(
@@ -95,9 +108,9 @@ def _addresses(servers: Iterable[Server]) -> list[ServerAddress]:
     return [address for server in servers for address in server.addresses]
 
 
-def _peer_ports(servers: Iterable[Server]) -> list[tuple[str, int]]:
-    """The quorum port and the election port of each address, with its host."""
+def _peer_ports(servers: Iterable[Server], names: Collection[str]) -> list[tuple[str, int]]:
+    """The quorum port and the election port of each address with one of these names."""
     ports = []
-    for address in _addresses(servers):
+    for address in (address for address in _addresses(servers) if address.host in names):
         ports += [(address.host, address.quorum_port), (address.host, address.election_port)]
     return ports

@@ -10,6 +10,7 @@ import msgspec
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.jvm_flags import Flags
 from zkprov.model.config.starting import StartProblem
+from zkprov.model.container.project import ComposeProject, MemberVariables
 from zkprov.model.disclosure import Withheld
 from zkprov.model.host.certificates import Stores
 
@@ -216,6 +217,10 @@ class Recreation(msgspec.Struct, frozen=True):
     """The lines that `source` needs for `keeps_config`, if there are any."""
     published: dict[int, int] | None = None
     """Port in it → port on its host; None if the other servers reach its ports directly."""
+    project: ComposeProject | None = None
+    """None unless Compose creates it."""
+    variables: MemberVariables | None = None
+    """None unless its image writes its members from a variable."""
     removal_obstacles: tuple[RemovalObstacle, ...] = ()
     has_more_settings: bool = False
     """Whether its zoo.cfg may have settings that `settings` lacks."""

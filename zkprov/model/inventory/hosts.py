@@ -145,6 +145,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
     `is_absent`: whether its server should not be a member (`zkprov_state: absent`)
     `container_name`, `container_runtime`, `compose_…`: see `container`. With a container, the folders are still those on
         the host, where its mounts lead, and the ports are those that it publishes
+    `inner_client_port`: the port that its container publishes as `client_port`. It is no variable: a survey finds it
     """
 
     name: str
@@ -208,6 +209,12 @@ class InventoryHost(msgspec.Struct, frozen=True):
     compose_project: str = ""
     compose_env_file: str = ""
     kerberos_service: str = ""
+    inner_client_port: int | None = None
+
+    @property
+    def listening_port(self) -> int:
+        """The client port in its zoo.cfg or its server line."""
+        return self.inner_client_port or self.client_port
 
     @property
     def container(self) -> HostContainer | None:
@@ -343,11 +350,11 @@ class InventoryHost(msgspec.Struct, frozen=True):
         """
         match self.posture:
             case TlsMode.TLS:
-                return ClientAddress(self.client_port, "127.0.0.1")
+                return ClientAddress(self.listening_port, "127.0.0.1")
             case TlsMode.TLS_ONLY:
                 return None
             case _:
-                return ClientAddress(self.client_port, self.client_host)
+                return ClientAddress(self.listening_port, self.client_host)
 
     @property
     def posture_settings(self) -> dict[str, str]:
@@ -486,7 +493,9 @@ class InventoryHost(msgspec.Struct, frozen=True):
         )
         if client is None:
             return moved
-        return msgspec.structs.replace(moved, client_port=client.port, client_host=client.host)
+        if client.port != self.listening_port:
+            moved = msgspec.structs.replace(moved, client_port=client.port, inner_client_port=None)
+        return msgspec.structs.replace(moved, client_host=client.host)
 
     def is_server(self, server: Server) -> bool:
         """Whether a member's line names this host: one of its addresses, with the quorum port."""
@@ -519,6 +528,7 @@ class Inventory(msgspec.Struct, frozen=True):
     `lab`: whether this is a test ensemble (`zkprov_lab`), which may use times that are too short
         for real data
     `with_own_address`: the hosts that have `zkprov_address`; the others use the address at which they are reached
+    `found`: the hosts that are not in its file, but are services of a member's Compose project
     """
 
     ensemble: str
@@ -536,6 +546,7 @@ class Inventory(msgspec.Struct, frozen=True):
     unwatched: tuple[Dependent, ...] = ()
     public_digest: str = ""
     with_own_address: frozenset[str] = frozenset()
+    found: frozenset[str] = frozenset()
 
     @property
     def stored_digest(self) -> str:
@@ -550,8 +561,8 @@ class Inventory(msgspec.Struct, frozen=True):
 
     @property
     def present_hosts(self) -> tuple[InventoryHost, ...]:
-        """The hosts that should have a member."""
-        return tuple(host for host in self.hosts if not host.is_absent)
+        """The hosts that should have a member. Only the operator can say that, so no host that zkprov has found."""
+        return tuple(host for host in self.hosts if not host.is_absent and host.name not in self.found)
 
     def host(self, name: str) -> InventoryHost | None:
         return next((h for h in self.hosts if h.name == name), None)

@@ -87,12 +87,9 @@ def check_properties(
     release = Release.read(release_of(topology))
     if files is None:
         own = properties_of(facts, jvms.get(name)) if facts else Properties({}, unseen="it was not asked")
-    elif host.has_image:
-        disk = topology.survey.disk(name)
-        settings = disk.recreation.settings if disk and disk.recreation else {}
-        own = Properties(common_properties({}, settings), release, "its container decides that")
     elif has_own_start:
-        own = Properties(common_properties({}, _zoo_cfg_in(files)), release, "its own unit or command decides that")
+        decides = "its container" if host.has_image else "its own unit or command"
+        own = Properties(common_properties({}, _zoo_cfg_in(files)), release, f"{decides} decides that")
     else:
         flags = flags_of(files[FLAGS].splitlines()).properties
         own = Properties(common_properties(flags, _zoo_cfg_in(files)), release)

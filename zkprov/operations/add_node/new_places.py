@@ -27,6 +27,7 @@ from zkprov.plan.parts import each_part
 from zkprov.plan.plan import Moved, Plan, Refusal
 from zkprov.plan.restarts import switches_release, target_release
 from zkprov.plan.rules.kept_config import note_on_other_id, refuse_unfit_container
+from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import AGAIN
 from zkprov.plan.rules.server_lines import line_notes
 from zkprov.plan.rules.start_checks import with_start_checks
@@ -93,6 +94,8 @@ class _Checker:
             return refusal
         # the gates judge the server with what it takes from the members
         files, notes_on_files = self._render_files(part, step, server)
+        if refusal := self._check_container(name, server):
+            return refusal
         properties = check_properties(ensemble, self._topology, name, self._plan, files)
         logins = check_planned_logins(
             ensemble,
@@ -118,11 +121,17 @@ class _Checker:
 
         self.notes += line_notes(name, server, self._topology)
         self.notes += notes_on_files
-        recreation = next_container(ensemble, name)
+        return None
+
+    def _check_container(self, name: str, server: Server) -> Refusal | None:
+        recreation = next_container(self._ensemble, name)
         if recreation is None:
             return None
         self.notes.append(note_on_other_id(name, server, recreation))
-        return refuse_unfit_container(ensemble.inventory_host(name), recreation, self._command)
+        addresses = [member.address.host for member in self._plan.base.servers]
+        return refuse_unfit_container(
+            NewContainer(self._ensemble.inventory_host(name), recreation), addresses, self._command
+        )
 
     def _render_files(self, part: Plan, step: Step, server: Server) -> tuple[dict[str, str], tuple[str, ...]]:
         """Returns the server's files, and the notes on what it takes from the members."""
@@ -156,6 +165,6 @@ class _Checker:
         survey = self._topology.survey
         stores = [(host, read_stores(ensemble, survey, host.name)) for host in ensemble.inventory.present_hosts]
         gates = [founders_certificates(stores, survey.began)]
-        if reachability := check_reachability(ensemble, name, live, server):
+        if reachability := check_reachability(ensemble, survey, name, live, server):
             gates.append(preflight(reachability))
         return tuple(gates)

@@ -5,20 +5,26 @@ from __future__ import annotations
 from collections.abc import Sequence
 from difflib import get_close_matches
 
-from zkprov.checks.cluster.topology import topology_of
+import msgspec
+
+from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
+from zkprov.ensemble.preflight import next_container
 from zkprov.ensemble.surveys.observation import Decision, observe
 from zkprov.ensemble.surveys.reachability import members_on_hosts
 from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput, NotHealthyError
+from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
 from zkprov.model.inventory.host_line import host_line
 from zkprov.model.inventory.hosts import ABSENT, STATE, Inventory, InventoryHost
+from zkprov.model.rules import Rule
 from zkprov.model.suggestion import NarrowSuggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.plan import AddRequest, plan_add
 from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.rules.new_service import NewContainer, misfits_of_joiner
 from zkprov.plan.rules.refusals import SHOW_SERVERS
 
 MAX_HOSTS_IN_ERROR = 20
@@ -40,7 +46,22 @@ def request_add(
     plan = plan_add(observation.judge(), ensemble.inventory, request)
     if isinstance(plan, Plan):
         plan = check_new_places(ensemble, observation.topology, plan, request.command)
+    elif plan.rule in (Rule.LIVE_CONFIG, Rule.DYNAMIC_CONFIG):
+        plan = _with_misfits(ensemble, observation.topology, hosts, plan)
     return Decision(plan, observation)
+
+
+def _with_misfits(ensemble: Ensemble, topology: Topology, hosts: Sequence[InventoryHost], refusal: Refusal) -> Refusal:
+    """The members need restarts first, so the operator learns now what the new containers lack too."""
+    addresses = [server.address.host for server in topology.live_servers]
+    evidence = list(refusal.evidence)
+    for host in hosts:
+        recreation = next_container(ensemble, host.name)
+        if recreation is not None and recreation.config is not None and not recreation.rewrites_config:
+            # it will take this setting from the members, if they need it
+            listening = msgspec.structs.replace(host, settings=host.settings | {LISTEN_ON_ALL: "true"})
+            evidence += misfits_of_joiner(NewContainer(listening, recreation), addresses)
+    return msgspec.structs.replace(refusal, evidence=tuple(evidence))
 
 
 def non_member_hosts(ensemble: Ensemble, survey: Survey) -> tuple[str, ...]:
@@ -78,7 +99,9 @@ def find_host_to_add(ensemble: Ensemble, name: str) -> InventoryHost:
         return host
 
     try:
-        similar = get_close_matches(name, non_member_hosts(ensemble, ensemble.survey()), n=1)
+        survey = ensemble.survey()
+        found = ensemble.inventory.found - {facts.name for facts in topology_of(survey).members}
+        similar = get_close_matches(name, [*non_member_hosts(ensemble, survey), *found], n=1)
     except NotHealthyError:
         similar = []  # the members are unknown
     remedy = _how_to_list(inventory, name)

@@ -22,6 +22,7 @@ from zkprov.operations.bootstrap.first_server import FOUNDER_S
 from zkprov.operations.bootstrap.plan import BootstrapPlan, Stage, founder_of, plan_bootstrap, starting_members
 from zkprov.plan.plan import Refusal
 from zkprov.plan.rules.kept_config import refuse_unfit_container
+from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import AGAIN
 from zkprov.system.clock import sleep
 from zkprov.system.waiting import Deadline
@@ -82,7 +83,9 @@ def _refuse_unfit_containers(ensemble: Ensemble, names: Iterable[str]) -> Refusa
         recreation = next_container(ensemble, name)
         if recreation is None:
             continue
-        if refusal := refuse_unfit_container(ensemble.inventory_host(name), recreation, "zkprov bootstrap"):
+        addresses = [host.address for host in ensemble.inventory.present_hosts if host.name != name]
+        new = NewContainer(ensemble.inventory_host(name), recreation)
+        if refusal := refuse_unfit_container(new, addresses, "zkprov bootstrap"):
             return refusal
     return None
 

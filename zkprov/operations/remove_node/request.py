@@ -20,6 +20,7 @@ from zkprov.model.survey.ledger_entries import Retired
 from zkprov.model.text.shell import shell_command
 from zkprov.operations.remove_node.plan import RemoveRequest, excused_leavers, plan_remove
 from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.rules.kept_config import refuse_static_removal
 from zkprov.plan.rules.refusals import SHOW_MEMBERS
 
 
@@ -97,6 +98,12 @@ def request_remove(
     if not names:
         return Decision(None, observation)
 
-    health = observation.judge(excused_leavers([member_named(topology, name) for name in names]))
+    leavers = [member_named(topology, name) for name in names]
+    last = max(leavers, key=lambda leaver: leaver.id or 0)
+    server = topology.live_server(last.id) if last.id is not None else None
+    if server is not None and (refusal := refuse_static_removal(topology, last.name, server)):
+        return Decision(refusal, observation)
+
+    health = observation.judge(excused_leavers(leavers))
     request = RemoveRequest(new_provenance(ensemble, made_by), options, names)
     return Decision(plan_remove(health, ensemble.inventory, request), observation)

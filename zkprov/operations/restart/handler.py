@@ -12,9 +12,9 @@ from zkprov.engine.steps.server_start import log_advice
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.suggestion import ABORT, Suggestion, Suggestions, manual_step
 from zkprov.operations.restart import recreation_steps
+from zkprov.operations.restart.new_member_steps import create, undo_creation
 from zkprov.operations.restart.plan import restart_steps
 from zkprov.operations.restart.static_change import after_finished_change
 from zkprov.operations.restart.steps import restart
@@ -29,6 +29,7 @@ from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 STEPS = {StepKind.RESTART: StepHandler(restart, undo_restart)}
+NEW_MEMBER = {StepKind.CREATE: StepHandler(create, undo_creation, hooks="local")}
 
 
 class RollingHandler(Handler):
@@ -103,8 +104,7 @@ class RestartHandler(RollingHandler):
         if run.plan.other_members is None:
             return Summary()
         health = check_health(run.judged_survey)
-        is_statefulset = statefulset_of(run.ensemble.inventory.path) is not None
-        return Summary(next=tuple(after_finished_change(run.plan, health, is_statefulset=is_statefulset)))
+        return Summary(next=tuple(after_finished_change(run.plan, health, run.ensemble.inventory)))
 
     def commands_skipping_failed_member(self, run: ActiveRun, step: Step) -> Suggestions:
         members = topology_of(run.judged_survey).members

@@ -34,6 +34,7 @@ from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import make_step
 from zkprov.operations.restart.images import ImageCheck
+from zkprov.operations.restart.new_member import append_creation
 from zkprov.operations.restart.reboot_rules import reboot_notes, refuse_reboot
 from zkprov.operations.restart.recreation import (
     container_differences,
@@ -55,6 +56,7 @@ from zkprov.plan.difference import Difference
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, quorum_size
 from zkprov.plan.plan import (
+    CREATING_FORMAT,
     REBOOTING_FORMAT,
     RECREATING_FORMAT,
     SASL_FORMAT,
@@ -67,6 +69,7 @@ from zkprov.plan.plan import (
 )
 from zkprov.plan.provenance import Request
 from zkprov.plan.restarts import switches_sasl
+from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import AGAIN, bring_back, refuse_unread_disk
 from zkprov.plan.rules.start_checks import OTHER_RELEASE
 from zkprov.plan.step import SWITCHING, Step
@@ -87,6 +90,7 @@ class RestartRequest(Request, frozen=True):
     `differences`: what the new files change
     `recreates`: whether a container that its restart creates again may get another image, other settings or other members
     `host_notes`: what the hosts have reported that may delay or stop the run
+    `new`: the server that a change by one adds, if the plan must first create its container
     """
 
     names: tuple[str, ...]
@@ -101,6 +105,7 @@ class RestartRequest(Request, frozen=True):
     differences: tuple[Difference, ...] = ()
     recreates: bool = False
     host_notes: tuple[str, ...] = ()
+    new: NewContainer | None = None
 
     @property
     def command(self) -> str:
@@ -136,7 +141,11 @@ class RollingRestart:
         """Why these members must not stop one after the other, whatever their restarts change."""
         request = self.request
         during_change = refuse_during_change(
-            self.draft.health, self.asked, request.options.overrides.keys(), request.command
+            self.draft.health,
+            self.asked,
+            request.options.overrides.keys(),
+            request.command,
+            starts_extra=bool(request.new),
         )
         return during_change or _refuse_loss_of_quorum(self.draft, self.asked, request)
 
@@ -167,6 +176,8 @@ def plan_restart(health: Health, inventory: Inventory, request: RestartRequest) 
     """Plan a rolling restart. `health` must be checked for a change, with `excused_in_restart`."""
     draft = Draft(health, inventory, request)
     asked = in_restart_order([member_named(health.topology, name) for name in request.names])
+    if change := health.topology.change:
+        asked.sort(key=lambda member: member.id not in change.leader_to_replace)
     if refusal := append_restarts(draft, asked, request):
         return refusal
 
@@ -191,6 +202,7 @@ def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartReque
         or _refuse_unstartable(topology, roll.members, request.command)
         or refuse_unexpected_members(draft.health)
         or draft.refuse_for_state(unneeded_gates)
+        or (request.new and append_creation(draft, request.new))
         or ImageCheck(topology, set(request.options.accepted), request.command).refusal(recreations)
         or _refuse_outdated(topology, asked, request)
         or roll.refusal()
@@ -211,13 +223,14 @@ def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartReque
 def members_to_restart(topology: Topology, names: Sequence[str]) -> tuple[str, ...]:
     """Of all members `names`, those that a restart without names is about: the outdated ones if there are any.
 
-    A server that a change by one removes is never among them.
+    A server that a change by one removes is among them only if it leads.
     """
     change = topology.change
     ids = {name: member_named(topology, name).id for name in names}
     staying = tuple(name for name in names if not is_being_removed(change, ids[name]))
     outdated = tuple(name for name in staying if is_outdated(topology, name) or gets_other_members(change, ids[name]))
-    return outdated or staying
+    leading = tuple(name for name in names if change and ids[name] in change.leader_to_replace)
+    return leading + (outdated or staying)
 
 
 def _refuse_outdated(topology: Topology, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:
@@ -259,7 +272,7 @@ def _format_of(plan: Plan, request: RestartRequest) -> int:
     if switches_sasl(plan):
         return SASL_FORMAT
     if plan.other_members is not None or any(step.definition for step in plan.steps):
-        return RECREATING_FORMAT
+        return CREATING_FORMAT if request.new else RECREATING_FORMAT
     if plan.stay_down:
         return WHILE_DOWN_FORMAT
     if len(request.rounds) > 1:

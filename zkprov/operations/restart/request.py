@@ -19,6 +19,7 @@ from zkprov.engine.run.time_limit import TimeLimit
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.ledger.store import RUN
 from zkprov.ensemble.operator import new_provenance
+from zkprov.ensemble.preflight import next_container
 from zkprov.ensemble.surveys.host_answers import ask_host, is_alive, is_missed
 from zkprov.ensemble.surveys.observation import Decision, Observation
 from zkprov.ensemble.write.reconfig import Reconfigurer, Rejection, find_acl_blocker
@@ -33,6 +34,7 @@ from zkprov.operations.configure.plan import files_to_write, remaining_differenc
 from zkprov.operations.remove_node.request import live_members, present_members
 from zkprov.operations.restart.cut_off import refuse_cut_off
 from zkprov.operations.restart.member_change import member_changes
+from zkprov.operations.restart.new_member import host_to_create
 from zkprov.operations.restart.plan import (
     RestartRequest,
     excused_in_restart,
@@ -46,8 +48,9 @@ from zkprov.operations.restart.reboot_rules import PATCH_HOOK, Boots
 from zkprov.operations.restart.recreation import recreated_by_restart
 from zkprov.operations.restart.security_rounds import rounds_of
 from zkprov.operations.restart.start_request import observe_for_restart, request_start
-from zkprov.operations.restart.static_change import awaited_before_plan
+from zkprov.operations.restart.static_change import awaited_before_plan, with_unlisted_server
 from zkprov.plan.plan import Options, Plan, Refusal
+from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import refuse_for_state
 from zkprov.system.clock import sleep
 from zkprov.terminal.line import working
@@ -59,18 +62,22 @@ NEW_POD_FACTOR = 5
 
 
 def request_restart(
-    ensemble: Ensemble, servers: Sequence[str], options: Options, made_by: str | None = None
+    ensemble: Ensemble,
+    servers: Sequence[str],
+    options: Options,
+    made_by: str | None = None,
+    first: Survey | None = None,
 ) -> Decision[Plan | Refusal | None]:
     """Plan to restart `servers` (names or ids), or else the outdated members, or else all.
 
     None if only changed files were asked for, and there are none.
 
-    Without a quorum, the plan only starts those of `servers` that are down.
+    Without a quorum, the plan only starts those of `servers` that are down. `first`: see `observe`.
 
     Raises `BadInput` for a server that is not a member, and for a reboot of this machine.
     """
     judge = partial(_judge_before_hosts_are_read, servers, options)
-    survey = ensemble.survey()
+    survey = first or ensemble.survey()
     if servers or options.configure or options.reboot:
         observation = observe_for_restart(ensemble, survey, judge)
         return Decision(_plan(ensemble, observation, servers, options, made_by), observation)
@@ -81,9 +88,11 @@ def request_restart(
         observation = observe_for_restart(ensemble, _await_change(ensemble, survey, limit), judge)
         survey = observation.survey
         outcome = _plan(ensemble, observation, servers, options, made_by)
-        # an election may have begun meanwhile
-        if not isinstance(outcome, Refusal) or limit.is_over or not awaited_before_plan(observation.topology):
+        if not isinstance(outcome, Refusal):
             return Decision(outcome, observation)
+        # an election may have begun meanwhile
+        if limit.is_over or not _awaited(ensemble, observation.topology):
+            return Decision(with_unlisted_server(outcome, observation.topology, "zkprov restart"), observation)
 
 
 def _judge_before_hosts_are_read(servers: Sequence[str], options: Options, observation: Observation) -> Health:
@@ -143,18 +152,27 @@ def _plan(
         boots = _boots_before_reboot(ensemble, topology, request.names)
         request = msgspec.structs.replace(request, boots=boots, patched=ensemble.hosts.has_hook(PATCH_HOOK))
 
+    new_host = host_to_create(topology, ensemble.inventory) if only_restarts and request.every else None
+    if new_host and (recreation := next_container(ensemble, new_host.name)):
+        request = msgspec.structs.replace(request, new=NewContainer(new_host, recreation))
+
     asked = [member_named(topology, name) for name in request.names]
     request = with_missing_rights(ensemble, topology, request, restarts_leader=leader_among(asked) is not None)
 
     return plan_restart(_judge(observation, asked, options), ensemble.inventory, request)
 
 
+def _awaited(ensemble: Ensemble, topology: Topology) -> str:
+    """Nothing is awaited if the plan itself creates the new server."""
+    return "" if host_to_create(topology, ensemble.inventory) else awaited_before_plan(topology)
+
+
 def _await_change(ensemble: Ensemble, survey: Survey, limit: TimeLimit) -> Survey:
     """Waits until a change of members can go on, as after a manifest was applied. After the time limit, the plan says why not."""
     topology = topology_of(survey)
-    while (awaited := awaited_before_plan(topology)) and not limit.is_over:
+    while (awaited := _awaited(ensemble, topology)) and not limit.is_over:
         with working(f"waiting for {awaited}", limit.seconds):
-            while awaited == awaited_before_plan(topology) and not limit.is_over:
+            while awaited == _awaited(ensemble, topology) and not limit.is_over:
                 sleep(ensemble.clock, SURVEY_EVERY_S)
                 topology = topology_of(ensemble.survey())
     return topology.survey

@@ -11,6 +11,7 @@ from zkprov.checks.changes.stop_during_change import Objection, objections_to_st
 from zkprov.checks.changes.stop_or_remove import Leaver, in_sync_during_change
 from zkprov.checks.cluster.change_by_one import ChangeByOne
 from zkprov.checks.cluster.newcomers import newcomers_to_await
+from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
@@ -20,9 +21,12 @@ from zkprov.checks.manifest.advice import steps_between
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
+from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.inventory.statefulset_source import statefulset_of
 from zkprov.model.release.release import why_bound_to_first_leader
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import ABORT, Suggestion, manual_step
+from zkprov.model.text.shell import shell_command
 from zkprov.plan.plan import Plan, Refusal
 from zkprov.plan.rules.refusals import AFTER_THAT, SHOW_SERVERS
 
@@ -43,7 +47,7 @@ def awaited_before_plan(topology: Topology) -> str:
         if recreation is not None and recreation.awaited:
             return f"{recreation.awaited} to start"
     change = topology.change
-    if change is None or change.target is None or change.is_only_extra_left:
+    if change is None or change.target is None or change.is_only_extra_left or change.is_extra_unlisted:
         return ""
     if ending := [facts.name for facts in topology.survey.servers if facts.why_ending]:
         return f"{', '.join(ending)} to end"
@@ -97,14 +101,22 @@ def refuse_unexpected_members(health: Health) -> Refusal | None:
     return None
 
 
-def refuse_during_change(health: Health, asked: Sequence[Leaver], overrides: Set[str], command: str) -> Refusal | None:
-    """Refuse the restarts unless each one is allowed in the state that those before it lead to."""
+def refuse_during_change(
+    health: Health, asked: Sequence[Leaver], overrides: Set[str], command: str, *, starts_extra: bool = False
+) -> Refusal | None:
+    """Refuse the restarts unless each one is allowed in the state that those before it lead to.
+
+    `starts_extra`: whether the plan first starts the server that the change adds
+    """
     change = health.topology.change
     if change is None:
         return None
     if Rule.SPARE_VOTER not in overrides and (refusal := _refuse_unfit_release(health.topology, change, asked)):
         return refusal
     in_sync = in_sync_during_change(health)
+    if starts_extra:
+        change = change.with_extra_started()
+        in_sync |= {change.extra}
     for member in asked:
         if member.id is None:
             continue
@@ -123,7 +135,8 @@ def _refuse_unfit_release(topology: Topology, change: ChangeByOne, asked: Sequen
     """The restart of the leader usually elects the new server, which has the highest id."""
     name = change.name_of(change.extra)
     facts = topology.survey.by_name(name)
-    release = reported_release(facts) if facts else None
+    # a server that has not started yet will run the members' release
+    release = reported_release(facts) if facts and facts.up else min(running_releases(topology).values(), default=None)
     concern = why_bound_to_first_leader(release) if release else None
     restarts_old_leader = any(member.id == change.leader for member in asked) and change.leader in change.outdated
     if concern is None or not change.grows or not restarts_old_leader:
@@ -133,6 +146,33 @@ def _refuse_unfit_release(topology: Topology, change: ChangeByOne, asked: Sequen
         f"writes would stop if {name} is elected.",
         evidence=(f"{name} runs {release}: {concern}",),
         next=(manual_step(f"restore the members {change.smaller}, and stop {name}; upgrade before you add it again"),),
+    )
+
+
+def with_unlisted_server(refusal: Refusal, topology: Topology, command: str) -> Refusal:
+    """The refusal with its real cause, if that is a server of the change that zkprov cannot see."""
+    change = topology.change
+    if change is None or not change.is_extra_unlisted or refusal.rule not in (Rule.SPARE_VOTER, Rule.ASK_EVERY_SERVER):
+        return refusal
+    address = change.extra_server.address.host
+    addresses = [server.address.host for server in change.smaller.servers]
+    recreations = (recreation_of(topology, facts.name) for facts in topology.members)
+    projects = [(found.source, found.project) for found in recreations if found and found.project]
+    shared = next(((source, project) for source, project in projects if project.inner_addresses(addresses)), None)
+
+    first = manual_step("add it to the inventory")
+    if shared is not None and (service := shared[1].service_at(address)):
+        first = Suggestion(shell_command("zkprov add-node {}", service.name), "names what its service lacks")
+    elif shared is not None and change.shrinks:
+        first = manual_step(f"put the service {address} back into {shared[0]}, until the others have restarted")
+    elif shared is not None:
+        first = manual_step(f"add the service {address} to {shared[0]}")
+    override = (_override(change, command),) if refusal.rule is Rule.SPARE_VOTER else ()
+    return msgspec.structs.replace(
+        refusal,
+        headline=f"{change.name_of(change.extra)} is not in the inventory.",
+        evidence=(str(change), "zkprov must see that server in sync before it restarts another one"),
+        next=(first, Suggestion(command, AFTER_THAT), *override),
     )
 
 
@@ -183,10 +223,10 @@ def _notes(change: ChangeByOne, *, is_finished: bool) -> Iterator[str]:
     if not is_finished:
         yield f"{change}, and these restarts do not finish it"
     if change.shrinks and change.extra in change.running:
-        yield f"{change.name_of(change.extra)} is not restarted, and must run until the end; then stop it for good"
+        yield f"{change.name_of(change.extra)} must run until the end; then stop it for good"
 
 
-def after_finished_change(plan: Plan, health: Health, *, is_statefulset: bool) -> Iterator[Suggestion]:
+def after_finished_change(plan: Plan, health: Health, inventory: Inventory) -> Iterator[Suggestion]:
     """What the operator must do after the run, and what may follow. Nothing if the change is not finished."""
     topology = health.topology
     change = topology.change
@@ -195,8 +235,12 @@ def after_finished_change(plan: Plan, health: Health, *, is_statefulset: bool) -
     size = len(topology.live.servers)
     removed = (plan.base.ids | plan.other_members.ids) - topology.live.ids
     name = ", ".join(map(plan.name_of, removed))
-    if not is_statefulset:
-        if removed:
+    if statefulset_of(inventory.path) is None:
+        host = inventory.host(name)
+        if host is not None and host.compose_files:
+            remove = shell_command("{} rm --force {}", host.container_runtime.value, host.container_name)
+            yield Suggestion(remove, f"on its host; then delete the service {host.compose_service}")
+        elif removed:
             yield manual_step(f"stop {name} for good, if it still runs, and remove its data")
         return
 

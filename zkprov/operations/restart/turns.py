@@ -35,7 +35,9 @@ def reorder_leader_last(run: ActiveRun, step: Step) -> Step:
 def reordered_plan(run: ActiveRun, step: Step, health: Health) -> Plan | None:
     """The plan with servers that are locked out first, and the leader last. None if the order stays."""
     change = health.topology.change
-    plan = leader_last(run.plan, step.number, leader_in(health), first=change.locked_out if change else frozenset())
+    # a server that is being removed is in the plan only because it leads
+    first = change.locked_out | ({change.extra} if change.shrinks else set()) if change else frozenset()
+    plan = leader_last(run.plan, step.number, leader_in(health), first)
     if plan == run.plan or runs_new_release(run, step, health) or was_restarted(run, step, health):
         return None
     return plan

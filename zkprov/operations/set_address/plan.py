@@ -63,7 +63,7 @@ class SetAddressRequest(Request, frozen=True):
 
 def wanted_line(server: Server, host: InventoryHost, disk: Disk | None) -> Server:
     """The member's line with the address in the inventory. A client port that is in zoo.cfg stays there."""
-    port_stays_in_zoo_cfg = _static_client_port(server, disk) == str(host.client_port)
+    port_stays_in_zoo_cfg = _static_client_port(server, disk) == str(host.listening_port)
     client = None if port_stays_in_zoo_cfg else host.client_part
     return Server(id=server.id, addresses=_wanted_addresses(server, host), role=server.role, client=client)
 

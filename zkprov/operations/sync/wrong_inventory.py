@@ -141,7 +141,7 @@ def _line_for(server: Server, inventory: Inventory) -> str:
 
 
 def _other_ports(server: Server, model: InventoryHost) -> Iterator[tuple[str, int]]:
-    if server.client is not None and server.client.port != model.client_port:
+    if server.client is not None and server.client.port != model.listening_port:
         yield "zkprov_client_port", server.client.port
     if server.address.quorum_port != model.quorum_port:
         yield "zkprov_quorum_port", server.address.quorum_port

@@ -2,22 +2,23 @@
 
 from __future__ import annotations
 
-import posixpath
 from collections.abc import Collection, Iterator, Mapping
 
+from msgspec.structs import replace
+
 from zkprov.checks.cluster.topology import Topology
-from zkprov.model.cluster.server import WILDCARDS, Server, loopback
-from zkprov.model.container.spec import Mount
+from zkprov.checks.gates.new_container import recreation_of
+from zkprov.model.cluster.server import Server
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import Disk, Recreation, StartEvidence
-from zkprov.model.inventory.adopted_settings import LISTEN_ON_ALL
-from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.rules.new_service import NewContainer, misfits_of_joiner
 from zkprov.plan.step_kinds import RETIRING, StepKind
 
+ADOPT = Suggestion("zkprov adopt", "makes the configuration dynamic")
 AFTER_THAT = "again, after that"
 EDIT_ONE_BY_ONE = manual_step(
     'change the members in the definitions, by one server: see "Static members" in docs/containers.md'
@@ -36,10 +37,21 @@ def refuse_forgetful_members(topology: Topology, command: str, except_names: Col
         if facts.disk.value is not None and facts.name not in except_names
     }
     recreations = {name: disk.recreation for name, disk in disks.items() if disk.recreation and disk.recreation.config}
-    return _refuse_forgetful(recreations, command, are_members=True) or _refuse_other_port_numbers(disks, command)
+    renumbered = _refuse_other_port_numbers(disks, command)
+    is_static = topology.live is not None and not topology.live.version
+    refusal = _refuse_forgetful(
+        recreations, command, needs_adoption=is_static and not command.startswith(ADOPT.command)
+    )
+    if refusal is None or renumbered is None:
+        return refusal or renumbered
+    return replace(
+        refusal, evidence=(*refusal.evidence, *renumbered.evidence), next=(renumbered.next[0], *refusal.next)
+    )
 
 
-def _refuse_forgetful(recreations: Mapping[str, Recreation], command: str, *, are_members: bool) -> Refusal | None:
+def _refuse_forgetful(
+    recreations: Mapping[str, Recreation], command: str, *, needs_adoption: bool = False
+) -> Refusal | None:
     forgetful = {name: recreation for name, recreation in recreations.items() if not recreation.keeps_config}
     if not forgetful:
         return None
@@ -64,11 +76,12 @@ def _refuse_forgetful(recreations: Mapping[str, Recreation], command: str, *, ar
 
     suggestions = []
     if any(recreation.to_keep_config for recreation in forgetful.values()):
-        copy = ", and copy the container's present files into that folder" if are_members else ""
-        suggestions.append(manual_step(f"add these lines{copy}: see docs/containers.md"))
+        copy = "add these lines, and copy the container's present files into that folder: see docs/containers.md"
+        suggestions.append(manual_step(copy))
         suggestions.append(manual_step("set zkprov_config_dir to the folder on the host"))
-    if are_members:
-        suggestions.append(Suggestion("zkprov restart", "creates the containers again, one at a time"))
+    suggestions.append(Suggestion("zkprov restart", "creates the containers again, one at a time"))
+    if needs_adoption:
+        suggestions.append(ADOPT)
     return Refusal(
         rule=Rule.LIVE_CONFIG,
         headline=f"a new container of {', '.join(forgetful)} would forget the change.",
@@ -111,60 +124,53 @@ def _peer_ports(server: Server) -> tuple[int, int]:
     return server.address.quorum_port, server.address.election_port
 
 
-def refuse_unfit_container(host: InventoryHost, recreation: Recreation, command: str) -> Refusal | None:
-    """Refuse a new server whose container would not start with the files that zkprov writes on `host`.
-
-    `host`: with the settings that it takes from the members
-    """
-    if recreation.config is None and not recreation.zoo_cfg:
-        return Refusal(
-            rule=Rule.ASK_EVERY_SERVER,
-            headline=f"cannot determine what the container of {host.name} would start with.",
-            evidence=(recreation.why_unknown,),
-            next=(manual_step(f"correct {recreation.source} or the inventory"), Suggestion(command, AFTER_THAT)),
-            exit_code=ExitCode.NOT_HEALTHY,
-        )
-    if refusal := _refuse_forgetful({host.name: recreation}, command, are_members=False):
-        return refusal
-
-    misfits = (*_misfits_of_folders(host, recreation), *_misfits_of_network(host, recreation))
-    if not misfits:
+def refuse_static_removal(topology: Topology, name: str, server: Server) -> Refusal | None:
+    """If the members come from a variable of their containers, restarts remove a server, and not a `reconfig`."""
+    recreation = recreation_of(topology, name)
+    live = topology.live
+    if live is None or live.version or recreation is None or recreation.variables is None or recreation.keeps_config:
         return None
+    variables = recreation.variables
+    if variables.numbers_by_position and server.id != max(live.ids):
+        last = topology.name_of(max(live.ids))
+        evidence = f"the ids are the positions in {variables.members}, so the later servers would get other ids"
+        return Refusal(
+            Rule.LIVE_CONFIG, f"only {last} can be removed.", (evidence,), (Suggestion(f"zkprov remove-node {last}"),)
+        )
+    others = topology.names_of(live.ids - {server.id})
     return Refusal(
-        rule=Rule.EMPTY_JOINER,
-        headline=f"the container of {host.name} does not fit the inventory.",
-        evidence=misfits,
-        next=(manual_step(f"correct {recreation.source} or the inventory"), Suggestion(command, AFTER_THAT)),
-        exit_code=ExitCode.NOT_HEALTHY,
+        Rule.LIVE_CONFIG,
+        f"the members are in {recreation.source}, so restarts must remove {name}.",
+        evidence=(
+            f'{others}: delete "{variables.entry_of(server).strip()}" from {variables.members}',
+            f"{name}: leave it as it is; it must run until the others have restarted",
+        ),
+        next=(
+            manual_step(f"edit {recreation.source}"),
+            Suggestion("zkprov restart", "then gives them the new members"),
+        ),
     )
 
 
-def _misfits_of_folders(host: InventoryHost, recreation: Recreation) -> Iterator[str]:
-    if not recreation.zoo_cfg:
-        yield "the volume with zoo.cfg does not exist yet; create it, or mount a folder of the host"
-    elif recreation.zoo_cfg != host.zoo_cfg:
-        yield f"it reads {recreation.zoo_cfg}; set zkprov_config_dir: {posixpath.dirname(recreation.zoo_cfg)}"
-    for variable, folder in (("zkprov_data_dir", host.data_dir), ("zkprov_data_log_dir", host.data_log_dir)):
-        if not any(Mount(kept).contains(folder) for kept in recreation.kept_folders):
-            yield f"{variable} is {folder}, and no mount leads there"
+def refuse_unfit_container(new: NewContainer, addresses: Collection[str], command: str) -> Refusal | None:
+    """Refuse a new server whose container would not start with the files that zkprov writes on its host.
 
+    Its host must have the settings that it takes from the members. `addresses`: those of the other servers
+    """
+    host, recreation = new
+    correct = (manual_step(f"correct {recreation.source} or the inventory"), Suggestion(command, AFTER_THAT))
+    if recreation.config is None and not recreation.zoo_cfg:
+        headline = f"cannot determine what the container of {host.name} would start with."
+        return Refusal(Rule.ASK_EVERY_SERVER, headline, (recreation.why_unknown,), correct, ExitCode.NOT_HEALTHY)
 
-def _misfits_of_network(host: InventoryHost, recreation: Recreation) -> Iterator[str]:
-    """A container with a network of its own does not have the host's addresses."""
-    published = recreation.published
-    if published is None:
-        return
-    ports = [host.client.port, host.quorum_port, host.election_port]
-    for port in (port for port in ports if published.get(port) != port):
-        yield f"it must publish port {port} under the same number, as {port}:{port}"
-    if host.effective.get(LISTEN_ON_ALL, "").lower() != "true":
-        yield f"it cannot listen on {host.address}; set {LISTEN_ON_ALL}: true in zkprov_settings"
-    if host.client_host not in (None, *WILDCARDS):
-        yield f"it cannot listen on {host.client_host}; remove zkprov_client_host"
-    if host.admin_port is not None:
-        is_reached = published.get(host.admin_port) == host.admin_port and not loopback(host.admin_address or "")
-        if not is_reached:
-            yield f'set zkprov_admin_port: 0, or publish port {host.admin_port} and set zkprov_admin_address: ""'
+    misfits = tuple(misfits_of_joiner(new, addresses))
+    if refusal := _refuse_forgetful({host.name: recreation}, command):
+        has_remedy = recreation.to_keep_config and recreation.evidence is not StartEvidence.UNCHANGED
+        return replace(refusal, evidence=misfits, next=correct) if has_remedy else refusal
+    if misfits:
+        headline = f"the container of {host.name} is not ready for zkprov's files."
+        return Refusal(Rule.EMPTY_JOINER, headline, misfits, correct, ExitCode.NOT_HEALTHY)
+    return None
 
 
 def note_on_other_id(name: str, server: Server, recreation: Recreation) -> str:

@@ -75,7 +75,7 @@ class Timing:
     def _refuse_sync(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Refusal | None:
         """Refuse the start of an empty server unless the leader waits long enough."""
         leader = self._plan.leader
-        if step.kind not in (StepKind.START, StepKind.RETURN) or leader not in short:
+        if step.kind not in (StepKind.START, StepKind.CREATE, StepKind.RETURN) or leader not in short:
             return None
         of_leader = {leader: short[leader]}
         return Refusal(

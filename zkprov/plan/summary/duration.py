@@ -28,6 +28,7 @@ _HANDS_OVER = Usual(3, 4)
 USUAL = {
     StepKind.FOUND: _STARTS,
     StepKind.START: _STARTS,
+    StepKind.CREATE: Usual(5, 15),
     StepKind.RETURN: _STARTS,
     StepKind.SEED: _STARTS,
     StepKind.RESTART: Usual(5, 15),
@@ -106,7 +107,7 @@ def _assumed_s(step: Step, data: DataSize | None, *, over_ssh: bool) -> float:
 
 def _data_s(step: Step, data: DataSize) -> float:
     """The seconds in which the step copies or loads the data."""
-    if step.kind in (StepKind.START, StepKind.RETURN, StepKind.SEED):
+    if step.kind in (StepKind.START, StepKind.CREATE, StepKind.RETURN, StepKind.SEED):
         return sync_s(data)
     if step.kind in (StepKind.RESTART, StepKind.REVIVE, StepKind.REUNITE):
         return load_s(data)

@@ -63,7 +63,8 @@ def _changes_on(host: InventoryHost, plan: Plan, survey: Survey | None, *, witho
         for path in _configuration_files(host, survey):
             yield path + "*", "is updated by ZooKeeper itself"
     yield "/var/lib/zkprov", "has the records of zkprov"
-    yield f"{host.data_dir}/.zkprov-*", "marks the disk"
+    # a volume may have no folder yet
+    yield f"{'dataDir' if host.container else host.data_dir}/.zkprov-*", "marks the disk"
 
 
 def _zookeeper_writes_configuration(plan: Plan) -> bool:
@@ -77,7 +78,7 @@ def _zookeeper_writes_configuration(plan: Plan) -> bool:
 def _changes_by_own_step(host: InventoryHost, step: Step, *, without_unit: bool) -> Iterator[_Change]:
     if step.kind in (StepKind.RESTART, StepKind.REUNITE):
         yield from _changes_by_restart(host, step)
-    elif step.kind is StepKind.REVIVE:
+    elif step.kind in (StepKind.REVIVE, StepKind.CREATE):
         yield _starter(host), "is started"
     elif step.kind in INSTALLING:
         if step.kind not in (StepKind.START, StepKind.FOUND):

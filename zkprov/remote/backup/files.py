@@ -85,7 +85,7 @@ def files_in_use(zoo_cfg: str, in_container: bool) -> List[str]:
     paths = [zoo_cfg] if is_plain_file(zoo_cfg) else []
     dynamic = dynamic_file(zoo_cfg, in_container) if paths else ""
     if dynamic and is_there(dynamic):
-        if not may_read(dynamic, status_of(zoo_cfg)):
+        if not may_read(dynamic, status_of(zoo_cfg), entered=os.path.dirname(zoo_cfg) if in_container else "/"):
             text = f"{zoo_cfg} names {dynamic}, which the owner of zoo.cfg cannot read"
             raise Problem("unhealthy", text, "correct dynamicConfigFile there")
         if is_plain_file(dynamic):

@@ -1,5 +1,6 @@
 """Reads what the Compose files define now. Compose takes a second, so it is asked only after a file has changed."""
 
+import contextlib
 import hashlib
 import os
 import re
@@ -64,10 +65,14 @@ def resolved_text(command: "List[str]", container: "Dict[str, Any]") -> str:
     """The Compose files as one YAML text. Raises `Problem` without Compose's own words, which may quote a secret."""
     words = [*command, "config"]
     is_compose_2 = command[1] == "compose"
-    if is_compose_2 and any("profiles" in text_of(path) for path in container["compose_files"]):
-        # Compose 2 leaves out a service with a profile, unless it is named
-        words.append(container["service"])
     try:
+        if is_compose_2 and any("profiles" in text_of(path) for path in container["compose_files"]):
+            # Compose 2 leaves out a service with a profile, unless it is named; then it leaves out the others
+            with contextlib.suppress(Problem):
+                text = output_of(words, RESOLVE_S)
+                if "\n  %s:\n" % container["service"] in text:
+                    return text
+            words.append(container["service"])
         return output_of(words, RESOLVE_S)
     except NoAnswer:
         raise

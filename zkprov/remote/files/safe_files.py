@@ -303,8 +303,11 @@ def is_foreign(status: os.stat_result, folder: os.stat_result) -> bool:
     return status.st_uid != folder.st_uid
 
 
-def may_read(path: "Path", owner: os.stat_result) -> bool:
-    """Whether `owner` may read this file. It is the owner of a file that names this one, and root must not read more for them."""
+def may_read(path: "Path", owner: os.stat_result, entered: str = "/") -> bool:
+    """Whether `owner` may read this file. It is the owner of a file that names this one, and root must not read more for them.
+
+    `entered`: a folder that they reach without its parents, as a container reaches its mount
+    """
     if is_trusted(owner):
         return True
     groups = groups_of(owner)
@@ -314,7 +317,7 @@ def may_read(path: "Path", owner: os.stat_result) -> bool:
         status = status_of(at)
         if not allows(status, owner.st_uid, groups, wanted):
             return False
-        if at == b"/":
+        if at in (b"/", os.fsencode(os.path.realpath(entered))):
             return True
         at = os.path.dirname(at)
         wanted = os.X_OK

@@ -5,11 +5,10 @@ Only for a program that has a process of its own, and no other thread yet. No co
 
 import os
 
-from ..container.view import ContainerView
-
 NEW_NETWORK = 0x40000000
 NEW_MOUNTS = 0x20000
 PRIVATE_RECURSIVELY = 0x40000 | 0x4000
+MOST_BYTES = 1000000
 NAME_CACHE = "/var/run/nscd"
 """Through the socket in this folder, the host would answer in place of the container's name server."""
 
@@ -42,11 +41,10 @@ def enter_network_of(pid: int, hosts_file: str = "") -> str:
 
 def take_resolver_of(pid: int, hosts_file: str) -> None:
     """Gives this process an /etc of its own, with the files by which the container resolves names. Raises OSError."""
-    view = ContainerView([], pid)
     files = {
-        "hosts": view.text(hosts_file),
-        "resolv.conf": view.text("/etc/resolv.conf"),
-        "nsswitch.conf": "hosts: files dns\n",
+        "hosts": read_inside(pid, hosts_file),
+        "resolv.conf": read_inside(pid, "/etc/resolv.conf"),
+        "nsswitch.conf": b"hosts: files dns\n",
     }
     call_libc("unshare", NEW_MOUNTS)
     # without this, the mounts below would also appear on the host
@@ -54,9 +52,18 @@ def take_resolver_of(pid: int, hosts_file: str) -> None:
     for folder in filter(os.path.isdir, ("/etc", NAME_CACHE)):
         call_libc("mount", b"tmpfs", folder.encode(), b"tmpfs", 0, None)
     for name, text in files.items():
-        with open("/etc/" + name, "w", encoding="latin-1") as file:
-            file.write(text or "")
+        with open("/etc/" + name, "wb") as file:
+            file.write(text)
             os.fchmod(file.fileno(), 0o644)
+
+
+def read_inside(pid: int, path: str) -> bytes:
+    """Empty if the process has no such file."""
+    inside = "/proc/%d/root%s" % (pid, path)
+    if not os.path.isfile(inside):
+        return b""
+    with open(os.open(inside, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
+        return file.read(MOST_BYTES)
 
 
 def call_libc(function: str, *arguments: object) -> None:

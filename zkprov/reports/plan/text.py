@@ -196,6 +196,8 @@ def headline(plan: Plan) -> str:
         return f"{plan.kind} {old} by {new}"
     others = [member.host or str(member.server.id) for member in plan.restarted]
     others += [member.host or str(member.server.id) for member in plan.moved]
+    if new and plan.kind == PlanKind.RESTART:
+        return f"add {new}; restart {', '.join(others)}"
     names = ", ".join(filter(None, (new, old, *others)))
     return f"{CHANGES.get(plan.kind, plan.kind)} {names}".strip()
 

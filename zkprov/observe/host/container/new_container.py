@@ -9,13 +9,15 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from zkprov.containers.compose_service import Project, compose_definition
+from zkprov.containers.compose_service import Project, compose_definition, compose_project
 from zkprov.containers.config_mount import how_to_keep_config
+from zkprov.containers.images import member_variables
 from zkprov.containers.inspected import InspectedImage, is_made_from, new_mounts, new_spec
 from zkprov.containers.new_start import NewStart, new_start
 from zkprov.containers.repeated_start import repeated_start, why_not_repeated
 from zkprov.containers.run_command import run_definition
 from zkprov.model.container.definition import Definition, UnknownDefinition
+from zkprov.model.container.project import ComposeProject
 from zkprov.model.container.spec import ContainerSpec, Mount
 from zkprov.model.disclosure import public_text, slow_digest
 from zkprov.model.host.disk_facts import ConfigOnDisk, Recreation
@@ -40,6 +42,7 @@ class NewContainer(NamedTuple):
     is_outdated: bool = False
     is_created_by_start: bool = False
     replaces_others: str = ""
+    project: ComposeProject | None = None
 
 
 class NeedsAnswer(Exception):
@@ -91,7 +94,10 @@ def new_container(
         raise NeedsAnswer(questions)
 
     is_created_by_start = written.words is not None or answer.present is None
-    return NewContainer(definition, image, spec, start, is_outdated, is_created_by_start, written.replaces_others)
+    project = _compose_files(written, container.service)[1] if written.text is not None else None
+    return NewContainer(
+        definition, image, spec, start, is_outdated, is_created_by_start, written.replaces_others, project
+    )
 
 
 def _lacking_files(start: NewStart, answer: ContainerAnswer) -> list[str]:
@@ -132,8 +138,7 @@ def _why_no_image(container: HostContainer, definition: Definition) -> str:
 
 def _definition_of(container: HostContainer, written: Written, answer: ContainerAnswer) -> Definition:
     if written.text is not None:
-        project = Project(written.folder, written.project, by_podman=written.by_podman)
-        definition = _service_in(written.text, container.service, project)
+        definition, _ = _compose_files(written, container.service)
     elif written.words is not None:
         definition = run_definition(written.words, written.variables, written.folder)
     elif answer.present is not None:
@@ -152,14 +157,20 @@ def _definition_of(container: HostContainer, written: Written, answer: Container
     return replace(definition, image=answer.present.config.image)
 
 
+def _compose_files(written: Written, service: str) -> tuple[Definition, ComposeProject]:
+    project = Project(written.folder, written.project, by_podman=written.by_podman)
+    return _service_in(written.text or "", service, project)
+
+
 @lru_cache(maxsize=256)
-def _service_in(text: str, service: str, project: Project) -> Definition:
+def _service_in(text: str, service: str, project: Project) -> tuple[Definition, ComposeProject]:
     import yaml
 
     from zkprov.inventory.yaml_limits import load_yaml
 
     try:
-        return compose_definition(load_yaml(text, "the output of Compose"), service, project)
+        resolved = load_yaml(text, "the output of Compose")
+        return compose_definition(resolved, service, project), compose_project(resolved, project, edition=hash(text))
     except (yaml.YAMLError, TooLarge, ValueError):
         raise UnknownDefinition("the output of Compose is not YAML, or too large") from None
 
@@ -198,6 +209,8 @@ def recreation_of(container: HostContainer, new: NewContainer, answer: Container
         rewrites_config=start.rewrites_config,
         to_keep_config=how_to_keep_config(container, spec, start),
         published=new.definition.published,
+        project=new.project,
+        variables=member_variables(spec, start.members_source),
     )
 
 

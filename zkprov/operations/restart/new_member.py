@@ -1,0 +1,82 @@
+"""Plans the first start of the server that a change by one adds. Its container has its members from its own definition."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.own_disk import is_blank, why_unread
+from zkprov.model.cluster.server import Server
+from zkprov.model.exit_codes import ExitCode
+from zkprov.model.inventory.hosts import Inventory, InventoryHost
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.text.shell import shell_command
+from zkprov.operations.draft import Draft
+from zkprov.operations.restart.images import release_of_image
+from zkprov.plan.plan import Joiner, Refusal
+from zkprov.plan.rules.new_service import NewContainer, lines_of_members, misfits_of_static
+from zkprov.plan.rules.refusals import AFTER_THAT
+from zkprov.plan.step_kinds import StepKind
+
+
+def host_to_create(topology: Topology, inventory: Inventory) -> InventoryHost | None:
+    """The host of the server that a change by one adds, if that has a definition, but no container that runs."""
+    change = topology.change
+    if change is None or not change.grows or change.extra in change.running:
+        return None
+    host = inventory.host(change.names.get(change.extra, ""))
+    facts = topology.survey.by_name(host.name) if host else None
+    if host is None or host.container is None or facts is None or facts.up:
+        return None
+    return None if facts.disk.value is not None and facts.disk.value.active else host
+
+
+def append_creation(draft: Draft, new: NewContainer) -> Refusal | None:
+    """Appends the step that starts the new server, or returns why it must not start."""
+    topology = draft.health.topology
+    server = topology.change.extra_server if topology.change else None
+    if server is None:
+        return None
+    if refusal := refuse_creation(topology, new, server, draft.command):
+        return refusal
+    name = new.host.name
+    draft.joiners.append(Joiner(name, server))
+    draft.append(draft.next_step(StepKind.CREATE, server.id, name, draft.members), undo=f"stop {name}")
+    return None
+
+
+def refuse_creation(topology: Topology, new: NewContainer, server: Server, command: str) -> Refusal | None:
+    """The planner and the run ask this. An empty server may vote at once, so it needs exactly the members of the others."""
+    name = new.host.name
+    release = release_of_image(new.recreation.image)
+    missing = (
+        *lines_of_members(topology, server, name, new.recreation),
+        *misfits_of_static(topology, new, server, str(release or "")),
+    )
+    again = Suggestion(command, AFTER_THAT)
+    facts = topology.survey.by_name(name)
+    disk = facts.disk.value if facts else None
+    if disk is not None and not is_blank(disk):
+        evidence = (f"{new.host.data_dir} contains data", *missing)
+        return Refusal(Rule.EMPTY_JOINER, f"{name} is not empty.", evidence, (*_how_to_empty(new), again))
+    if missing:
+        return refuse_definitions(name, new.recreation.source, missing, command)
+    if why := why_unread(facts):
+        headline = f"cannot determine whether {name} is empty."
+        return Refusal(Rule.EMPTY_JOINER, headline, (why,), (again,), exit_code=ExitCode.NOT_HEALTHY)
+    return None
+
+
+def refuse_definitions(name: str, source: str, missing: tuple[str, ...], command: str) -> Refusal:
+    edit = manual_step(f"edit {source}; start no container yourself")
+    headline = f"the definitions of the containers are not ready for {name}."
+    return Refusal(Rule.LIVE_CONFIG, headline, missing, (edit, Suggestion(command, AFTER_THAT)))
+
+
+def _how_to_empty(new: NewContainer) -> Iterator[Suggestion]:
+    host = new.host
+    if new.recreation.running_image:
+        remove = shell_command("{} rm --volumes {}", host.container_runtime.value, host.container_name)
+        yield Suggestion(remove, "on its host, if its data is not needed")
+    yield manual_step("give it new, empty volumes, if it has named or mounted ones")

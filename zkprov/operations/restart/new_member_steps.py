@@ -1,0 +1,99 @@
+"""The step that creates the container of a new static member. After a crash, it can run again."""
+
+from __future__ import annotations
+
+from zkprov.checks.changes.stop_or_remove import in_sync_during_change
+from zkprov.checks.cluster.releases import running_releases
+from zkprov.checks.cluster.server_reports import reported_release
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.health import Health
+from zkprov.checks.verdict import Evidence, GateResult, failed_gate
+from zkprov.engine.handler import UndoCause
+from zkprov.engine.journal.event_kinds import Acting, Undoing
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.run.texts import NOTHING_CHANGED
+from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
+from zkprov.engine.steps.server_start import await_serving, start_server
+from zkprov.ensemble.preflight import next_container
+from zkprov.hosts.parts.service import STOP_S
+from zkprov.model.suggestion import ABORT, STATUS
+from zkprov.operations.restart.new_member import refuse_creation
+from zkprov.operations.restart.turns import prepare_gates
+from zkprov.plan.rules.new_service import NewContainer
+from zkprov.plan.step import Step
+
+
+def create(run: ActiveRun, step: Step) -> str:
+    """Starts the new server, and waits until it is in sync. No member has been restarted by then."""
+    prepare_gates(run, step)
+    host = run.ensemble.host(step.host)
+    take_fence(run, host, step)
+    started_at = None
+    if not host.service.is_active():
+        run.meters.start("installing", step.host)
+        host.service.prepare_start("")
+        _await_permission(run, step)
+        run.events.emit(Acting(what=f"{step.host}: create its container"))
+        host.service.enable()
+        started_at = start_server(run, step, lambda: host.service.recreate("", STOP_S))
+    await_serving(run, host, step, started_at)
+
+    health = run.gates.wait_until_passed(samples=run.plan.options.samples, also=lambda now: _why_not_joined(now, step))
+    _check_release(health, step)
+    run.gates.keep_last()
+    return "is in sync"
+
+
+def _await_permission(run: ActiveRun, step: Step) -> None:
+    """Raises `GateFailed` if a definition or the disk has changed since the plan was made."""
+    deadline = time_limit(run).deadline
+    while True:
+        # this comes first, because the survey must be fresh at the start
+        recreation = next_container(run.ensemble, step.host)
+        health = run.gates.wait_until_passed()
+        if recreation is None:
+            raise GateFailed(failed_gate(Gate.JOINER, f"{step.host} has no container", remedy=ABORT))
+        new = NewContainer(run.ensemble.inventory_host(step.host), recreation)
+        if refusal := refuse_creation(health.topology, new, run.plan.server(step.server), "zkprov restart"):
+            evidence = [Evidence("", line) for line in refusal.evidence]
+            gate = failed_gate(Gate.JOINER, refusal.headline, rule=refusal.rule, evidence=evidence, remedy=refusal.next)
+            raise GateFailed(gate)
+        if record_intent_and_confirm_survey(run, step, deadline, health):
+            return
+
+
+def _why_not_joined(health: Health, step: Step) -> GateResult | None:
+    change = health.topology.change
+    has_members = change is not None and change.running.get(step.server) == change.larger
+    facts = health.topology.survey.by_name(step.host)
+    votes = change is not None and step.server in change.larger.voters
+    is_in_sync = step.server in in_sync_during_change(health) if votes else facts is not None and facts.serving
+    if has_members and is_in_sync:
+        return None
+    return failed_gate(Gate.JOINER, f"{step.host} is not in sync with the new members yet", remedy=STATUS)
+
+
+def _check_release(health: Health, step: Step) -> None:
+    """A tag such as `latest` names no release."""
+    facts = health.topology.survey.by_name(step.host)
+    release = reported_release(facts) if facts else None
+    of_members = set(running_releases(health.topology).values())
+    if release not in of_members:
+        running = " and ".join(sorted(map(str, of_members)))
+        summary = f"{step.host} runs {release or 'an unknown release'}, but the members run {running}"
+        raise GateFailed(failed_gate(Gate.RELEASE, summary, remedy="give it the members' image"))
+
+
+def undo_creation(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
+    """No member counts the new server yet, so it may stop. Its container and its volumes remain."""
+    host = run.ensemble.host(step.host)
+    if host.fence.held_by() != run.plan.id:
+        return NOTHING_CHANGED
+    host.fence.take(run.holder)
+    host.service.stop(STOP_S)
+    host.fence.release(run.holder)
+    undone = f"{step.host} is stopped"
+    run.events.emit(Undoing(what=undone))
+    return undone

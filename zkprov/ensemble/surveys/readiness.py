@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.data_consistency import joining_voter
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start, unread_start
 from zkprov.checks.readiness.links import Link, Peer, better_result, judge_links, link_tests
 from zkprov.checks.readiness.pace import LogCounters, Pace, keeping_pace, log_counters, logging_times, pace_of
@@ -58,6 +59,8 @@ def try_links(
     `gets_files`: whether the members get the inventory's files before they start again
     """
     lines = {facts.name: topology.live_server(topology.member_id(facts)) for facts in topology.members if facts.serving}
+    if topology.change is not None and topology.change.grows and (new := joining_voter(topology)):
+        lines[new.name] = topology.change.extra_server
     peers = [
         _peer(ensemble, topology, name, server)._replace(gets_files=gets_files)
         for name, server in {**lines, **(joiners or {})}.items()

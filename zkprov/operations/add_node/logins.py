@@ -61,7 +61,7 @@ def _login_files(ensemble: Ensemble, host: InventoryHost) -> LoginFiles | None:
     if not jaas_path(host.jvm_flags):
         return None
     if host.has_image:
-        return LoginFiles(unknown=("its logins are not tried, because zkprov runs no test inside containers",))
+        return LoginFiles(unknown=("its logins are not tried, because zkprov starts no trial in containers",))
     files = ensemble.machines.login_files(host)
     return ensemble.machines.login_files(host) if files.unanswered else files
 

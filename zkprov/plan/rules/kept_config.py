@@ -20,9 +20,7 @@ from zkprov.plan.step_kinds import RETIRING, StepKind
 
 ADOPT = Suggestion("zkprov adopt", "makes the configuration dynamic")
 AFTER_THAT = "again, after that"
-EDIT_ONE_BY_ONE = manual_step(
-    'change the members in the definitions, by one server: see "Static members" in docs/containers.md'
-)
+EDIT_ONE_BY_ONE = manual_step("change the members in the definitions, by one server: see docs/containers.md")
 _MOVING_ASIDE = RETIRING | {StepKind.RETURN}
 
 

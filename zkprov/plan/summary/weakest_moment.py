@@ -14,7 +14,16 @@ from zkprov.plan.step_kinds import StepKind
 
 NO_QUORUM = -1
 _STARTING = frozenset(
-    {StepKind.FOUND, StepKind.START, StepKind.RESTART, StepKind.REVIVE, StepKind.RETURN, StepKind.SEED, StepKind.MOVE}
+    {
+        StepKind.FOUND,
+        StepKind.START,
+        StepKind.CREATE,
+        StepKind.RESTART,
+        StepKind.REVIVE,
+        StepKind.RETURN,
+        StepKind.SEED,
+        StepKind.MOVE,
+    }
 )
 """The steps after which their server is in sync."""
 

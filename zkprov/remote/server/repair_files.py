@@ -37,7 +37,7 @@ def newest_dynamic_file(zoo_cfg: str, folders: "Iterable[str]") -> "Dict[str, st
     for _version, path in sorted(versions, reverse=True):
         try:
             # the server's user can create files here, and must not make root read others
-            if may_read(path, status_of(zoo_cfg)):
+            if may_read(path, status_of(zoo_cfg), entered=os.path.dirname(path)):
                 with open_file(path) as file:
                     return {"path": path, "text": file.read(LONGEST_DYNAMIC_FILE).decode("latin-1")}
         except OSError:

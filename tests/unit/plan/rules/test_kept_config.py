@@ -11,6 +11,7 @@ from tests.support.surveys import FakeSurvey, disk_of, healthy, host, members, s
 from zkprov.checks.verdict import Purpose
 from zkprov.model.host.disk_facts import ConfigOnDisk, Recreation, StartEvidence
 from zkprov.plan.rules.kept_config import note_on_other_id, refuse_forgetful_members, refuse_unfit_container
+from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.rules.refusals import refuse_for_state
 
 COMMAND = "zkprov add-node zk4"
@@ -66,15 +67,15 @@ JOINER = host(4, admin_port=None, settings={"quorumListenOnAllIPs": "true"})
 
 
 def test_a_fitting_container_may_join() -> None:
-    assert refuse_unfit_container(JOINER, BRIDGED, COMMAND) is None
-    assert refuse_unfit_container(host(4), KEPT, COMMAND) is None
+    assert refuse_unfit_container(NewContainer(JOINER, BRIDGED), (), COMMAND) is None
+    assert refuse_unfit_container(NewContainer(host(4), KEPT), (), COMMAND) is None
 
 
 @pytest.mark.parametrize(
     ("of_host", "of_container", "evidence"),
     [
         ({}, {"config": None, "zoo_cfg": "", "why_unknown": "no such service"}, "no such service"),
-        ({}, {"keeps_config": False, "to_keep_config": ("-v /a:/conf",)}, "no mount keeps the folder of zoo.cfg"),
+        ({}, {"keeps_config": False, "to_keep_config": ("-v /a:/conf",)}, "-v /a:/conf"),
         ({}, {"zoo_cfg": "/srv/conf/zoo.cfg"}, "set zkprov_config_dir: /srv/conf"),
         ({}, {"zoo_cfg": ""}, "does not exist yet"),
         ({"data_log_dir": "/fast"}, {}, "zkprov_data_log_dir is /fast, and no mount leads there"),
@@ -87,9 +88,11 @@ def test_a_fitting_container_may_join() -> None:
 def test_a_joiner_that_would_not_start_is_refused(
     of_host: dict[str, Any], of_container: dict[str, Any], evidence: str
 ) -> None:
-    refusal = refuse_unfit_container(replace(JOINER, **of_host), replace(BRIDGED, **of_container), COMMAND)
+    refusal = refuse_unfit_container(
+        NewContainer(replace(JOINER, **of_host), replace(BRIDGED, **of_container)), (), COMMAND
+    )
     assert refusal is not None
-    assert evidence in refusal.evidence[0]
+    assert evidence in refusal.evidence[-1]
 
 
 def test_another_id_in_the_definition_gets_a_note() -> None:

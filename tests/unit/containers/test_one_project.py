@@ -1,0 +1,290 @@
+"""Servers in one Compose project: which services zkprov finds, and what it says and plans for a new one."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+import pytest
+import yaml
+from msgspec.structs import replace
+
+from tests.support.surveys import NAMES, FakeSurvey, disk_of, facts, found, serving
+from tests.unit.operations.restart.test_plan import PROVENANCE
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.health import check_health
+from zkprov.checks.verdict import Purpose
+from zkprov.containers.compose_service import Project, compose_definition, compose_project
+from zkprov.containers.inspected import InspectedImage, new_mounts, new_spec
+from zkprov.containers.new_start import new_start
+from zkprov.ensemble.machines.compose_hosts import ComposeHosts
+from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
+from zkprov.ensemble.machines.protocol import PlaySettings
+from zkprov.model.cluster.server import Role
+from zkprov.model.host.disk_facts import Disk
+from zkprov.model.host.start_facts import StartFacts
+from zkprov.model.inventory.hosts import Access, Inventory, InventoryHost
+from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.observe.host.container import new_container
+from zkprov.operations.add_node.containers import request_in_containers
+from zkprov.operations.restart.new_member import host_to_create
+from zkprov.operations.restart.plan import RestartRequest, members_to_restart, plan_restart
+from zkprov.operations.restart.static_change import awaited_before_plan, with_unlisted_server
+from zkprov.plan.plan import CREATING_FORMAT, Options, Refusal
+from zkprov.plan.rules.kept_config import refuse_static_removal
+from zkprov.plan.rules.new_service import NewContainer
+
+FILE = "/srv/zk/compose.yml"
+PROJECT = Project("/srv/zk")
+
+
+def official(number, count, **more):
+    lines = " ".join(f"server.{n}=z{n}:2888:3888;2181" for n in range(1, count + 1))
+    environment = {"ZOO_MY_ID": number, "ZOO_SERVERS": lines}
+    return {"image": "zookeeper:3.9.5", "ports": [f"{2180 + number}:2181"], "environment": environment, **more}
+
+
+def confluent(number, count, **more):
+    environment = {
+        "ZOOKEEPER_SERVER_ID": number,
+        "ZOOKEEPER_CLIENT_PORT": 2180 + number,
+        "ZOOKEEPER_SERVERS": ";".join(f"z{n}:2888:3888" for n in range(1, count + 1)),
+    }
+    ports = [f"{2180 + number}:{2180 + number}"]
+    return {"image": "confluentinc/cp-zookeeper:7.8.0", "ports": ports, "environment": environment, **more}
+
+
+def services(count, kind=official, listed=0):
+    return {f"z{number}": kind(number, listed or count) for number in range(1, count + 1)}
+
+
+def recreation(defined, name, *, runs):
+    """As a host reports it for the service `name`."""
+    resolved = {"name": "zk", "services": defined}
+    host = member(1, compose_service=name)
+    definition = compose_definition(resolved, name, PROJECT)
+    image = InspectedImage("")
+    volumes = ("/data", "/datalog", "/var/lib/zookeeper/data", "/var/lib/zookeeper/log")
+    image = replace(image, config=replace(image.config, volumes=dict.fromkeys(volumes)))
+    spec = replace(new_spec(definition, image, {}, ""), mounts=new_mounts(definition, image, {}, None))
+    project = compose_project(resolved, PROJECT, hash(yaml.safe_dump(defined)))
+    new = new_container.NewContainer(definition, image, spec, new_start(spec), project=project)
+    made = new_container.recreation_of(host.container, new, SimpleNamespace(present=None, env_files={}))
+    return replace(made, running_image=made.image if runs else "")
+
+
+def member(number, **more):
+    usual = {"container_name": f"zk-z{number}-1", "compose_files": (FILE,), "compose_service": f"z{number}"}
+    places = {"client_port": 2180 + number, "admin_port": None, "access": Access("docker1"), "tunnel": True}
+    return InventoryHost(f"z{number}", f"z{number}", **(usual | places | more))
+
+
+class Site:
+    """Members that were started from `started`, while the file says `defined` now."""
+
+    def __init__(self, defined, started=None, leader=3):
+        self.defined = defined
+        self.started = started or services(3)
+        self.leader = leader
+        self.answers = True
+        self.disks = {}
+        listed = tuple(member(number) for number in range(1, len(self.started) + 1))
+        self.hosts = EnsembleHosts(
+            Inventory("zk", "hosts.yml", listed, ""), self, lambda: PlaySettings(None, None, None)
+        )
+        self.surveys = SimpleNamespace(compose=ComposeHosts(self.hosts))
+
+    @property
+    def inventory(self):
+        return self.hosts.inventory
+
+    def inventory_host(self, name):
+        return self.hosts.named(name)
+
+    def next_start(self, host, _playbooks, _change):
+        if not self.answers:
+            return Fact("next start", FactOutcome.TIMEOUT)
+        return found("next start", StartFacts(recreation=recreation(self.defined, host.compose_service, runs=False)))
+
+    def survey(self):
+        while True:
+            survey = FakeSurvey(tuple(map(self._facts, self.inventory.hosts)), self._live()).survey
+            if not self.surveys.compose.complete(survey, frozenset()):
+                return survey
+
+    def _live(self):
+        return recreation(self.started, "z1", runs=True).config.members
+
+    def _facts(self, host):
+        name = host.name
+        if name not in self.started:
+            silent = dict.fromkeys(NAMES, FactOutcome.REFUSED)
+            disk = self.disks.get(name, FactOutcome.ABSENT)
+            made = facts(name, host.client, known_as=("inventory",), **silent, disk=disk)
+        else:
+            is_outdated = self.defined[name] != self.started[name]
+            new = replace(recreation(self.defined, name, runs=True), is_outdated=is_outdated, is_on_restart=is_outdated)
+            disk = disk_of(int(name[1]), self._live(), recreation=new, published=new.published, written_since=False)
+            made = replace(serving(int(name[1]), self._live(), self.leader, name=name), disk=found("disk", disk))
+        return replace(made, client=host.client, address=host.server_address, has_container=True)
+
+    def add_node(self, *names):
+        return request_in_containers(self, self.survey(), names, Options(role=Role.PARTICIPANT), None).outcome
+
+    def restart(self):
+        survey = self.survey()
+        topology = topology_of(survey)
+        host = host_to_create(topology, self.inventory)
+        new = host and NewContainer(host, recreation(self.defined, host.name, runs=False))
+        names = members_to_restart(topology, list(self.started))
+        request = RestartRequest(PROVENANCE, Options(settle_s=0.0), names, every=True, recreates=True, new=new)
+        outcome = plan_restart(check_health(survey, Purpose.CHANGE, may_change=True), self.inventory, request)
+        return with_unlisted_server(outcome, topology, "zkprov restart") if isinstance(outcome, Refusal) else outcome
+
+
+def found_in(defined):
+    site = Site(defined)
+    site.survey()
+    return {name: site.inventory.host(name) for name in site.inventory.found}
+
+
+def test_a_new_service_is_found_with_its_ports_and_folders():
+    defined = services(4) | {"z4": official(4, 4, volumes=["./four:/data"], container_name="four")}
+    host = found_in(defined)["z4"]
+    assert (host.id, host.container_name, host.data_dir) == (4, "four", "/srv/zk/four")
+    assert (str(host.client), host.client_part.port, host.access.host) == ("z4:2184", 2181, "docker1")
+
+
+def test_a_found_service_is_nothing_that_sync_would_add():
+    site = Site(services(4))
+    site.survey()
+    assert [host.name for host in site.inventory.present_hosts] == ["z1", "z2", "z3"]
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        {"image": "solr:9", "ports": ["8983:8983"]},
+        {"image": "zookeeper:3.9.5", "ports": ["3181:2181"]},
+        {"image": "zookeeper:3.9.5", "ports": ["3181:2181"], "entrypoint": ["zkCli.sh"]},
+        official(9, 1) | {"environment": {"ZOO_SERVERS": "server.1=other:2888:3888;2181 server.2=y:2888:3888;2181"}},
+    ],
+    ids=["another program", "standalone", "a client", "another ensemble"],
+)
+def test_other_services_are_left_alone(other):
+    assert not found_in(services(3) | {"other": other})
+
+
+def test_a_service_that_was_not_read_is_surveyed_until_it_shows_to_be_another_one():
+    site = Site(services(3) | {"other": {"image": "zookeeper:3.9.5", "ports": ["3181:2181"]}})
+    site.answers = False
+    assert site.survey().by_name("other") is not None
+    site.answers = True
+    site.survey()
+    assert not site.inventory.found
+
+
+def test_a_member_has_the_port_inside_its_container_in_its_line():
+    site = Site(services(3))
+    site.survey()
+    assert (site.inventory.host("z2").client.port, site.inventory.host("z2").client_part.port) == (2182, 2181)
+
+
+def test_the_plan_creates_the_new_server_before_any_restart():
+    plan = Site(services(4)).restart()
+    assert [step.name for step in plan.steps] == ["create 4", "restart 1", "restart 2", "restart 3"]
+    assert (plan.final.ids, plan.format) == ({1, 2, 3, 4}, CREATING_FORMAT)
+
+
+def test_without_the_service_the_refusal_has_all_lines():
+    assert Site(services(3)).add_node("z4").evidence == (
+        f"{FILE} needs a service z4: copy z3, and change",
+        '  ports: ["2184:2181"]',
+        "  environment:",
+        "    ZOO_MY_ID: 4",
+        'z1, z2, z3, z4: append " server.4=z4:2888:3888;2181" to ZOO_SERVERS',
+    )
+
+
+def test_the_lines_fit_confluents_image():
+    three = services(3, confluent)
+    assert Site(three, three).add_node("z4").evidence[1:] == (
+        '  ports: ["2184:2184"]',
+        "  environment:",
+        "    ZOOKEEPER_SERVER_ID: 4",
+        "    ZOOKEEPER_CLIENT_PORT: 2184",
+        'z1, z2, z3, z4: append ";z4:2888:3888" to ZOOKEEPER_SERVERS',
+    )
+
+
+def test_all_mistakes_in_a_copied_service_are_named_at_once():
+    copied = official(3, 3, networks=["other"], image="zookeeper:3.8.6")
+    assert Site(services(4) | {"z1": official(1, 3), "z4": copied}).add_node("z4").evidence == (
+        'z1, z4: append " server.4=z4:2888:3888;2181" to ZOO_SERVERS',
+        "z4: set ZOO_MY_ID to 4; it would start as server 3",
+        "z4: its image has 3.8.6, but the members run 3.9.5; use their image",
+        'z4: publish its client port under a number of its own, such as ports: ["2184:2181"]',
+        "z4: it needs the members' network: networks: [default]",
+    )
+
+
+def test_two_new_servers_at_once_are_refused():
+    refusal = Site(services(5)).add_node("z4", "z5")
+    assert "has {1,2,3,4,5}, not {1,2,3,4}; add one server at a time" in refusal.evidence[0]
+
+
+@pytest.mark.parametrize(
+    ("service", "evidence"),
+    [
+        (official(4, 7), "has {1,2,3,4,5,6,7}, not {1,2,3,4}"),
+        (official(4, 3), "z4: append"),
+        (official(2, 4, ports=["2184:2181"]), "it would start as server 2"),
+    ],
+)
+def test_a_new_server_with_other_members_or_another_id_is_never_started(service, evidence):
+    assert evidence in Site(services(4) | {"z4": service}).restart().evidence[0]
+
+
+def test_a_new_server_with_data_is_never_started():
+    site = Site(services(4))
+    site.disks["z4"] = Disk(4, {}, has_data=True, active=False, recreation=recreation(site.defined, "z4", runs=True))
+    refusal = site.restart()
+    assert refusal.headline == "z4 is not empty."
+    assert refusal.next[0].command == "docker rm --volumes zk-z4-1"
+
+
+def test_a_server_that_zkprov_cannot_see_is_named_without_a_wait():
+    site = Site(services(3, listed=4))
+    assert not awaited_before_plan(topology_of(site.survey()))
+    refusal = site.restart()
+    assert refusal.headline == "server 4 (z4) is not in the inventory."
+    assert f"add the service z4 to {FILE}" in str(refusal.next[0])
+
+
+def test_a_leader_that_is_being_removed_restarts_first():
+    shorter = services(3) | {"z4": official(4, 4)}
+    assert [step.host for step in Site(shorter, services(4), leader=4).restart().steps] == ["z4", "z1", "z2", "z3"]
+    assert [step.host for step in Site(shorter, services(4), leader=1).restart().steps] == ["z2", "z3", "z1"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "number", "said"),
+    [(official, 2, 'z1, z3, z4: delete "server.2=z2:2888:3888;2181"'), (confluent, 2, "the ids are the positions")],
+)
+def test_remove_node_names_the_edit(kind, number, said):
+    four = services(4, kind)
+    topology = topology_of(Site(four, four).survey())
+    assert said in refuse_static_removal(topology, f"z{number}", topology.live_server(number)).evidence[0]
+
+
+def test_the_names_of_a_service_in_each_form_of_compose():
+    written = {
+        "a": {"hostname": "A.zk.local", "networks": {"inner": {"aliases": ["first"], "ipv4_address": "172.20.0.2"}}},
+        "b": {"networks": ["inner"], "extra_hosts": ["far:10.0.0.9", "other=10.0.0.8"]},
+        "c": {"network_mode": "host"},
+        "d": {"networks": 5},
+    }
+    project = compose_project({"services": written}, PROJECT, 0)
+    assert project.service("a").names == {"inner": {"a", "zk_a_1", "a.zk.local", "first", "172.20.0.2"}}
+    assert project.service("b").extra_hosts == {"far", "other"}
+    assert project.inner_addresses(["first", "b", "c", "far"]) == {"first", "b"}
+    assert not project.inner_addresses(["first", "10.0.0.9"])

@@ -88,7 +88,7 @@ def test_static_members_need_one_edit_and_one_command(project: Project) -> None:
         project.define(range(1, 5), 4)
         project.services["zoo4"]["environment"]["JVMFLAGS"] = "-XX:+NoSuchFlag"
         project.save()
-        zkprov("add-node", "zoo4", *QUICK, **SLOW).expect(1, "NoSuchFlag", "zoo4 is stopped")
+        zkprov("add-node", "zoo4", *QUICK, **SLOW).expect(4, "NoSuchFlag", "zoo4 is stopped")
         assert project.running() == ["zk-zoo1-1", "zk-zoo2-1", "zk-zoo3-1"]
 
         project.define(range(4, 5), 4)

@@ -32,6 +32,7 @@ from zkprov.operations.restart.static_change import awaited_before_plan, with_un
 from zkprov.plan.plan import CREATING_FORMAT, Options, Refusal
 from zkprov.plan.rules.kept_config import refuse_static_removal
 from zkprov.plan.rules.new_service import NewContainer
+from zkprov.plan.summary.weakest_moment import weakest_moment
 
 FILE = "/srv/zk/compose.yml"
 PROJECT = Project("/srv/zk")
@@ -134,7 +135,7 @@ class Site:
         survey = self.survey()
         topology = topology_of(survey)
         host = host_to_create(topology, self.inventory)
-        new = host and NewContainer(host, recreation(self.defined, host.name, runs=False))
+        new = host and NewContainer(host, recreation(self.defined, host.name, runs=host.name in self.disks))
         names = members_to_restart(topology, list(self.started))
         request = RestartRequest(PROVENANCE, Options(settle_s=0.0), names, every=True, recreates=True, new=new)
         outcome = plan_restart(check_health(survey, Purpose.CHANGE, may_change=True), self.inventory, request)
@@ -193,6 +194,7 @@ def test_the_plan_creates_the_new_server_before_any_restart():
     plan = Site(services(4)).restart()
     assert [step.name for step in plan.steps] == ["create 4", "restart 1", "restart 2", "restart 3"]
     assert (plan.final.ids, plan.format) == ({1, 2, 3, 4}, CREATING_FORMAT)
+    assert weakest_moment(plan).tolerates == 0
 
 
 def test_without_the_service_the_refusal_has_all_lines():

@@ -208,7 +208,7 @@ def with_change(plan: Plan, change: ChangeByOne, health: Health) -> Plan:
     if is_finished and target == other:
         last = plan.restarted[-1].server.id
         # the last restart is that of the leader, and the election lets in the servers that were locked out
-        in_sync = in_sync_during_change(health) | change.locked_out | {member.server.id for member in plan.restarted}
+        in_sync = in_sync_during_change(health) | change.locked_out | {server.id for server in plan.servers}
         spare = tolerated_failures(other.quorums, in_sync)
         steps = tuple(
             msgspec.structs.replace(step, after=other, spare_after=spare) if step.server == last else step

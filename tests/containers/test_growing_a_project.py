@@ -95,6 +95,7 @@ def test_static_members_need_one_edit_and_one_command(project: Project) -> None:
         project.site.kill_at("create its container", "add-node", "zoo4", *QUICK, after_s=1.0)
         zkprov("resume", "--lock-timeout", "2m", **SLOW).expect(0, "has the members {1,2,3,4}")
     zkprov("check", "--timeout", "20").expect(0, "24 connections")
+    zkprov("discover", "--timeout", "20").expect(0)
 
     with project.under_load(range(1, 4)):
         project.define(range(1, 4), 3)
@@ -135,6 +136,8 @@ def test_dynamic_members_need_no_published_quorum_ports(project: Project, monkey
         zkprov("resume", "--lock-timeout", "2m", **SLOW).expect(0, "has the members {1,2,3,4}")
     assert "server.4=zoo4:2888:3888:participant;0.0.0.0:2181" in live_config(project.server(1))
 
+    # Ansible must reach the host too
+    assert "zoo4" in zkprov("backup", "create", "--timeout", "20", **SLOW).expect(0).said
     zkprov("remove-node", "zoo4", *QUICK, **SLOW).expect(0)
     zkprov("check", "--timeout", "20").expect(0)
     del project.services["zoo4"]

@@ -25,6 +25,7 @@ def draft_host(member: InventoryHost, project: ComposeProject, service: ComposeS
     return replace(
         member,
         name=service.name,
+        found_beside=member.name,
         address=service.name,
         id=None,
         further_addresses=None,
@@ -134,6 +135,4 @@ def _with_ports(host: InventoryHost, recreation: Recreation) -> InventoryHost:
             host = replace(host, client_port=on_host(inner_port), inner_client_port=int(inner_port))
     if host.admin_port:
         host = replace(host, admin_port=on_host(settings.get("admin.serverPort", ADMIN_PORT)) or None)
-    if secure_port := on_host(settings.get("secureClientPort", "")):
-        host = replace(host, secure_client_port=secure_port)
     return with_inner_client_port(host, recreation.published) if host.client_port else host

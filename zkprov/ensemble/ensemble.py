@@ -199,7 +199,8 @@ class Ensemble:
         return self.hosts.named(name)
 
     def play_settings(self) -> PlaySettings:
-        return PlaySettings(self.playbooks, self.stop, self.on_play)
+        found = tuple(host for host in self.inventory.hosts if host.found_beside)
+        return PlaySettings(self.playbooks, self.stop, self.on_play, found)
 
     def templates_digest(self) -> str:
         """The digest of the operator's templates and playbooks."""

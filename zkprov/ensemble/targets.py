@@ -48,7 +48,7 @@ class SurveyTargets:
         ]
 
     def _of_host(self, host: InventoryHost, read_disk: DiskReader) -> Target:
-        if host.name in self._hosts.inventory.found:
+        if host.found_beside:
             self._tunnels.add(host)
         is_tunneled = host.client in self._tunnels
         # With TLS, a tunnel or published ports, the configuration may not name the address that zkprov connects to.

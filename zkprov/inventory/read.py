@@ -156,7 +156,14 @@ def _digested_fields(host: InventoryHost, variables: Mapping[str, Any]) -> dict[
     fields: dict[str, Any] = msgspec.to_builtins(host)
     fields["access"] = digested(host.name, variables) if host.access else None
     # saved plans have digests without these fields, so they count only if they are set
-    for later_field in ("config_file", "kept_settings", "is_absent", "kerberos_service", "inner_client_port"):
+    for later_field in (
+        "config_file",
+        "kept_settings",
+        "is_absent",
+        "kerberos_service",
+        "inner_client_port",
+        "found_beside",
+    ):
         if not fields[later_field]:
             del fields[later_field]
     if fields["further_addresses"] is None:

@@ -29,7 +29,7 @@ class SudoPasswords:
         Raises `BadInput`, which does not show a password.
         """
         with self._reading:
-            password = self._in_inventory().get(host.name) or _typed() or self._in_settings()
+            password = self._in_inventory().get(host.found_beside or host.name) or _typed() or self._in_settings()
         if password and any(character in password.text for character in "\r\n\0"):
             raise BadInput(f"{password.source} has a line break", remedy="write the password in one line")
         return password

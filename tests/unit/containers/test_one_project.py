@@ -246,6 +246,12 @@ def test_a_new_server_with_other_members_or_another_id_is_never_started(service,
     assert evidence in Site(services(4) | {"z4": service}).restart().evidence[0]
 
 
+def test_an_observer_is_not_added_as_a_voter():
+    site = Site(services(4))
+    refusal = request_in_containers(site, site.survey(), ["z4"], Options(role=Role.OBSERVER), None).outcome
+    assert "has other addresses or roles" in refusal.evidence[0]
+
+
 def test_a_new_server_with_data_is_never_started():
     site = Site(services(4))
     site.disks["z4"] = Disk(4, {}, has_data=True, active=False, recreation=recreation(site.defined, "z4", runs=True))

@@ -66,7 +66,7 @@ def _without_quorum(change: ChangeByOne, staying: Set[int], in_sync: Set[int]) -
 
 
 def _how_to_complete(change: ChangeByOne, missing: Set[int]) -> str:
-    if change.is_extra_unlisted and change.extra in missing:
+    if change.is_extra_unlisted and change.extra in missing and not change.shrinks:
         return f"{change.name_of(change.extra)} is not in the inventory: add it"
     if change.shrinks and missing == {change.extra}:
         extra = change.name_of(change.extra)

@@ -27,7 +27,7 @@ class Unlisted(NamedTuple):
 
 
 class ComposeHosts:
-    """`ensemble.surveys.compose`. It adds hosts to the inventory of `hosts`, and names them in `Inventory.found`."""
+    """`ensemble.surveys.compose`. It adds hosts to the inventory of `hosts`: see `InventoryHost.found_beside`."""
 
     def __init__(self, hosts: EnsembleHosts) -> None:
         self._hosts = hosts
@@ -56,13 +56,14 @@ class ComposeHosts:
             if may_be_ours and _has_own_client_port(host, hosts.values()):
                 hosts[host.name] = host
 
-        found = hosts.keys() - {host.name for host in inventory.hosts if host.name not in inventory.found}
-        self._hosts.inventory = replace(inventory, hosts=tuple(hosts.values()), found=frozenset(found))
-        return any(_place_of(hosts[name]) != _place_of(inventory.host(name)) for name in found)
+        self._hosts.inventory = replace(inventory, hosts=tuple(hosts.values()))
+        return any(
+            _place_of(host) != _place_of(inventory.host(name)) for name, host in hosts.items() if host.found_beside
+        )
 
     def _stays(self, host: InventoryHost, survey: Survey) -> bool:
         """A found host goes only if its service was deleted, and its server does not run."""
-        if host.name not in self._hosts.inventory.found:
+        if not host.found_beside:
             return True
         facts = survey.by_name(host.name)
         recreations = [other.disk.value.recreation for other in survey.servers if other.disk.value]
@@ -86,7 +87,7 @@ class ComposeHosts:
 
     def _with_inner_port(self, host: InventoryHost, survey: Survey) -> InventoryHost:
         facts = survey.by_name(host.name)
-        if not host.compose_files or facts is None or host.name in self._hosts.inventory.found:
+        if not host.compose_files or facts is None or host.found_beside:
             return host
         if facts.disk.value is not None:
             return with_inner_client_port(host, facts.disk.value.published)
@@ -96,12 +97,14 @@ class ComposeHosts:
     def _unlisted(self, survey: Survey, name: str = "") -> Iterator[Unlisted]:
         """The service `name`, or else those that have the image of a member."""
         inventory = self._hosts.inventory
-        listed = [host for host in inventory.hosts if host.name not in inventory.found]
+        listed = [host for host in inventory.hosts if not host.found_beside]
         taken = {host.name for host in listed}
         for member in listed:
             disk = survey.disk(member.name)
             if disk is None or disk.recreation is None or (project := disk.recreation.project) is None:
                 continue
+            if member.posture.clients or member.kerberos_service:
+                continue  # zkprov logs in only at the servers that the inventory's file names
             in_use = {host.compose_service for host in listed if host.access == member.access}
             for service in project.services:
                 has_same_image = repository_of(service.image) == repository_of(disk.recreation.image)

@@ -43,11 +43,13 @@ class PlaySettings(NamedTuple):
     `playbooks`: the operator's folder, if there is one
     `stop`: ends a playbook that is running
     `on_event`: is called for each task
+    `found`: the hosts that Ansible does not find in the inventory's file
     """
 
     playbooks: Path | None
     stop: Event
     on_event: Callable[[dict[str, Any]], None] | None
+    found: tuple[InventoryHost, ...] = ()
 
 
 class Machines(Protocol):

@@ -122,6 +122,7 @@ class RealMachines:
 
     def _plays(self, settings: PlaySettings) -> Plays:
         from zkprov.hosts.ssh.playbooks import Plays
+        from zkprov.hosts.ssh.variables import inventory_for_ansible
 
         return Plays(
             self._inventory.path,
@@ -129,6 +130,9 @@ class RealMachines:
             artifacts=default_path().parent / "plays",
             on_event=settings.on_event,
             stop=settings.stop,
+            further_inventory=inventory_for_ansible(self._inventory.ensemble, settings.found)
+            if settings.found
+            else None,
         )
 
     # -- files and processes of hosts

@@ -106,6 +106,7 @@ class Plays:
 
     `playbooks`: a folder with files that replace ours of the same name. `artifacts`: the folder for the records of plays
     (`<number>-<name>-<host>.jsonl`). `on_event`: called with each line of a record. `stop`: ends a running play by force.
+    `further_inventory`: the content of an inventory in addition to that at `inventory_path`.
     """
 
     def __init__(  # noqa: PLR0913 - independent settings, all by keyword
@@ -117,12 +118,14 @@ class Plays:
         on_event: Callable[[dict[str, Any]], None] | None = None,
         stop: threading.Event | None = None,
         timeout_s: float = TIMEOUT_S,
+        further_inventory: Mapping[str, Any] | None = None,
     ) -> None:
         if playbooks is not None and not playbooks.is_dir():
             raise BadInput(
                 "no such folder of playbooks", place=str(playbooks), remedy="give --playbooks an existing folder"
             )
         self.inventory = joined_sources(str(Path(source).absolute()) for source in sources_of(inventory_path))
+        self._further_inventory = further_inventory
         self.playbooks = playbooks
         self.artifacts = artifacts
         self.timeout_s = timeout_s
@@ -279,7 +282,7 @@ class Plays:
                 # Ansible starts there, so that relative paths in the operator's settings work
                 project_dir=str(Path.cwd()),
                 playbook=str(play.playbook),
-                inventory=list(sources_of(self.inventory)),
+                inventory=self._inventories(play.work),
                 limit=play.host,
                 forks=1,
                 cmdline=" ".join(option for option, is_set in options.items() if is_set) or None,
@@ -335,6 +338,13 @@ class Plays:
             kind=str(reported.get("kind", "")),
             remedy=str(reported.get("remedy") or run_manually),
         )
+
+    def _inventories(self, work: Path) -> list[str]:
+        sources = list(sources_of(self.inventory))
+        if self._further_inventory:
+            _write_private(work / "found.json", msgspec.json.encode(self._further_inventory))
+            sources.append(str(work / "found.json"))
+        return sources
 
     def _manual_command(self, play: _Play) -> str:
         """The command with which the operator can run the same playbook."""

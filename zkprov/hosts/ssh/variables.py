@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from zkprov.hosts.ssh.supported_pythons import supported_pythons
 from zkprov.model.errors import NotHealthyError
-from zkprov.model.inventory.hosts import PYTHON, InventoryHost
+from zkprov.model.inventory.hosts import PYTHON, Access, InventoryHost
 from zkprov.model.release.release import Release
 from zkprov.resources import program
 
@@ -101,3 +102,18 @@ def variables_of(host: InventoryHost, control: str, interpreter: Interpreter) ->
         # Ansible would search for one, which takes longer than a task
         variables["ansible_python_interpreter"] = interpreter.path(host.access.python)
     return variables
+
+
+def inventory_for_ansible(group: str, hosts: Iterable[InventoryHost]) -> dict[str, Any]:
+    """An inventory that adds these hosts to the group. They get the group's variables from the operator's inventory."""
+
+    def how_to_reach(access: Access) -> dict[str, object]:
+        values = {
+            "host": access.host,
+            "port": access.port,
+            "user": access.user,
+            "ssh_private_key_file": access.key_file,
+        }
+        return {f"ansible_{name}": value for name, value in values.items() if value}
+
+    return {group: {"hosts": {host.name: how_to_reach(host.access) for host in hosts if host.access}}}

@@ -146,6 +146,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
     `container_name`, `container_runtime`, `compose_…`: see `container`. With a container, the folders are still those on
         the host, where its mounts lead, and the ports are those that it publishes
     `inner_client_port`: the port that its container publishes as `client_port`. It is no variable: a survey finds it
+    `found_beside`: if the inventory's file lacks it, the host in whose Compose project a survey has found it
     """
 
     name: str
@@ -210,6 +211,7 @@ class InventoryHost(msgspec.Struct, frozen=True):
     compose_env_file: str = ""
     kerberos_service: str = ""
     inner_client_port: int | None = None
+    found_beside: str = ""
 
     @property
     def listening_port(self) -> int:
@@ -528,7 +530,6 @@ class Inventory(msgspec.Struct, frozen=True):
     `lab`: whether this is a test ensemble (`zkprov_lab`), which may use times that are too short
         for real data
     `with_own_address`: the hosts that have `zkprov_address`; the others use the address at which they are reached
-    `found`: the hosts that are not in its file, but are services of a member's Compose project
     """
 
     ensemble: str
@@ -546,7 +547,6 @@ class Inventory(msgspec.Struct, frozen=True):
     unwatched: tuple[Dependent, ...] = ()
     public_digest: str = ""
     with_own_address: frozenset[str] = frozenset()
-    found: frozenset[str] = frozenset()
 
     @property
     def stored_digest(self) -> str:
@@ -560,9 +560,14 @@ class Inventory(msgspec.Struct, frozen=True):
         return digest in (self.digest, self.stored_digest)
 
     @property
+    def found(self) -> frozenset[str]:
+        """The hosts that are not in its file, but are services of a member's Compose project."""
+        return frozenset(host.name for host in self.hosts if host.found_beside)
+
+    @property
     def present_hosts(self) -> tuple[InventoryHost, ...]:
         """The hosts that should have a member. Only the operator can say that, so no host that zkprov has found."""
-        return tuple(host for host in self.hosts if not host.is_absent and host.name not in self.found)
+        return tuple(host for host in self.hosts if not host.is_absent and not host.found_beside)
 
     def host(self, name: str) -> InventoryHost | None:
         return next((h for h in self.hosts if h.name == name), None)

@@ -32,7 +32,8 @@ def request_in_containers(
     if model is None or not is_plain_name(name) or name in {facts.name for facts in topology.members}:
         return None
     change = topology.change
-    if change is not None and change.grows and tuple(names) == (change.names.get(change.extra),):
+    is_defined = change is not None and change.grows and tuple(names) == (change.names.get(change.extra),)
+    if is_defined and change and change.extra_server == _wanted_line(topology, name, model, options.role):
         return request_restart(ensemble, (), options, made_by, first=survey)
 
     command = shell_command("zkprov add-node {}", name)
@@ -69,7 +70,7 @@ def _has_members_in_definition(topology: Topology, model: Model) -> bool:
 def _wanted_line(topology: Topology, name: str, model: Model, role: Role) -> Server:
     change = topology.change
     if change is not None and change.grows:
-        return change.extra_server
+        return change.extra_server.with_role(role) if role is Role.OBSERVER else change.extra_server
     return next_line(name, model.server.id + 1, role, model)
 
 

@@ -191,12 +191,13 @@ def find_hosts(ensemble: Ensemble) -> tuple[DiscoveredEnsemble, dict[str, Invent
 
     Hosts without a server have no member. Raises `NotHealthyError` if no configuration can be read.
     """
-    present = ensemble.inventory.present_hosts
+    inventory = ensemble.inventory  # before the survey finds further hosts
+    present = inventory.present_hosts
     with THREADS.pool(1) as pool:
         reading = pool.submit(read_hosts, ensemble, [(host, _wanted_by_inventory(host)) for host in present])
         topology = topology_of(ensemble.survey())
         setups = reading.result()
-    hosts = [host for host in ensemble.inventory.hosts if not topology.is_gone(host)]
+    hosts = [host for host in inventory.hosts if not topology.is_gone(host)]
     setups |= read_hosts(ensemble, [(host, _wanted_by_inventory(host)) for host in hosts if host.is_absent])
 
     servers = [server for setup in setups.values() for server in setup.servers]

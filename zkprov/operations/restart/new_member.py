@@ -21,9 +21,12 @@ from zkprov.plan.step_kinds import StepKind
 
 
 def host_to_create(topology: Topology, inventory: Inventory) -> InventoryHost | None:
-    """The host of the server that a change by one adds, if that has a definition, but no container that runs."""
+    """The host of the server that a change by one adds, if that has a definition, but no container that runs.
+
+    None once the leader counts that server. It is then a member, which may only start with its own data (R5).
+    """
     change = topology.change
-    if change is None or not change.grows or change.extra in change.running:
+    if change is None or not change.grows or change.extra in change.running or topology.live_server(change.extra):
         return None
     host = inventory.host(change.names.get(change.extra, ""))
     facts = topology.survey.by_name(host.name) if host else None
@@ -80,3 +83,4 @@ def _how_to_empty(new: NewContainer) -> Iterator[Suggestion]:
         remove = shell_command("{} rm --volumes {}", host.container_runtime.value, host.container_name)
         yield Suggestion(remove, "on its host, if its data is not needed")
     yield manual_step("give it new, empty volumes, if it has named or mounted ones")
+    yield manual_step("or start only this container yourself, if it has this ensemble's data")

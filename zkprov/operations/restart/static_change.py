@@ -160,11 +160,12 @@ def with_unlisted_server(refusal: Refusal, topology: Topology, command: str) -> 
     projects = [(found.source, found.project) for found in recreations if found and found.project]
     shared = next(((source, project) for source, project in projects if project.inner_addresses(addresses)), None)
 
-    first = manual_step("add it to the inventory")
+    until = "; it must run until the others have restarted" if change.shrinks else ""
+    first = manual_step(f"add it to the inventory{until}")
     if shared is not None and (service := shared[1].service_at(address)):
         first = Suggestion(shell_command("zkprov add-node {}", service.name), "names what its service lacks")
     elif shared is not None and change.shrinks:
-        first = manual_step(f"put the service {address} back into {shared[0]}, until the others have restarted")
+        first = manual_step(f"put the service {address} back into {shared[0]}{until}")
     elif shared is not None:
         first = manual_step(f"add the service {address} to {shared[0]}")
     override = (_override(change, command),) if refusal.rule is Rule.SPARE_VOTER else ()

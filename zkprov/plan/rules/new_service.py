@@ -96,6 +96,8 @@ def _to_get_members(recreation: Recreation, live: Members, wanted: Members, serv
     members = recreation.config.members
     if same_members(members, wanted):
         return ()
+    if members.ids == wanted.ids:
+        return (f"{recreation.config.source} has other addresses or roles than {wanted}, with {server.line}",)
     if not same_members(members, live):
         one_at_a_time = "; add one server at a time" if members.ids > wanted.ids else ""
         return (f"{recreation.config.source} has {members}, not {wanted}{one_at_a_time}",)
@@ -167,7 +169,7 @@ def _misfits_of_project(new: NewContainer, addresses: Collection[str]) -> Iterat
         return
     others = [service for service in project.services if service is not own]
     taken = {port for service in others for port in (service.published or {}).values()}
-    if host.client_port not in own.published.values() or host.client_port in taken:
+    if own.published.get(host.listening_port) != host.client_port or host.client_port in taken:
         port = _free_port(project, host.client_port or host.listening_port)
         yield f'publish its client port under a number of its own, such as ports: ["{port}:{host.listening_port}"]'
 

@@ -74,6 +74,10 @@ class _HostSettings(msgspec.Struct, frozen=True, rename="pascal"):
     memory: int = 0
 
 
+class _NetworkSettings(msgspec.Struct, frozen=True, rename="pascal"):
+    ports: dict[str, tuple[_Binding, ...] | None] | None = None
+
+
 class InspectedContainer(msgspec.Struct, frozen=True, rename="pascal"):
     """`image`: the id of its image."""
 
@@ -82,18 +86,18 @@ class InspectedContainer(msgspec.Struct, frozen=True, rename="pascal"):
     config: Settings = Settings()
     mounts: tuple[_Mount, ...] | None = None
     host_config: _HostSettings = _HostSettings()
+    network_settings: _NetworkSettings | None = None
 
     @property
     def published(self) -> dict[int, int] | None:
         """Port in the container → port on the host; None if it uses the host's network."""
-        if self.host_config.network_mode == "host":
-            return None
-        published = {}
-        for name, bindings in (self.host_config.port_bindings or {}).items():
-            port = name.removesuffix("/tcp")
-            if port.isdecimal() and bindings and bindings[0].host_port.isdecimal():
-                published[int(port)] = int(bindings[0].host_port)
-        return published
+        return None if self.host_config.network_mode == "host" else _numbers(self.host_config.port_bindings)
+
+    @property
+    def published_now(self) -> dict[int, int] | None:
+        """Like `published`, with the numbers that the runtime has chosen for this start."""
+        chosen = _numbers(self.network_settings.ports if self.network_settings else None)
+        return None if self.published is None else chosen | self.published
 
     @property
     def volume_folders(self) -> dict[str, str]:
@@ -122,6 +126,15 @@ class InspectedContainer(msgspec.Struct, frozen=True, rename="pascal"):
             volumes=tuple(volumes),
             published=self.published,
         )
+
+
+def _numbers(ports: Mapping[str, tuple[_Binding, ...] | None] | None) -> dict[int, int]:
+    numbers = {}
+    for name, bindings in (ports or {}).items():
+        port = name.removesuffix("/tcp")
+        if port.isdecimal() and bindings and bindings[0].host_port.isdecimal() and int(bindings[0].host_port):
+            numbers[int(port)] = int(bindings[0].host_port)
+    return numbers
 
 
 def new_mounts(

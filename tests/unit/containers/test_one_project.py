@@ -243,7 +243,9 @@ def test_two_new_servers_at_once_are_refused():
     ],
 )
 def test_a_new_server_with_other_members_or_another_id_is_never_started(service, evidence):
-    assert evidence in Site(services(4) | {"z4": service}).restart().evidence[0]
+    refusal = Site(services(4) | {"z4": service}).restart()
+    assert evidence in refusal.evidence[0]
+    assert refusal.next[-1].command == "zkprov add-node z4"
 
 
 def test_an_observer_is_not_added_as_a_voter():
@@ -266,6 +268,13 @@ def test_a_server_that_zkprov_cannot_see_is_named_without_a_wait():
     refusal = site.restart()
     assert refusal.headline == "server 4 (z4) is not in the inventory."
     assert f"add the service z4 to {FILE}" in str(refusal.next[0])
+
+
+def test_two_removed_servers_at_once_are_refused_with_the_way_back():
+    refusal = Site(services(5) | services(3), services(5)).restart()
+    assert f"write the members {{1,2,3,4,5}} into {FILE}; then add or remove one server at a time" in str(
+        refusal.next[0]
+    )
 
 
 def test_a_leader_that_is_being_removed_restarts_first():

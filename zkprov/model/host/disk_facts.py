@@ -217,6 +217,8 @@ class Recreation(msgspec.Struct, frozen=True):
     """The lines that `source` needs for `keeps_config`, if there are any."""
     published: dict[int, int] | None = None
     """Port in it → port on its host; None if the other servers reach its ports directly."""
+    why_unreachable: str = ""
+    """Why zkprov would not find the server at its client port after a start; empty if it would."""
     project: ComposeProject | None = None
     """None unless Compose creates it."""
     variables: MemberVariables | None = None

@@ -109,6 +109,8 @@ class RestartRequest(Request, frozen=True):
 
     @property
     def command(self) -> str:
+        if self.new is not None:
+            return f"zkprov add-node {self.new.host.name}"
         words = ["zkprov", "restart"]
         if not self.every:
             words += ["--only", ",".join(self.names)]

@@ -47,7 +47,7 @@ def lines_of_service(name: str, server_id: int, model: Model, project: ComposePr
     if own is not None and own.has_own_container_name:
         yield f"  container_name: {name}"
 
-    port = _free_port(project, member.client_port)
+    port = _free_port(project, member.client_port if own and own.published else member.listening_port)
     variables = recreation.variables
     keeps_number = variables is not None and bool(variables.client_port) and member.listening_port == member.client_port
     yield f'  ports: ["{port}:{port if keeps_number else member.listening_port}"]'
@@ -88,6 +88,9 @@ def lines_of_members(topology: Topology, server: Server, name: str, own: Recreat
     for (first, *others), hosts in names.items():
         yield f"{', '.join(hosts)}: {first}"
         yield from others
+    for host, recreation in recreations.items():
+        if recreation is not None and recreation.why_unreachable and host != name:
+            yield f"{host}: {recreation.why_unreachable}"
 
 
 def _to_get_members(recreation: Recreation, live: Members, wanted: Members, server: Server) -> tuple[str, ...]:
@@ -116,7 +119,9 @@ def misfits_of_static(topology: Topology, new: NewContainer, server: Server, rel
     if not recreation.keeps_data:
         yield f"{name}: keep its data folders on a volume; a new container would lose them"
     running = sorted(set(map(str, running_releases(topology).values())))
-    if release and running and release not in running:
+    of_members = (recreation_of(topology, facts.name) for facts in topology.members)
+    has_their_image = any(theirs and theirs.running_image == recreation.image for theirs in of_members)
+    if release and running and release not in running and not has_their_image:
         yield f"{name}: its image has {release}, but the members run {' and '.join(running)}; use their image"
     addresses = [server.address.host, *(member.address.host for member in topology.live_servers)]
     yield from (f"{name}: {line}" for line in _misfits_of_project(new, addresses))

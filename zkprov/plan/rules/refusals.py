@@ -116,7 +116,9 @@ def _refuse_blocked(blocker: Reason, health: Health, command: str) -> Refusal:
     """Refuse to change an ensemble that is unsafe or has no leader. `blocker`: one of `current_blockers`."""
     refusal = refusal_for(blocker, command)
     if danger := failed_safety_gate(health):
-        return msgspec.structs.replace(refusal, next=(SHOW_SERVERS, *danger.next))
+        # the danger may come from an edit that no container has yet
+        edits = [gate.next for gate in health.gates if gate.gate == Gate.NEW_CONTAINER and gate.verdict is Verdict.FAIL]
+        return msgspec.structs.replace(refusal, next=(*(edits[0] if edits else ()), SHOW_SERVERS, *danger.next))
     evidence = refusal.evidence or (health.gate(Gate.ONE_LEADER).summary,)
     suggestions = (SHOW_SERVERS, *_how_to_get_leader(health), Suggestion(command, AGAIN))
     return msgspec.structs.replace(refusal, evidence=evidence, next=suggestions)

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from ..container.paths import Mounts
 
 MOUNTED_BYTES = 400000
-CONTAINER_FIELDS = ("Id", "Image", "Config", "Mounts", "HostConfig")
+CONTAINER_FIELDS = ("Id", "Image", "Config", "Mounts", "HostConfig", "NetworkSettings")
 
 
 class ContainerFiles(FileSurvey):

@@ -42,7 +42,7 @@ def facts_of(host: InventoryHost, reading: Reading) -> HostFacts:
     if disk is None:
         return replace(facts, active=active)
 
-    recreation = replace(_recreation_in(reading), removal_obstacles=tuple(_removal_obstacles(host, reading)))
+    recreation = replace(_recreation_in(host, reading), removal_obstacles=tuple(_removal_obstacles(host, reading)))
     if not _has_same_data(disk, recreation):
         recreation = replace(recreation, keeps_data=False)
     if answer.present is not None and not (answer.is_mounted and answer.zoo_cfg == recreation.zoo_cfg):
@@ -54,7 +54,7 @@ def facts_of(host: InventoryHost, reading: Reading) -> HostFacts:
         unit=f"{reading.container.unit}.service" if reading.container.unit else "",
         unit_differs=False,
         recreation=recreation,
-        published=answer.present.published if answer.present else recreation.published,
+        published=answer.present.published_now if answer.present else recreation.published,
     )
     if facts.servers and not facts.servers[0].here:
         disk = _with_other_server(disk, host)
@@ -65,10 +65,18 @@ def facts_of(host: InventoryHost, reading: Reading) -> HostFacts:
     return replace(facts, active=active, disk=replace(facts.disk, value=disk))
 
 
-def _recreation_in(reading: Reading) -> Recreation:
+def _recreation_in(host: InventoryHost, reading: Reading) -> Recreation:
     if reading.new is None:
         return unknown_recreation(reading.container, reading.why_unknown, reading.answer)
-    return recreation_of(reading.container, reading.new, reading.answer)
+    recreation = recreation_of(reading.container, reading.new, reading.answer)
+    present = reading.answer.present
+    if present is None or recreation.published is None:
+        return recreation
+    for inner, on_host in (present.published_now or {}).items():
+        if on_host == host.client_port and recreation.published.get(inner) != on_host:
+            why = f"its next start would not publish its client port as {on_host}; publish it as {on_host}:{inner}"
+            return replace(recreation, why_unreachable=why)
+    return recreation
 
 
 def _has_same_data(disk: Disk, recreation: Recreation) -> bool:
@@ -123,16 +131,19 @@ def _removal_obstacles(host: InventoryHost, reading: Reading) -> Iterator[Remova
         yield RemovalObstacle(what, MOVE_COMPOSE_FILE)
 
 
-def start_facts_of(reading: Reading) -> StartFacts:
+def start_facts_of(host: InventoryHost, reading: Reading) -> StartFacts:
     """The image has Java and the jars, so only the definition can be in the way of a start."""
-    recreation = _recreation_in(reading)
+    recreation = _recreation_in(host, reading)
     written = reading.answer.definition.ok or Written()
     pulls = written.pulls or (reading.new is not None and reading.new.definition.always_pulls)
     may_get_other_image = pulls and "@sha256:" not in recreation.image
     present = reading.answer.present
     has_own_network = present is not None and present.published is not None
+    obstacles = [Obstacle(StartPart.DEFINITION, text) for text in _start_obstacles(reading, recreation)]
+    if recreation.why_unreachable:
+        obstacles.append(Obstacle(StartPart.SETTINGS, recreation.why_unreachable))
     return StartFacts(
-        obstacles=tuple(Obstacle(StartPart.DEFINITION, text) for text in _start_obstacles(reading, recreation)),
+        obstacles=tuple(obstacles),
         unknown=("each start pulls the image, which may then be another one",) if may_get_other_image else (),
         listeners=reading.answer.listeners,
         has_own_network=has_own_network,

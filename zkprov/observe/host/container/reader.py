@@ -83,8 +83,8 @@ class ContainerReader(HostReader):
         """A survey asks for the next start right after the disk, and one answer has both."""
         known = self._known.get(self._key, _Known())
         if known.reading is not None and time.monotonic() - known.read_at < SAME_MOMENT_S:
-            return start_facts_of(known.reading)
-        return start_facts_of(self._read())
+            return start_facts_of(self.host, known.reading)
+        return start_facts_of(self.host, self._read())
 
     def _read(self, more: dict[str, list[str]] | None = None) -> Reading:
         """`more`: see `arguments_of`. Raises `UnreachableError` if the host or its runtime does not answer."""

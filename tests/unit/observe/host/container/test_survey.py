@@ -367,3 +367,13 @@ def test_a_missing_image_is_needed_if_its_volume_may_hide_a_mount() -> None:
     words[:] = [word.replace(":/var/lib/zookeeper/data", ":/var/lib/zookeeper") for word in words]
     host.container["images"] = {}
     assert "the host does not have the image" in host.recreation.why_unknown
+
+
+@pytest.mark.parametrize(("written", "moves"), [("2181", True), ("2191:2181", True), ("2181:2181", False)])
+def test_a_client_port_that_would_move_stops_a_restart(written: str, moves: bool) -> None:
+    host = RecordedHost("compose_mounted").edit("published: 2181\n      target: 2181", written)
+    host.container["present"]["HostConfig"]["PortBindings"] = {"2181/tcp": [{"HostPort": ""}]}
+    host.container["present"]["NetworkSettings"] = {"Ports": {"2181/tcp": [{"HostPort": "2181"}], "8080/tcp": None}}
+    start = host.reader.next_start(UNCHANGED).value
+    assert start is not None
+    assert ["publish it as 2181:2181" in obstacle.text for obstacle in start.obstacles] == [True] * moves

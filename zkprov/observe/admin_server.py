@@ -102,6 +102,8 @@ def parse_zabstate(body: bytes) -> ZabState:
     if answer.myid is None and not answer.zabstate:
         raise Unanswered(FactOutcome.NOT_SERVING, "the server is standalone, or has no quorum")
     phase = answer.zabstate.upper()
+    if phase in PHASES and (answer.myid, answer.zab_epoch, answer.last_zxid) == (None, None, None):
+        raise Unanswered(FactOutcome.CLOSED, "this release reports neither its id nor its epoch")  # as 3.5.10
     if answer.myid is None or answer.zab_epoch is None or answer.last_zxid is None or phase not in PHASES:
         raise _not_an_answer("zabstate", body)
     return ZabState(

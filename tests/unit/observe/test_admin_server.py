@@ -85,6 +85,11 @@ def test_an_error_field_decides_the_outcome(command: str) -> None:
     assert outcome(command, error("server is not initialized")) is FactOutcome.ABSENT
 
 
+def test_the_short_zabstate_of_3_5_10_is_no_junk() -> None:
+    body = b'{"voting": true, "zabstate": "broadcast", "command": "zabstate", "error": null}'
+    assert outcome("zabstate", body) is FactOutcome.CLOSED
+
+
 def test_a_server_without_quorum_has_an_empty_zabstate() -> None:
     assert (
         outcome("zabstate", b'{"voting": false, "zabstate": "", "command": "zabstate", "error": null}')

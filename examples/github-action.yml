@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@906d4123a4efd0d831a452e7c654449b1c80eb6e'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@6351bb7a443d50cb71ebf73dbfdd33296e2dd20e'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

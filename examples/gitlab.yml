@@ -15,7 +15,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@906d4123a4efd0d831a452e7c654449b1c80eb6e'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@6351bb7a443d50cb71ebf73dbfdd33296e2dd20e'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.

@@ -8,10 +8,10 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from tests.support.surveys import NAMES, FakeSurvey, disk_of, facts, found, serving
+from tests.support.surveys import NAMES, NOW_MS, disk_of, facts, found, serving
 from tests.unit.operations.restart.test_plan import PROVENANCE
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.health import check_health
+from zkprov.checks.health import Condition, check_health
 from zkprov.checks.verdict import Purpose
 from zkprov.containers.compose_service import Project, compose_definition, compose_project
 from zkprov.containers.inspected import InspectedImage, new_mounts, new_spec
@@ -23,14 +23,15 @@ from zkprov.model.cluster.server import Role
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.inventory.hosts import Access, Inventory, InventoryHost
-from zkprov.model.survey.facts import Fact, FactOutcome
+from zkprov.model.survey.facts import Fact, FactOutcome, Survey
+from zkprov.model.survey.own_line import with_own_addresses
 from zkprov.observe.host.container import new_container
 from zkprov.operations.add_node.containers import request_in_containers
 from zkprov.operations.restart.new_member import host_to_create
 from zkprov.operations.restart.plan import RestartRequest, members_to_restart, plan_restart
 from zkprov.operations.restart.static_change import awaited_before_plan, with_unlisted_server
 from zkprov.plan.plan import CREATING_FORMAT, Options, Refusal
-from zkprov.plan.rules.kept_config import refuse_static_removal
+from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_static_removal
 from zkprov.plan.rules.new_service import NewContainer
 from zkprov.plan.summary.weakest_moment import weakest_moment
 
@@ -108,12 +109,9 @@ class Site:
 
     def survey(self):
         while True:
-            survey = FakeSurvey(tuple(map(self._facts, self.inventory.hosts)), self._live()).survey
+            survey = Survey("zk", NOW_MS / 1000, 0.1, with_own_addresses([*map(self._facts, self.inventory.hosts)]))
             if not self.surveys.compose.complete(survey, frozenset()):
                 return survey
-
-    def _live(self):
-        return recreation(self.started, "z1", runs=True).config.members
 
     def _facts(self, host):
         name = host.name
@@ -122,10 +120,11 @@ class Site:
             disk = self.disks.get(name, FactOutcome.ABSENT)
             made = facts(name, host.client, known_as=("inventory",), **silent, disk=disk)
         else:
+            live = recreation(self.started, name, runs=True).config.members
             is_outdated = self.defined[name] != self.started[name]
             new = replace(recreation(self.defined, name, runs=True), is_outdated=is_outdated, is_on_restart=is_outdated)
-            disk = disk_of(int(name[1]), self._live(), recreation=new, published=new.published, written_since=False)
-            made = replace(serving(int(name[1]), self._live(), self.leader, name=name), disk=found("disk", disk))
+            disk = disk_of(int(name[1]), live, recreation=new, published=new.published, written_since=False)
+            made = replace(serving(int(name[1]), live, self.leader, name=name), disk=found("disk", disk))
         return replace(made, client=host.client, address=host.server_address, has_container=True)
 
     def add_node(self, *names):
@@ -291,6 +290,25 @@ def test_remove_node_names_the_edit(kind, number, said):
     four = services(4, kind)
     topology = topology_of(Site(four, four).survey())
     assert said in refuse_static_removal(topology, f"z{number}", topology.live_server(number)).evidence[0]
+
+
+def test_quorum_ports_that_are_published_under_other_numbers_do_not_matter():
+    """Each server has 0.0.0.0 in its own line, and the others reach it at 2888 inside the project."""
+
+    def defined(count):
+        all_services = services(count)
+        for number, service in enumerate(all_services.values(), 1):
+            variables = service["environment"]
+            variables["ZOO_SERVERS"] = variables["ZOO_SERVERS"].replace(f"z{number}", "0.0.0.0")
+            service["ports"] += [f"{number}2888:2888", f"{number}3888:3888"]
+        return all_services
+
+    plan = Site(defined(4), defined(3)).restart()
+    assert [server.address.host for server in plan.final.servers] == ["z1", "z2", "z3", "z4"]
+    survey = Site(defined(3), defined(3)).survey()
+    assert check_health(survey).condition is Condition.SAFE
+    refusal = refuse_forgetful_members(topology_of(survey), "zkprov adopt")
+    assert not any("is published as" in line for line in refusal.evidence)
 
 
 def test_the_names_of_a_service_in_each_form_of_compose():

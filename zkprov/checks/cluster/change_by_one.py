@@ -22,6 +22,7 @@ from zkprov.checks.cluster.static_lists import differs_by_one, same_members
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
+from zkprov.model.survey.own_line import means_itself
 
 
 class ChangeByOne(msgspec.Struct, frozen=True):
@@ -165,6 +166,9 @@ def change_by_one(survey: Survey, live: Members | None) -> ChangeByOne | None:
     other = _only_other_config(servers.values(), live)
     if other is None or not differs_by_one(live, other):
         return None
+    # it may be from a definition that has 0.0.0.0 in the server's own line
+    lines = [(live.get(line.id) or line) if means_itself(line, other) else line for line in other.servers]
+    other = msgspec.structs.replace(other, servers=tuple(lines))
 
     def known(members: Members) -> Members:
         return live if same_members(members, live) else other

@@ -84,9 +84,9 @@ class _SeenConfigs:
     def _server(self, holder: ServerFacts, server: Server, members: Members) -> Server:
         """The line with the addresses that the other members know. `holder` has it in `members`."""
         if means_itself(server, members):
-            addresses = self._real_addresses(holder, _as_published(holder, server), members)
+            addresses = self._real_addresses(holder, server, members)
         elif server.id == holder.id:
-            addresses = self._second_name(holder, _as_published(holder, server), members)
+            addresses = self._second_name(holder, server, members)
         else:
             return server
         return msgspec.structs.replace(server, addresses=addresses) if addresses else server
@@ -99,7 +99,7 @@ class _SeenConfigs:
         hosts = _hosts(asked) if asked else []
         if not hosts:
             return ()
-        return tuple(msgspec.structs.replace(address, host=hosts[0]) for address in server.addresses)
+        return tuple(msgspec.structs.replace(at, host=hosts[0]) for at in _as_published(holder, server).addresses)
 
     def _second_name(self, holder: ServerFacts, server: Server, members: Members) -> _Addresses:
         """What the others have for the holder's own line, if that is another name of the same host."""
@@ -128,17 +128,21 @@ class _SeenConfigs:
         return candidates[0] if len(candidates) == 1 else ()
 
     def _addresses_by_others(self, holder: ServerFacts, server: Server, members: Members) -> Iterator[_Addresses]:
-        """The addresses that other members of the same configuration have for this one, with the same ports."""
+        """The addresses that other members of the same configuration have for this one, with the same ports.
+
+        They reach a container either in its own network, or at the ports that it publishes.
+        """
+        its_ports = (_ports(server), _ports(_as_published(holder, server)))
         for other, theirs in self._held:
             line = theirs.get(server.id)
             if other.id in (server.id, holder.id) or line is None or means_itself(line, theirs):
                 continue
-            if _ports(line) == _ports(server) and _same_members(members, theirs, {holder.id, other.id, server.id}):
+            if _ports(line) in its_ports and _same_members(members, theirs, {holder.id, other.id, server.id}):
                 yield line.addresses
 
 
 def _as_published(holder: ServerFacts, server: Server) -> Server:
-    """The holder's own line with the ports that its container publishes. The other members connect to those."""
+    """The holder's own line with the ports that its container publishes."""
     published = holder.disk.value.published if holder.disk.value else None
     if not published or server.id != holder.id:
         return server

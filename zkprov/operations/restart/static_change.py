@@ -223,6 +223,8 @@ def with_change(plan: Plan, change: ChangeByOne, health: Health) -> Plan:
 def _notes(change: ChangeByOne, *, is_finished: bool) -> Iterator[str]:
     if not is_finished:
         yield f"{change}, and these restarts do not finish it"
+    if change.leader_to_replace:
+        yield f"{change.name_of(change.extra)} leads, so it restarts first; its successor restarts last"
     if change.shrinks and change.extra in change.running:
         yield f"{change.name_of(change.extra)} must run until the end; then stop it for good"
 

@@ -105,7 +105,7 @@ def _refuse_other_port_numbers(disks: Mapping[str, Disk], command: str) -> Refus
     evidence = []
     for name, disk in disks.items():
         line = disk.acting.as_written.get(disk.my_id) if disk.acting and disk.my_id is not None else None
-        published = disk.published or {}
+        published = {} if _is_reached_in_project(disk) else disk.published or {}
         renumbered = [port for port in (_peer_ports(line) if line else ()) if published.get(port, port) != port]
         evidence += [f"{name}: port {port} is published as {published[port]}" for port in renumbered]
     if not evidence:
@@ -116,6 +116,12 @@ def _refuse_other_port_numbers(disks: Mapping[str, Disk], command: str) -> Refus
         evidence=(*evidence, "in a dynamic configuration, a server listens on the port to which the others connect"),
         next=(manual_step("let each server listen on the ports that it publishes"), Suggestion(command, AFTER_THAT)),
     )
+
+
+def _is_reached_in_project(disk: Disk) -> bool:
+    project = disk.recreation.project if disk.recreation else None
+    addresses = [server.address.host for server in disk.acting.members.servers] if disk.acting else []
+    return project is not None and bool(project.inner_addresses(addresses))
 
 
 def _peer_ports(server: Server) -> tuple[int, int]:

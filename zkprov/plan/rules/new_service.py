@@ -50,7 +50,8 @@ def lines_of_service(name: str, server_id: int, model: Model, project: ComposePr
     port = _free_port(project, member.client_port if own and own.published else member.listening_port)
     variables = recreation.variables
     keeps_number = variables is not None and bool(variables.client_port) and member.listening_port == member.client_port
-    yield f'  ports: ["{port}:{port if keeps_number else member.listening_port}"]'
+    others = "  # and free numbers for the others" if own and len(own.published or ()) > 1 else ""
+    yield f'  ports: ["{port}:{port if keeps_number else member.listening_port}"]{others}'
     if variables is None:
         yield f"  environment:  # its id is {server_id}"
     else:

@@ -305,6 +305,8 @@ def test_quorum_ports_that_are_published_under_other_numbers_do_not_matter():
 
     plan = Site(defined(4), defined(3)).restart()
     assert [server.address.host for server in plan.final.servers] == ["z1", "z2", "z3", "z4"]
+    removed = defined(4) | defined(3)
+    assert str(topology_of(Site(removed, removed).survey()).change.extra_server.address) == "z4:2888:3888"
     survey = Site(defined(3), defined(3)).survey()
     assert check_health(survey).condition is Condition.SAFE
     refusal = refuse_forgetful_members(topology_of(survey), "zkprov adopt")

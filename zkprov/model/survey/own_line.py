@@ -99,7 +99,9 @@ class _SeenConfigs:
         hosts = _hosts(asked) if asked else []
         if not hosts:
             return ()
-        return tuple(msgspec.structs.replace(at, host=hosts[0]) for at in _as_published(holder, server).addresses)
+        has_listed_ports = asked and asked.address and _ports(server) == _ports(Server(server.id, (asked.address,)))
+        line = server if has_listed_ports else _as_published(holder, server)
+        return tuple(msgspec.structs.replace(address, host=hosts[0]) for address in line.addresses)
 
     def _second_name(self, holder: ServerFacts, server: Server, members: Members) -> _Addresses:
         """What the others have for the holder's own line, if that is another name of the same host."""

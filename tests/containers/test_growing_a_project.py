@@ -95,7 +95,7 @@ def test_static_members_need_one_edit_and_one_command(project: Project) -> None:
         project.site.kill_at("create its container", "add-node", "zoo4", *QUICK, after_s=1.0)
         zkprov("resume", "--lock-timeout", "2m", **SLOW).expect(0, "has the members {1,2,3,4}")
     zkprov("check", "--timeout", "20").expect(0, "24 connections")
-    zkprov("discover", "--timeout", "20").expect(0)
+    zkprov("discover", "--timeout", "20").expect(4, "no host in the inventory for server 4")
 
     with project.under_load(range(1, 4)):
         project.define(range(1, 4), 3)

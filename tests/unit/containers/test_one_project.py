@@ -20,6 +20,7 @@ from zkprov.ensemble.machines.compose_hosts import ComposeHosts
 from zkprov.ensemble.machines.ensemble_hosts import EnsembleHosts
 from zkprov.ensemble.machines.protocol import PlaySettings
 from zkprov.model.cluster.server import Role
+from zkprov.model.errors import StaleError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.inventory.hosts import Access, Inventory, InventoryHost
@@ -29,6 +30,7 @@ from zkprov.observe.host.container import new_container
 from zkprov.operations.add_node.containers import request_in_containers
 from zkprov.operations.restart.new_member import host_to_create
 from zkprov.operations.restart.plan import RestartRequest, members_to_restart, plan_restart
+from zkprov.operations.restart.recreation_steps import check_definitions
 from zkprov.operations.restart.static_change import awaited_before_plan, with_unlisted_server
 from zkprov.plan.plan import CREATING_FORMAT, Options, Refusal
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_static_removal
@@ -311,6 +313,16 @@ def test_quorum_ports_that_are_published_under_other_numbers_do_not_matter():
     assert check_health(survey).condition is Condition.SAFE
     refusal = refuse_forgetful_members(topology_of(survey), "zkprov adopt")
     assert not any("is published as" in line for line in refusal.evidence)
+
+
+def test_a_run_names_a_container_that_has_started_with_other_members():
+    site = Site(services(4))
+    plan = site.restart()
+    first, *others = site.survey().servers
+    contradicted = replace(first.disk.value.recreation, is_contradicted=True, why_unknown="z1 has started with {1,2,3}")
+    first = replace(first, disk=found("disk", replace(first.disk.value, recreation=contradicted)))
+    with pytest.raises(StaleError, match="z1 has started with"):
+        check_definitions(plan, check_health(replace(site.survey(), servers=(first, *others))))
 
 
 def test_the_names_of_a_service_in_each_form_of_compose():

@@ -31,7 +31,7 @@ def outdated() -> Deployed:
 @pytest.fixture
 def named_as_statefulset(monkeypatch: pytest.MonkeyPatch) -> None:
     """The simulation has an inventory file, for which a result names no replicas."""
-    monkeypatch.setattr("zkprov.operations.restart.handler.statefulset_of", lambda _: "ns/zk")
+    monkeypatch.setattr("zkprov.operations.restart.static_change.statefulset_of", lambda _: "ns/zk")
 
 
 def said(outcome: CommandOutcome) -> str:

@@ -156,6 +156,14 @@ def test_a_new_service_is_found_with_its_ports_and_folders():
     assert (str(host.client), host.client_part.port, host.access.host) == ("z4:2184", 2181, "docker1")
 
 
+def test_nothing_is_found_in_a_file_that_each_machine_has_a_copy_of():
+    site = Site(services(4))
+    hosts = tuple(replace(host, access=Access(f"machine-{host.name}")) for host in site.inventory.hosts)
+    site.hosts.inventory = replace(site.inventory, hosts=hosts)
+    site.survey()
+    assert not site.inventory.found
+
+
 def test_a_found_service_is_nothing_that_sync_would_add():
     site = Site(services(4))
     site.survey()

@@ -98,18 +98,17 @@ class ComposeHosts:
         """The service `name`, or else those that have the image of a member."""
         inventory = self._hosts.inventory
         listed = [host for host in inventory.hosts if not host.found_beside]
-        taken = {host.name for host in listed}
-        for member in listed:
+        taken = {name for host in listed for name in (host.name, host.compose_service)}
+        for member in (host for host in listed if _shares_project(host, listed)):
             disk = survey.disk(member.name)
             if disk is None or disk.recreation is None or (project := disk.recreation.project) is None:
                 continue
             if member.posture.clients or member.kerberos_service:
                 continue  # zkprov logs in only at the servers that the inventory's file names
-            in_use = {host.compose_service for host in listed if host.access == member.access}
             for service in project.services:
                 has_same_image = repository_of(service.image) == repository_of(disk.recreation.image)
                 is_wanted = service.name == name if name else has_same_image
-                if is_wanted and service.name not in taken | in_use and is_plain_name(service.name):
+                if is_wanted and service.name not in taken and is_plain_name(service.name):
                     taken.add(service.name)
                     yield self._describe(member, project, service, survey)
 
@@ -139,6 +138,12 @@ class ComposeHosts:
                 return None
             self._read[host.name] = edition, start.recreation
         return self._read[host.name][1]
+
+
+def _shares_project(member: InventoryHost, listed: Iterable[InventoryHost]) -> bool:
+    """Otherwise each machine may have a copy of one file, whose other services run elsewhere."""
+    others = (host for host in listed if host.name != member.name)
+    return any((host.access, host.compose_files) == (member.access, member.compose_files) for host in others)
 
 
 def _has_own_client_port(host: InventoryHost, hosts: Iterable[InventoryHost]) -> bool:

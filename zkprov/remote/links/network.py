@@ -5,6 +5,8 @@ Only for a program that has a process of its own, and no other thread yet. No co
 
 import os
 
+from ..files.file_changes import create_file
+
 NEW_NETWORK = 0x40000000
 NEW_MOUNTS = 0x20000
 PRIVATE_RECURSIVELY = 0x40000 | 0x4000
@@ -42,9 +44,9 @@ def enter_network_of(pid: int, hosts_file: str = "") -> str:
 def take_resolver_of(pid: int, hosts_file: str) -> None:
     """Gives this process an /etc of its own, with the files by which the container resolves names. Raises OSError."""
     files = {
+        "nsswitch.conf": b"hosts: files dns\n",
         "hosts": read_inside(pid, hosts_file),
         "resolv.conf": read_inside(pid, "/etc/resolv.conf"),
-        "nsswitch.conf": b"hosts: files dns\n",
     }
     call_libc("unshare", NEW_MOUNTS)
     # without this, the mounts below would also appear on the host
@@ -52,9 +54,8 @@ def take_resolver_of(pid: int, hosts_file: str) -> None:
     for folder in filter(os.path.isdir, ("/etc", NAME_CACHE)):
         call_libc("mount", b"tmpfs", folder.encode(), b"tmpfs", 0, None)
     for name, text in files.items():
-        with open("/etc/" + name, "wb") as file:
+        with create_file("/etc/" + name, mode=0o644) as file:
             file.write(text)
-            os.fchmod(file.fileno(), 0o644)
 
 
 def read_inside(pid: int, path: str) -> bytes:

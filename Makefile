@@ -59,11 +59,11 @@ series: $(STAMP)
 	@$(PY) -m tests.soak.series $(if $(CHANGES),--changes $(CHANGES)) $(if $(ZNODES),--znodes $(ZNODES)) \
 	  $(if $(RELEASE),--release $(RELEASE))
 
-# Creates, detects and heals each known kind of second ensemble, and writes the table in docs/incidents.md.
+# Creates, detects and heals each known kind of second ensemble, and writes the table in docs/measurements.md.
 outcomes: $(STAMP)
 	@rm -f .outcomes
 	@ZKPROV_OUTCOMES=.outcomes CI=true $(PY) -m pytest tests/incidents/test_ways_out.py tests/incidents/test_no_other_side.py --whole -n 2 -q
-	@$(PY) -m tests.incidents.outcomes .outcomes docs/incidents.md
+	@$(PY) -m tests.incidents.outcomes .outcomes docs/measurements.md
 	@rm -f .outcomes
 
 # Copies the screens in README.md and docs/ from real runs, in a few minutes. For one page: PAGES=docs/first.md.

@@ -72,6 +72,7 @@ nav:
       - ZooKeeper's settings: settings.md
       - Exit codes, JSON, reports, formats: reference.md
       - Rules and evidence: rules.md
+      - Measurements and tested setups: measurements.md
       - Design, for developers: design.md
       - How zkprov is tested: testing.md
 validation:

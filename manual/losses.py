@@ -4,7 +4,7 @@ Real servers of a test ensemble run on this machine. All services write the same
 at the same time, while leaders are killed, servers restart one at a time, and the quorum is gone
 for some seconds. Afterwards the script compares what was offered with what is in the ensemble.
 
-The table is the one in docs/applications.md; `--write` renews it there. `--seed` decides the order
+The table is the one in docs/measurements.md; `--write` renews it there. `--seed` decides the order
 of the disturbances and the pauses between them. How many requests are under way when a server dies
 depends on the machine, so the figures differ a little from run to run.
 """
@@ -43,7 +43,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.ready import mode
 from zkprov.model.inventory.hosts import InventoryHost
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "applications.md"
+PAGE = Path(__file__).resolve().parent.parent / "docs" / "measurements.md"
 PLACE = re.compile(r"(<!-- losses: .*? -->\n).*?(<!-- end of losses -->)", re.DOTALL)
 WORKERS = 8
 """Requests that each service may have under way."""

@@ -74,8 +74,8 @@ def test_every_scenario_is_explained_in_two_lines() -> None:
         assert shape.name == name
         assert all(20 < len(line) < 120 and "\n" not in line for line in (shape.what, shape.why)), name
         assert shape.needs.servers + shape.needs.spares <= 9
-    page = (Path(__file__).parents[3] / "docs" / "incidents.md").read_text()
-    assert all(f"`{name}`" in page for name in SHAPES), "the page of incidents tells each"
+    page = (Path(__file__).parents[3] / "docs" / "measurements.md").read_text()
+    assert all(f"`{name}`" in page for name in SHAPES), "the table of outcomes lacks a scenario"
 
 
 def test_the_list_names_all_scenarios(capsys: pytest.CaptureFixture[str]) -> None:

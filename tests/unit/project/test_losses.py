@@ -1,4 +1,4 @@
-"""The parts of the measurement in docs/applications.md, with clients made for the purpose."""
+"""The parts of the measurement in docs/measurements.md, with clients made for the purpose."""
 
 from __future__ import annotations
 
@@ -87,7 +87,8 @@ class Orders:
 
 
 def test_the_example_on_the_page_repeats_without_harm_and_gives_up_in_the_end() -> None:
-    example = re.search(r"```python\n(.*?def save.*?)```", losses.PAGE.read_text(), re.DOTALL)
+    guide = losses.PAGE.with_name("applications.md").read_text()
+    example = re.search(r"```python\n(.*?def save.*?)```", guide, re.DOTALL)
     assert example
     page: dict[str, Any] = {}
     exec(example[1].replace("deadline=60", "deadline=0.3"), page)

@@ -23,6 +23,7 @@ from zkprov.model.survey.znode_stats import Compared
 from zkprov.reports.status.advice import status_advice
 from zkprov.reports.status.dependent_rows import DependentRow, dependent_rows
 from zkprov.reports.status.run_advice import RunsHere
+from zkprov.reports.status.run_row import RunRow, run_row
 from zkprov.reports.status.server_rows import ServerRow, is_rogue, server_row, unasked_row
 
 ANY_RUN = re.compile(r'(\{"run":"[\w-]{1,40}","state":"[a-z]{1,20}","head":\d{1,4}),')
@@ -144,6 +145,7 @@ class StatusDocument(msgspec.Struct, frozen=True):
     trees: Compared | None = None
     dependents: list[DependentRow] = []
     notes: list[str] = []
+    open_run: RunRow | None = None
     format: int = 1
 
 
@@ -168,6 +170,7 @@ def status_document(health: Health, trees: Compared | None = None, here: RunsHer
         trees=trees,
         dependents=dependent_rows(topology),
         notes=shared_address_notes(survey) + table_age_notes(survey.began),
+        open_run=run_row(health),
     )
 
 

@@ -204,7 +204,7 @@ class _RecoveryPlanner:
             names = ", ".join(map(self._name_of, needed))
             result = "that completes a quorum, and nothing is lost"
             suggestions.append(manual_step(f"if possible, bring {names} back with their disks: {result}"))
-        suggestions.append(manual_step('or rebuild it manually, without groups: docs/recover.md, "A list with groups"'))
+        suggestions.append(manual_step('or rebuild it manually, without groups: docs/recover.md, "Quorum groups"'))
         headline = "zkprov cannot rebuild an ensemble with quorum groups."
         return Refusal(Rule.DYNAMIC_CONFIG, headline, evidence=tuple(evidence), next=tuple(suggestions))
 

@@ -113,7 +113,11 @@ def _is_first(client: KazooClient, lock: Lock, path: str, stop: threading.Event)
 
 
 def busy_with(holder: str, path: str) -> BusyError:
-    remedy = "wait until it ends (zkprov history), or stop it: zkprov pause --reason …"
+    remedy = (
+        "wait until it ends; a change does that with --lock-timeout 10m\n"
+        "to see it: zkprov history\n"
+        "to stop it: zkprov pause --reason …"
+    )
     return BusyError(f"held by {holder}", place=path, remedy=remedy)
 
 

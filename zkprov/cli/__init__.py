@@ -10,7 +10,6 @@ import importlib
 import signal
 import sys
 from functools import partial
-from itertools import pairwise
 
 import click
 
@@ -19,8 +18,8 @@ from zkprov.cli.common.interrupted import INTERRUPTED, exit_interrupted, on_sign
 from zkprov.cli.common.other_words import in_place_of_command, with_connect_option
 from zkprov.cli.common.suggested import completed, sources_option, target_option
 from zkprov.cli.common.surroundings import KEY, Surroundings
-from zkprov.cli.options.repeated import refuse_repeated
 from zkprov.cli.options.shared import HELP_OPTIONS, HelpContext, prepare
+from zkprov.cli.options.slips import refuse_slips
 from zkprov.cli.options.statefulset import add_statefulset_options
 from zkprov.cli.options.sudo import sudo_option
 from zkprov.cli.options.verbose import add_verbose_option
@@ -132,22 +131,7 @@ Exit codes:
 GC_THRESHOLD = 100_000
 """How many new objects start a garbage collection; Python's default is 700."""
 
-
-MAY_BE_EMPTY = ("--reason", "--as", "--notify")
-"""Options that may be empty. Any other empty option is probably an unset shell variable, and the command would
-act on something else.
-"""
-
 ASKS_FOR_HELP = "zkprov.asks_for_help"
-
-
-def _refuse_empty_values(ctx: click.Context, words: list[str]) -> None:
-    for before, word in pairwise(["zkprov", *words]):
-        if word == "" and before not in MAY_BE_EMPTY:
-            raise click.UsageError(f"The value after {before!r} is empty. Is a variable unset?", ctx)
-        option, equals, value = word.partition("=")
-        if option.startswith("--") and equals and not value and option not in MAY_BE_EMPTY:
-            raise click.UsageError(f"The value of {option!r} is empty. Is a variable unset?", ctx)
 
 
 def _similar_commands(name: str) -> list[str]:
@@ -166,20 +150,11 @@ class LazyGroup(click.Group):
     context_class = HelpContext
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Raises `UsageError` for an empty argument or option, and for a repeated option that takes one value."""
-        words = list(args)
+        """Raises `UsageError` for a slip, such as a value that an unset variable has left out."""
         if not ctx.resilient_parsing:
-            _refuse_empty_values(ctx, words)
-        ctx.meta[ASKS_FOR_HELP] = any(
-            word in ctx.help_option_names and before not in MAY_BE_EMPTY for before, word in pairwise(["", *words])
-        )
-        rest = super().parse_args(ctx, args)
-        if not ctx.resilient_parsing:
-            # an option after the command overrides one before it
-            command_at = len(words) - len(rest)
-            refuse_repeated(ctx, words[:command_at])
-            refuse_repeated(ctx, words[command_at:])
-        return rest
+            refuse_slips(ctx, args)
+        ctx.meta[ASKS_FOR_HELP] = any(word in ctx.help_option_names for word in args)
+        return super().parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> object:
         """Like any group. The commands in an error's remedy get the options that select the ensemble."""

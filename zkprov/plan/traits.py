@@ -13,7 +13,7 @@ import msgspec
 
 from zkprov.checks.gate_names import Gate
 from zkprov.model.text.printable import printable
-from zkprov.model.text.shell import shell_command
+from zkprov.model.text.shell import option_words, shell_command
 from zkprov.plan.plan import Plan
 
 
@@ -64,7 +64,7 @@ class Traits(msgspec.Struct, frozen=True, kw_only=True):
         for rule in sorted(plan.options.overrides):
             words += ["--override", rule]
         if plan.options.reason:
-            words += ["--reason", printable(plan.options.reason)]
+            words += option_words("--reason", printable(plan.options.reason))
         # a plan from the ledger or a file has only plain names (`bounds.unsafe_name_in`), so none is read as an option
         return shell_command("zkprov {:text}", words)
 

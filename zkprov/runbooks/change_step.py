@@ -94,7 +94,7 @@ class Changes:
         runner = self._runner
         verb = runner.verbs[step.planned_verb]
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-        options = ["--as", runner.who, "--out", str(self._draft), "--output", "json", "--detailed-exitcode"]
+        options = [f"--as={runner.who}", "--out", str(self._draft), "--output", "json", "--detailed-exitcode"]
         ended = runner.run_zkprov([*verb.command, *runner.target, *options, *verb.words(without_kind(step.values))])
         runner.checkpoint()
 
@@ -217,7 +217,7 @@ class Changes:
             options += ["--until", rfc3339(window.closes.timestamp())]
         if resume:
             return ["resume", *runner.target, *options, "--run", plan_id]
-        return ["apply", *runner.target, "--yes", "--as", runner.who, *options, "--", str(self._plan_file(plan_id))]
+        return ["apply", *runner.target, "--yes", f"--as={runner.who}", *options, "--", str(self._plan_file(plan_id))]
 
     def _plan_file(self, plan_id: str) -> Path:
         return self._folder / f"{plan_id}.plan.json"

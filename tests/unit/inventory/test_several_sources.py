@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from tests.support.inventories import own_cache, refused, write
 from zkprov.cli import zkprov
-from zkprov.cli.options.repeated import ONE_VALUE
+from zkprov.cli.options.slips import ONE_VALUE
 from zkprov.hosts.ssh.playbooks import Plays
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BadInput

@@ -17,6 +17,7 @@ from zkprov.cli.common.arguments import arguments_from, command_path
 from zkprov.model.inventory.sources import inventory_options, joined_sources
 from zkprov.model.inventory.statefulset_commands import possible_with_statefulset, suggests_other_command
 from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.text.shell import option_words
 
 if TYPE_CHECKING:
     from zkprov.engine.journal.result import Result
@@ -44,8 +45,8 @@ _COMMAND = re.compile(r"(?:^|(?<=: ))(?:[A-Z_]+=\S+ )?zkprov((?: [^\s;]*[^\s,;:]
 def remember(ctx: click.Context, param: click.Parameter, value: T) -> T:
     """The callback of each option that selects the ensemble. An option after the command overrides one before it."""
     if value:
-        argument = "" if value is True else f" {shlex.quote(str(value))}"
-        ctx.meta.setdefault(_TYPED, {})[param.name] = f" {param.opts[0]}{argument}"
+        words = param.opts[:1] if value is True else option_words(param.opts[0], str(value))
+        ctx.meta.setdefault(_TYPED, {})[param.name] = f" {shlex.join(words)}"
     return value
 
 

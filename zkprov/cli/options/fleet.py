@@ -8,8 +8,8 @@ import click
 
 from zkprov.cli.common.arguments import root_options
 from zkprov.cli.options.general import with_options
-from zkprov.cli.options.repeated import only_value
 from zkprov.cli.options.selected_ensemble import inventory_path, named_inventory, naming_origin
+from zkprov.cli.options.slips import only_value
 from zkprov.cli.options.statefulset import refuse_beside_statefulset
 from zkprov.cli.options.target import TargetOptions
 

@@ -18,6 +18,7 @@ Value = str | int | Sequence[str]
 
 _NAME = re.compile(r"(?![-.])[\w.:%\[\]-]{1,300}")
 _NOT_IN_NAME = re.compile(r"^[-.]|[^\w.:%\[\]-]")
+_LAST_OPTION = re.compile(r"(?<!\S)--?\w[\w-]* $")
 _PATH = re.compile(r"(/[A-Za-z0-9._+@=~-]+)+")
 
 
@@ -43,8 +44,18 @@ def shell_command(template: str, *values: Value) -> str:
         words = _words(next(left))
         if not words or not all(_is_allowed(word, is_text=kind == "text") for word in words):
             return WITHHELD
+        if words[0].startswith("-") and (option := _LAST_OPTION.search(text)):
+            text = text[: option.start()]
+            words = [*option_words(option[0].strip(), words[0]), *words[1:]]
         text += " ".join(map(_quoted, words))
     return text
+
+
+def option_words(option: str, value: str) -> list[str]:
+    """An option with its value. A value with a hyphen is attached, because zkprov refuses `--reason --dry-run`."""
+    if value == "-" or not value.startswith("-"):
+        return [option, value]
+    return [f"{option}={value}" if option.startswith("--") else f"{option}{value}"]
 
 
 def _words(value: Value) -> Sequence[str]:

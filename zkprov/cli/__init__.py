@@ -23,8 +23,8 @@ from zkprov.cli.options.slips import refuse_slips
 from zkprov.cli.options.statefulset import add_statefulset_options
 from zkprov.cli.options.sudo import sudo_option
 from zkprov.cli.options.verbose import add_verbose_option
-from zkprov.model.exit_codes import ExitCode
 from zkprov.reports.terminal import guarded
+from zkprov.terminal.closed_pipe import survive_closed_pipes
 
 LOOKING = "Look, and change nothing"
 SECTIONS = {
@@ -231,6 +231,7 @@ add_verbose_option(zkprov)
 def main(around: Surroundings | None = None) -> None:
     """Run the command line and exit. Errors are printed as messages, never as tracebacks."""
     raise_on_signal()
+    survive_closed_pipes()
     # a collection of all imported objects takes 20 ms, and could come in the middle of a step or a survey
     gc.set_threshold(GC_THRESHOLD)
     with guarded():
@@ -250,9 +251,6 @@ def run_command_line(words: list[str], around: Surroundings) -> int:
         code = zkprov.main(args=list(words), standalone_mode=False, prog_name="zkprov", obj={KEY: around})
     except click.exceptions.Exit as end:
         return end.exit_code
-    except BrokenPipeError:
-        sys.stderr.close()
-        return ExitCode.FAILED
     except (Exception, KeyboardInterrupt) as error:
         from zkprov.cli.common.failure import exit_code_of, print_failure
 

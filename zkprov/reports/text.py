@@ -52,10 +52,6 @@ def console(*, err: bool = False) -> Console:
     from rich.console import Console
 
     class Screen(Console):
-        def on_broken_pipe(self) -> None:
-            """Raise an exception, because Rich would end the whole program, even in the middle of a run."""
-            raise BrokenPipeError("nobody reads any more")
-
         def print(self, *objects: Any, **more: Any) -> None:
             """Print each text as one line, whatever characters a server put into it."""
             super().print(*map(_printable, objects), **more)

@@ -14,6 +14,7 @@ from zkprov.model.errors import BadInput
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.text.shell import shell_command
 from zkprov.terminal.area import AREA
+from zkprov.terminal.closed_pipe import is_output_closed
 
 if TYPE_CHECKING:
     from zkprov.ensemble.ledger.store import RunDocument
@@ -44,12 +45,18 @@ def ask_to_apply(yes: bool) -> None:
 
 def _ask(question: str) -> None:
     """Ends the command unless the operator agrees."""
-    if not _agrees(question):
+    if not agrees(question):
         click.echo("nothing was changed", err=True)
         exit_with(ExitCode.DONE)
 
 
-def _agrees(question: str, *, err: bool = False) -> bool:
+def agrees(question: str, *, err: bool = False) -> bool:
+    """The operator's answer. Raises `BadInput` if the question would not be seen."""
+    sys.stdout.flush()
+    if is_output_closed() and not sys.stderr.isatty():
+        raise BadInput("nothing was changed, because the output was closed before the question")
+    # the reader of a pipe may never show the question
+    err = err or (sys.stderr.isatty() and not sys.stdout.isatty())
     with AREA.suspended():
         return click.confirm(f"\n{question}", default=False, err=err)
 
@@ -59,7 +66,7 @@ def confirm_run(run: RunDocument, why: str) -> bool:
     from zkprov.reports.text import show_unconfirmed
 
     show_unconfirmed(run, why)
-    if not _agrees("Is this your run?", err=True):
+    if not agrees("Is this your run?", err=True):
         end = shell_command("zkprov abort --ledger-only {}", run.run) + typed_target()
         click.echo(f"nothing was changed\nnext   {end}  # ends this run", err=True)
         exit_with(ExitCode.DONE)

@@ -10,6 +10,7 @@ from zkprov.cli.common.interrupted import on_signal
 from zkprov.log_writer import drain_before_exit
 from zkprov.model.exit_codes import ExitCode
 from zkprov.terminal.area import AREA
+from zkprov.terminal.closed_pipe import begin_change
 
 GIVE_UP_S = 4.2
 """Time from the first signal until the process ends. It may end anywhere, because each action is recorded before it begins."""
@@ -28,8 +29,14 @@ class SignalHandler:
         give_up: bool = True,
         again: str = "",
         first: str = "recording what was done",
+        changes: bool = True,
     ) -> None:
-        """`again`: the command that continues later. `first`: the last action before the process ends."""
+        """`again`: the command that continues later. `first`: the last action before the process ends.
+
+        `changes`: False for a preview.
+        """
+        if changes:
+            begin_change()
         self.stop = stop or threading.Event()
         self._gives_up = give_up
         self._again = again

@@ -32,6 +32,7 @@ from zkprov.cli.running.monitoring_options import (
     outlets,
 )
 from zkprov.model.exit_codes import ExitCode
+from zkprov.terminal.closed_pipe import is_output_closed
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -152,6 +153,8 @@ def _watch(args: StatusArguments) -> WatchUpdate:
                     _print_json(update.document, one_line=True)
                 else:
                     screen.show(print_frame, update.essence)
+                if is_output_closed() and not args.listen:
+                    break
                 clock.wait(threading.Event(), began + args.interval - clock.monotonic())
                 began = clock.monotonic()
                 # a passing state is shown too, because the next survey follows soon

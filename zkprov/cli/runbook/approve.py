@@ -8,8 +8,7 @@ import time
 from collections.abc import Sequence
 from typing import NamedTuple
 
-import click
-
+from zkprov.cli.common.confirm import agrees
 from zkprov.cli.common.output import warn
 from zkprov.cli.common.suggested import typed_target
 from zkprov.ensemble.ensemble import Ensemble
@@ -157,7 +156,7 @@ def answer_in_ledger(ensemble: Ensemble, wanted: Wanted, answer: Answer) -> None
 
         [entry] = waiting
         request = entry.request
-        if not wanted.request and not click.confirm("\nApprove?" if answer.yes else "\nRefuse?", default=False):
+        if not wanted.request and not agrees("Approve?" if answer.yes else "Refuse?"):
             say("nothing was answered", err=True)
             return
         approval = answer.to(request.run, request.step, request.id)

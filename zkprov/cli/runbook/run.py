@@ -177,7 +177,7 @@ def timeline_of(book: Runbook, inventory: Inventory | None) -> timelines.Timelin
         timeline = timelines.timeline_of(book, verbs(), journal, inventory, datetime.now(UTC))
     if inventory is None:
         return timeline
-    stopping = SignalHandler(give_up=False, first="nothing was changed")
+    stopping = SignalHandler(give_up=False, first="nothing was changed", changes=False)
 
     def run(words: list[str]) -> ProgramResult:
         command = zkprov_command_line(words, journal_path)

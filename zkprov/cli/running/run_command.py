@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import sys
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -53,11 +52,7 @@ def run_with_journal(
 
     if (ci_recorder := current_ci_recorder()) is not None:
         ci_recorder.ended(result)
-    try:
-        _print_result(result, plan, options)
-    except BrokenPipeError:
-        # the program that read the output has ended; the journal and the exit code have the result
-        _discard_further_output()
+    _print_result(result, plan, options)
     return result.exit_code
 
 
@@ -160,11 +155,3 @@ def _print_result(result: Result, plan: Plan | None, options: RunOptions) -> Non
     elif options.prints_text:
         show(completed_result(result), show_result)
     sys.stdout.flush()
-
-
-def _discard_further_output() -> None:
-    """Point stdout and stderr at /dev/null, so that the flush at Python's exit does not fail too."""
-    null_device = os.open(os.devnull, os.O_WRONLY)
-    for stream in (sys.stdout, sys.stderr):
-        with contextlib.suppress(OSError, ValueError):
-            os.dup2(null_device, stream.fileno())

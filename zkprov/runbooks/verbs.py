@@ -19,6 +19,7 @@ UNMEASURED_S = 10.0
 CHANGE_S = 600.0
 DEFAULT_APPROVAL_S = 86400.0
 DEFAULT_PROBE_S = 60.0
+_TRUTH = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 
 
 class OptionProblem(NamedTuple):
@@ -138,7 +139,9 @@ class Verb(msgspec.Struct, frozen=True):
                 known = ", ".join(option.name for option in self.options) or "none"
                 yield OptionProblem(key, f"unknown option `{key}`", f"options of {self.name}: {known}")
             elif problem := _value_problem(option, value):
-                yield OptionProblem(key, problem, option.help or "see zkprov -h")
+                yield OptionProblem(
+                    key, problem, "write true or false" if option.flag else option.help or "see zkprov -h"
+                )
         for option in self.options:
             if option.required and option.name not in values:
                 remedy = option.help or f"write {option.name} below it"
@@ -173,8 +176,7 @@ def _own_problems(verb: str, values: Mapping[str, Value], earlier: Mapping[str, 
 def _value_problem(option: Option, value: Value) -> str:
     """Why the option cannot have this value; empty if it can."""
     if option.flag:
-        is_boolean = isinstance(value, bool) or value in ("true", "false")
-        return "" if is_boolean else "neither true nor false"
+        return "" if str(value).lower() in _TRUTH else "neither true nor false"
     if isinstance(value, list) and not option.many:
         return "a list instead of one value"
     if value == []:
@@ -203,7 +205,7 @@ def as_list(value: Any) -> list[Any]:
 
 def is_true(flag: Value | None) -> bool:
     """Whether a flag is set. A flag that comes from a parameter is a text."""
-    return flag in (True, "true")
+    return _TRUTH.get(str(flag).lower(), False)
 
 
 def seconds_of(duration: Value | None, *, default: float) -> float:

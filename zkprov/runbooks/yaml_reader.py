@@ -32,6 +32,8 @@ from zkprov.model.text.saved_text import decoded, odd_character, with_plain_blan
 _INT = re.compile(r"[-+]?(0|[1-9][0-9]{0,17})")
 _FLOAT = re.compile(r"[-+]?([0-9]+\.[0-9]*|\.[0-9]+)([eE][-+]?[0-9]{1,3})?")
 _AFTER_INDENTATION = re.compile(r"[^ \r\n][^\r\n]*")
+_NAMING_A_STEP = ("name", "step", "plan")
+_JOINER_OF_EMOJI = re.compile(r"(?<=[^\x00-\x7f])\u200d(?=[^\x00-\x7f])")
 _PLAIN = {"": None, "~": None, "null": None, "true": True, "false": False}
 
 KeyPath = tuple[str | int, ...]
@@ -198,7 +200,11 @@ def _value_of(node: Any, name: str, path: KeyPath, lines: dict[KeyPath, int]) ->
             lines[(*path, key.value)] = line
             mapping[key.value] = _value_of(item, name, (*path, key.value), lines)
         return mapping
-    return _scalar(node.value) if node.style is None else node.value
+    text = node.value
+    if path and path[-1] in _NAMING_A_STEP:
+        # zkprov prints no invisible character, and a printed name must work when pasted
+        text = _JOINER_OF_EMOJI.sub("", text)
+    return _scalar(text) if node.style is None else text
 
 
 def _check_key(key: yaml.Node, earlier: Mapping[str, Any], place: str) -> None:

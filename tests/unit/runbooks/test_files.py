@@ -67,6 +67,22 @@ def test_the_example_in_the_docs_is_valid_and_all_top_level_keys_are_explained(m
     assert all(f"| `{key}` |" in page for key in json.loads(schemas()["runbook"])["properties"])
 
 
+@pytest.mark.parametrize(("word", "words"), [("yes", ["--config"]), ("True", ["--config"]), ("no", []), ("OFF", [])])
+def test_a_flag_is_written_as_in_ansible(word: str, words: list[str]) -> None:
+    (step,) = made(of_steps(f"- restart: {{config: {word}}}")).steps
+    assert verbs()["restart"].words(step.values) == words
+
+
+def test_a_wrong_flag_names_its_values() -> None:
+    assert "neither true nor false (write true or false)" in wrong(of_steps("- restart: {config: maybe}"))
+
+
+def test_a_name_may_have_a_joined_emoji() -> None:
+    name = "Site 👨\u200d🔬 ✅"
+    book = made(of_steps(f"- {{name: {name}, check: {{}}}}", f"- {{when: {{step: {name}, exit: 0}}, restart: {{}}}}"))
+    assert book.steps[0].name == book.steps[1].when.step == "Site 👨🔬 ✅"
+
+
 def test_there_are_six_examples() -> None:
     assert len(EXAMPLES) == 6
 

@@ -192,6 +192,8 @@ def _setting(key: object) -> str:
 
 
 def _setting_value(key: object, value: object) -> str:
+    if isinstance(value, list) and not any(isinstance(item, list) for item in value):
+        return ",".join(_setting_value(key, item) for item in value)
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, int | float):

@@ -322,7 +322,7 @@ class TestOneHost:
             host_of("zk1", {**variables(releases=of_archive), "ansible_connection": "local"}, "i.ini")
 
     def test_no_error_shows_a_secret(self) -> None:
-        for value in ("hidden\nx", ["hidden"], "hidden {{ x }}"):
+        for value in ("hidden\nx", [["hidden"]], ["hidden\nx"], {"hidden": 1}, "hidden {{ x }}"):
             with pytest.raises(BadInput) as caught:
                 host_of("zk1", variables(settings={"ssl.keyStore.password": value}), "i.ini")
             assert "hidden" not in str(caught.value) + caught.value.remedy

@@ -22,7 +22,7 @@ from zkprov.inventory.process_limits import wait_within_limits
 from zkprov.inventory.search_settings import search_settings, settings_files
 from zkprov.inventory.source_files import SourceFile, absolute_sources, source_files
 from zkprov.inventory.ssh_access import OPTIONS
-from zkprov.inventory.ssh_access import VARIABLES as ACCESS
+from zkprov.inventory.variable_names import BECOME_PASSWORDS, PASSWORD, SASL_USERS, SECRETS, is_read
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import ANSIBLE_CFG
 from zkprov.model.suggestion import manual_step
@@ -34,13 +34,6 @@ from zkprov.system.tasks import THREADS
 TIMEOUT = "ZKPROV_INVENTORY_TIMEOUT"
 _TIMEOUT_S = 60.0
 _FRESH_S = 10.0  # a vars plugin may give other values although no file has changed
-PASSWORD = "zkprov_super_password"  # noqa: S105 — the variable's name
-QUORUM_SASL = "zkprov_quorum_sasl_password"
-SASL = "zkprov_sasl_password"
-SASL_USERS = "zkprov_sasl_users"
-BECOME_PASSWORDS = ("ansible_become_password", "ansible_become_pass", "ansible_sudo_pass")
-"""The variables with the password for sudo. The last one that is set counts, as in Ansible."""
-SECRETS = (PASSWORD, QUORUM_SASL, SASL, SASL_USERS, *BECOME_PASSWORDS)
 VAULTED = "__ansible_vault"
 """The only key of the dictionary that stands for a `!vault` value in Ansible's answer."""
 _UNSAFE = "__ansible_unsafe"
@@ -113,12 +106,12 @@ def listing(path: str, *, as_last_read: bool = False) -> Listing:
 
 def _new_listing(path: str, files: Sequence[SourceFile], settings_text: str) -> Listing:
     """Ask Ansible for the inventory and, at the same time, for its settings."""
-    from zkprov.inventory.file_faults import ignored_variables
+    from zkprov.inventory.file_faults import ignored_variables, slips_in
 
     with THREADS.pool(1) as pool:
         settings = pool.submit(_settings, path)
         answer, findings = _ask(path)
-    findings += ignored_variables(files, settings_text)
+    findings += [*ignored_variables(files, settings_text), *slips_in(files, settings_text)]
     return msgspec.structs.replace(_parse(answer, path), settings=settings.result(), findings=tuple(findings))
 
 
@@ -354,7 +347,7 @@ def _our_variables(values: dict[str, Any], secret_numbers: dict[tuple[str, bytes
     """The variables of one host that zkprov reads, without their secrets."""
     ours = {}
     for name, value in values.items():
-        if name.startswith("zkprov_") or name in ACCESS or name in BECOME_PASSWORDS:
+        if is_read(name):
             ours[name] = _without_secret(name, _untagged(value), secret_numbers)
     for name in values:
         # only the name, for the error: to Ansible, a name with capitals is another variable

@@ -12,12 +12,16 @@ import math
 import re
 import string
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 import yaml
 
+from zkprov.inventory.entries import ini_sections, yaml_entries
 from zkprov.inventory.findings import Finding, looks_like_inventory, misread
 from zkprov.inventory.odd_blanks import OddBlank, odd_blanks_in_ini, odd_blanks_in_yaml
-from zkprov.inventory.source_files import VAULT_HEADER, YAML_SUFFIXES, Kind, SourceFile
+from zkprov.inventory.slips import Slips
+from zkprov.inventory.source_files import VARIABLE_FOLDERS, VAULT_HEADER, YAML_SUFFIXES, Kind, SourceFile
+from zkprov.inventory.variable_names import is_read
 from zkprov.inventory.yaml_limits import Node, load_yaml, nodes_of
 from zkprov.model.errors import BadInput
 from zkprov.model.limits import HOSTS_IN_RANGES
@@ -27,6 +31,7 @@ from zkprov.model.text.shell import shell_command
 _OURS = re.compile(r"\b(zkprov|ansible)_")
 _RANGE = re.compile(r"\[([0-9]{0,100}|[A-Za-z]):([0-9]{1,100}|[A-Za-z])(?::([0-9]{1,100}))?\]")
 _YAML_START = re.compile(r"---(\s|$)|\{|[\w.-]+:(\s|$)")
+_MERGES = re.compile(r"(?im)(^|\0|ANSIBLE_)hash_behaviour *[=:] *merge")
 _YAML_TAGS = ("!", "!vault", "!vault-encrypted", "!unsafe")
 
 
@@ -61,6 +66,42 @@ def ignored_variables(files: Sequence[SourceFile], settings: str) -> Iterator[Fi
             yield misread(BadInput(what, place=str(file.path), remedy=_rename_command(file)), [file.owner])
 
 
+def slips_in(files: Sequence[SourceFile], settings: str) -> list[Finding]:
+    """The slips in files that `check_files` has passed. `settings`: the text of Ansible's settings."""
+    slips = Slips(files, merges_dictionaries=_MERGES.search(settings) is not None)
+    hidden = _hidden_variables(files)
+    for file in files:
+        is_inventory = file.kind is Kind.HOSTS and (file.is_named or looks_like_inventory(file))
+        if file.path in hidden and any(map(is_read, re.findall(r"\w+", file.text))):
+            problem = f"Ansible ignores this file, because it reads {hidden[file.path]} instead"
+            slips.found.append(Finding(problem, str(file.path), "join them", (file.owner,), allows_looking=True))
+        elif file.is_vaulted or file.is_dynamic or file.path.suffix == ".toml":
+            continue
+        elif is_inventory and not is_yaml(file):
+            slips.add_ini(file, ini_sections(_ini_lines(file)))
+        elif (is_inventory and _may_be_yaml(file)) or (file.kind is Kind.VARIABLES and _OURS.search(file.text)):
+            # Ansible has reported a file that it needs and cannot parse
+            with contextlib.suppress(yaml.YAMLError):
+                slips.add_yaml(file, yaml_entries(file.text))
+    return list(dict.fromkeys(slips.found))
+
+
+def _hidden_variables(files: Sequence[SourceFile]) -> dict[Path, Path]:
+    """File → the one that hides it. Of `zk`, `zk.yml`, `zk.yaml` and `zk.json`, Ansible reads only the first."""
+    existing = {file.path for file in files}
+    hidden = {}
+    for file in files:
+        if (
+            file.kind is Kind.VARIABLES
+            and file.path.parent.name in VARIABLE_FOLDERS
+            and file.path.suffix in YAML_SUFFIXES
+        ):
+            candidates = (file.path.with_name(file.owner + suffix) for suffix in ("", *YAML_SUFFIXES))
+            if (first := next(path for path in candidates if path in existing)) != file.path:
+                hidden[file.path] = first
+    return hidden
+
+
 def fault_of(file: SourceFile) -> BadInput | None:
     """Why Ansible has failed to read this file; None if zkprov finds no cause."""
     if file.kind not in (Kind.HOSTS, Kind.VARIABLES) or file.is_vaulted:
@@ -90,8 +131,9 @@ def _fault_as_yaml(file: SourceFile) -> BadInput | None:
         return BadInput(what, place=str(file.path), remedy=_rename_command(file))
     if fault := _parse_error(file):
         return fault
-    blanks = _odd_blanks(file)
-    return _odd_character_error(file, blanks[0].line, blanks[0].text) if blanks else None
+    if blanks := _odd_blanks(file):
+        return _odd_character_error(file, blanks[0].line, blanks[0].text)
+    return next((slip.error for slip in slips_in([file], "") if not slip.allows_looking), None)
 
 
 def is_yaml(file: SourceFile) -> bool:
@@ -114,11 +156,15 @@ def _has_groups(file: SourceFile) -> bool:
     return any(isinstance(group, dict) and group.keys() & {"hosts", "children", "vars"} for group in groups.values())
 
 
+def _may_be_yaml(file: SourceFile) -> bool:
+    return file.kind is Kind.VARIABLES or file.path.suffix.lower() in ("", *YAML_SUFFIXES)
+
+
 def _odd_blanks(file: SourceFile) -> list[OddBlank]:
     """Reads the whole file. Raises `TooLarge`."""
     blanks: list[OddBlank] = []
     has_odd = ODD.search(file.text) is not None
-    if file.kind is Kind.VARIABLES or file.path.suffix.lower() in ("", *YAML_SUFFIXES):
+    if _may_be_yaml(file):
         # Ansible decides whether the file is YAML: it tries JSON first, and INI afterwards
         with contextlib.suppress(yaml.YAMLError):
             nodes = _nodes_within_limits(file)

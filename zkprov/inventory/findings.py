@@ -9,13 +9,14 @@ import contextlib
 import functools
 import re
 import sys
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
 from zkprov.inventory.source_files import YAML_SUFFIXES, Kind, SourceFile
 from zkprov.model.errors import BadInput
 
+MOST_WARNINGS = 3
 IGNORE_IT = "if it is no inventory, add it to inventory_ignore_patterns in ansible.cfg"
 _README_NAME = re.compile(r"(?i)(readme|license|changelog|notes|todo)\b")  # README.md
 _COMMENT = re.compile(r"(?m)^[ \t]*[#;].*")
@@ -35,11 +36,13 @@ class Finding(msgspec.Struct, frozen=True):
     owners: tuple[str, ...] = ()
     """Of a misread file: the names of the groups and hosts that the fault affects."""
     mentioned: tuple[str, ...] = ()
-    """Of a skipped file: the groups that it mentions."""
+    """The groups that a skipped file mentions, or whose members a slip changes."""
     is_ours: bool = False
     """Of a skipped file: whether it has variables of zkprov."""
     skipped: str = ""
     """The path of a skipped file; empty for a misread one."""
+    allows_looking: bool = False
+    """Whether commands that plan no change only warn of it."""
 
     @property
     def error(self) -> BadInput:
@@ -82,12 +85,12 @@ def looks_like_inventory(file: SourceFile) -> bool:
     return bool(has_groups or _OUR_VARIABLE.search(text))
 
 
-def blocking(
+def concerning(
     findings: Sequence[Finding], group: str, groups: Mapping[str, Sequence[str]], children: Mapping[str, Sequence[str]]
-) -> Finding | None:
-    """The first finding that may change the hosts of the ensemble `group`, or their variables."""
+) -> Iterator[Finding]:
+    """The findings that may change the hosts of the ensemble `group`, or their variables."""
     if not findings:
-        return None
+        return
     own_groups = _with_subgroups(group, children)
     hosts = set(groups[group])
     groups_of_hosts = {name for name, members in groups.items() if hosts.intersection(members)}
@@ -97,8 +100,7 @@ def blocking(
         mentions_ensemble = not own_groups.isdisjoint(finding.mentioned)
         affects_ensemble = not names_of_ensemble.isdisjoint(finding.owners)
         if finding.is_ours or mentions_ensemble or affects_ensemble:
-            return finding
-    return None
+            yield finding
 
 
 def _with_subgroups(group: str, children: Mapping[str, Sequence[str]]) -> set[str]:
@@ -114,7 +116,7 @@ def _with_subgroups(group: str, children: Mapping[str, Sequence[str]]) -> set[st
 def possible_cause(findings: Sequence[Finding], group: str | None) -> Finding | None:
     """The finding that may be the reason why the ensemble is missing. `group`: None if none was named."""
     for finding in findings:
-        affects_group = group in finding.owners
+        affects_group = group in (*finding.owners, *finding.mentioned)
         if finding.is_ours or affects_group:
             return finding
 
@@ -130,6 +132,13 @@ def warn_of_skipped(findings: Sequence[Finding]) -> None:
     if paths := [finding.skipped for finding in findings if finding.skipped]:
         more = f" and {len(paths) - 1} more" if len(paths) > 1 else ""
         _warn_once(f"Ansible cannot read {paths[0]}{more}; skipped")
+
+
+def warn_of_slips(slips: Sequence[Finding], consequence: str) -> None:
+    for slip in slips[:MOST_WARNINGS]:
+        _warn_once(f"{slip.error} ({slip.remedy})")
+    if slips:
+        _warn_once(consequence)
 
 
 @functools.cache

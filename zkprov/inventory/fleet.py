@@ -7,9 +7,9 @@ from collections.abc import Iterable, Sequence
 import msgspec
 
 from zkprov.inventory.ansible import Listing, listing
-from zkprov.inventory.findings import possible_cause
+from zkprov.inventory.findings import possible_cause, warn_of_slips
 from zkprov.inventory.fleet_groups import check_apart, check_no_shared_host, ensembles_in, left_out, only_whole
-from zkprov.inventory.host_variables import PREFIX, flag_of
+from zkprov.inventory.host_variables import PREFIX, flag_of, hosts_at
 from zkprov.inventory.read import inventory_of
 from zkprov.inventory.templated_values import holds_template, with_values
 from zkprov.inventory.text_values import unquoted
@@ -62,6 +62,9 @@ def fleet_of(listed: Listing, path: str, limit: str | None = None) -> Fleet:
     cause = possible_cause(listed.findings, None)
     if cause and (cause.is_ours or not ours):
         raise cause.error
+    present = {name for group, hosts in listed.groups.items() if hosts for name in (group, *hosts)}
+    lost = [slip for slip in listed.findings if slip.allows_looking and slip.owners and present.isdisjoint(slip.owners)]
+    warn_of_slips(lost, "an ensemble may be missing")
     known = ensembles_in(listed.groups, listed.children, _ensemble_by_host(listed, path), ours, path)
     chosen = known
     if limit is not None:
@@ -104,7 +107,7 @@ def _render_templates(listed: Listing, groups: Sequence[str], path: str) -> tupl
     try:
         return with_values(listed, _hosts_of(listed, groups), path), {}
     except BadInput as error:
-        suspects = _groups_named_by(error, listed, groups, path)
+        suspects = _groups_named_by(error, listed, groups)
         if not suspects:
             raise
 
@@ -122,11 +125,11 @@ def _hosts_of(listed: Listing, groups: Sequence[str]) -> list[str]:
     return [host for group in groups for host in listed.groups[group]]
 
 
-def _groups_named_by(error: BadInput, listed: Listing, groups: Sequence[str], path: str) -> list[str]:
+def _groups_named_by(error: BadInput, listed: Listing, groups: Sequence[str]) -> list[str]:
     """The groups with a host that is the place of an error."""
     errors = error.each if isinstance(error, BadInputs) else (error,)
-    places = {one.place for one in errors}
-    return [group for group in groups if any(f"{path}: {host}" in places for host in listed.groups[group])]
+    hosts = {host for one in errors for host in hosts_at(one.place)}
+    return [group for group in groups if hosts.intersection(listed.groups[group])]
 
 
 def hosts_matched(listed: Listing, pattern: str) -> frozenset[str]:

@@ -293,7 +293,8 @@ def _are_set(variables: Sequence[str]) -> str:
 
 
 def raise_all(errors: Sequence[BadInput]) -> None:
-    """Raise one error as it is, and several as one `BadInputs` that lists them."""
+    """Raise one error as it is, and several as one `BadInputs` that lists them. Hosts with the same error share a line."""
+    errors = _joined(errors)
     if not errors:
         return
     if len(errors) == 1:
@@ -304,6 +305,24 @@ def raise_all(errors: Sequence[BadInput]) -> None:
     if len(errors) > MAX_ERRORS_SHOWN:
         lines.append(f"and {len(errors) - MAX_ERRORS_SHOWN} more")
     raise BadInputs("\n  ".join(lines), errors)
+
+
+def hosts_at(place: str) -> list[str]:
+    """The hosts of an error's place, such as `hosts.yml: zk1, zk2`."""
+    _, colon, hosts = place.rpartition(": ")
+    return hosts.split(", ") if colon else []
+
+
+def _joined(errors: Sequence[BadInput]) -> list[BadInput]:
+    """One error for all hosts that have the same, which usually comes from a variable of their group."""
+    joined: dict[tuple[str, str], BadInput] = {}
+    for error in errors:
+        hosts = hosts_at(error.place)
+        key = (error.problem, "" if hosts else error.place)
+        first = joined.setdefault(key, error)
+        if hosts and hosts[0] not in hosts_at(first.place):
+            joined[key] = BadInput(first.problem, place=", ".join([first.place, *hosts]), remedy=first.remedy)
+    return list(joined.values())
 
 
 def _with_remedy(error: BadInput) -> str:

@@ -14,7 +14,7 @@ _ODD_IN_KEY = re.compile(f"^{ODD.pattern}|{ODD.pattern}$|:{ODD.pattern}")
 _ODD_IN_VALUE = re.compile(rf"^(-|{ODD.pattern}*[\w.-]+:){ODD.pattern}")
 _ODD_BEFORE_VARIABLE = re.compile(rf"{ODD.pattern}(zkprov|ansible)_\w{{1,100}} ?=")
 _QUOTED_OR_COMMENT = re.compile(r"""'[^']*'|"[^"]*"|#.*""")
-_SECTION = re.compile(r"\[([^:\]\s]+)(?::(\w+))?\]")
+SECTION = re.compile(r"\[([^:\]\s]+)(?::(\w+))?\]")
 
 
 class OddBlank(NamedTuple):
@@ -37,7 +37,7 @@ def odd_blanks_in_ini(lines: Iterable[tuple[int, str]]) -> Iterator[OddBlank]:
     group = "ungrouped"
     has_variables = False
     for number, line in lines:
-        if section := _SECTION.match(line):
+        if section := SECTION.match(line):
             group = section[1]
             has_variables = section[2] == "vars"
         elif has_variables:
@@ -45,7 +45,7 @@ def odd_blanks_in_ini(lines: Iterable[tuple[int, str]]) -> Iterator[OddBlank]:
             if match := _ODD_BEFORE_VARIABLE.match(line):
                 yield OddBlank(number, match[0], (group,))
         elif match := _ODD_BEFORE_VARIABLE.search(_QUOTED_OR_COMMENT.sub("", line)):
-            yield OddBlank(number, match[0], _host_owners(line.split(" ")[0], group))
+            yield OddBlank(number, match[0], host_owners(line.split(" ")[0], group))
 
 
 def odd_blanks_in_yaml(nodes: Iterable[Node], owner: str = "") -> Iterator[OddBlank]:
@@ -85,13 +85,13 @@ def _split_path(path: Sequence[str]) -> _KeyPath:
     if not path:
         return _KeyPath(owners=(), variable=())
     if len(path) > 2 and path[1] == "hosts":
-        return _KeyPath(_host_owners(path[2], path[0]), path[3:])
+        return _KeyPath(host_owners(path[2], path[0]), path[3:])
     variable = path[2:] if len(path) > 2 and path[1] == "vars" else ()
     group = path[0]
     return _KeyPath((group, _cleaned(group)), variable)
 
 
-def _host_owners(host: str, group: str) -> tuple[str, ...]:
+def host_owners(host: str, group: str) -> tuple[str, ...]:
     """The names by which the host may be known. The group stands for a range, and for a name with a port."""
     return (group,) if ":" in host else (host, _cleaned(host))
 

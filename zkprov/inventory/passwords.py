@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-from zkprov.inventory.ansible import PASSWORD, QUORUM_SASL, SASL, SASL_USERS, SECRETS, VAULTED, UncachedAnswer, decrypt
+from zkprov.inventory.ansible import VAULTED, UncachedAnswer, decrypt
 from zkprov.inventory.templated_values import holds_template, rendered_secret, without_final_breaks
+from zkprov.inventory.variable_names import PASSWORD, QUORUM_SASL, SASL, SASL_USERS, SECRETS
 from zkprov.model.errors import BadInput
 
 

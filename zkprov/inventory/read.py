@@ -11,14 +11,15 @@ from typing import Any
 import msgspec
 
 from zkprov import limited_read
-from zkprov.inventory.ansible import PASSWORD, QUORUM_SASL, SASL, SASL_USERS, Listing, known_connections, listing
+from zkprov.inventory.ansible import Listing, known_connections, listing
 from zkprov.inventory.dependents import dependents_of
-from zkprov.inventory.findings import blocking, possible_cause, warn_of_skipped
+from zkprov.inventory.findings import Finding, concerning, possible_cause, warn_of_skipped, warn_of_slips
 from zkprov.inventory.host_variables import PREFIX, VARIABLES, flag_of, host_of, raise_all, unknown_connections
 from zkprov.inventory.ssh_access import access_of, digested
 from zkprov.inventory.templated_values import with_values
 from zkprov.inventory.text_values import unquoted
 from zkprov.inventory.validators import checked_name
+from zkprov.inventory.variable_names import PASSWORD, QUORUM_SASL, SASL, SASL_USERS
 from zkprov.model.config.jaas import why_unusable
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory.dependents import Watch
@@ -35,14 +36,17 @@ _SASL_PASSWORDS = (QUORUM_SASL, SASL, SASL_USERS)
 VariablesByHost = Mapping[str, Mapping[str, Any]]
 
 
-def read_inventory(path: str, ensemble: str | None = None, *, check_passwords: bool = True) -> Inventory:
+def read_inventory(
+    path: str, ensemble: str | None = None, *, check_passwords: bool = True, to_plan: bool = False
+) -> Inventory:
     """The hosts of one ensemble: the group `ensemble` of the inventory at `path`, or its only group with hosts.
 
     `check_passwords`: whether the files with passwords must be readable now, and not only when they are needed.
+    `to_plan`: whether a change will be planned. Otherwise most slips in the files are only warnings.
     Raises `BadInput` for everything that is wrong.
     """
     listed = listing(path)
-    rendered = with_values(listed, listed.groups[_group(listed, path, ensemble)], path)
+    rendered = with_values(listed, listed.groups[_group(listed, path, ensemble, to_plan=to_plan)], path)
     return inventory_of(rendered, path, ensemble, check_passwords=check_passwords)
 
 
@@ -210,7 +214,7 @@ def _read_private(path: str, name: str, unreadable: str, variable: str) -> str:
     return decoded(content, path).replace("\r\n", "\n").replace("\r", "\n")
 
 
-def _group(listed: Listing, path: str, ensemble: str | None) -> str:
+def _group(listed: Listing, path: str, ensemble: str | None, *, to_plan: bool = False) -> str:
     """The ensemble's group.
 
     Raises `BadInput` if there is none, or if Ansible has skipped or misread one of its files.
@@ -222,8 +226,15 @@ def _group(listed: Listing, path: str, ensemble: str | None) -> str:
         if not is_ambiguous and (cause := possible_cause(listed.findings, ensemble)):
             raise_all([cause.error, missing])
         raise
-    if finding := blocking(listed.findings, group, listed.groups, listed.children):
-        raise finding.error
+    # one slip may be found in several ways
+    by_place: dict[str, Finding] = {}
+    for finding in concerning(listed.findings, group, listed.groups, listed.children):
+        if not finding.allows_looking:
+            raise finding.error
+        by_place.setdefault(finding.place, finding)
+    if to_plan:
+        raise_all([slip.error for slip in by_place.values()])
+    warn_of_slips(list(by_place.values()), f"zkprov plans no change of {group} until that is corrected")
     warn_of_skipped(listed.findings)
     return group
 

@@ -9,10 +9,10 @@ import os
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from zkprov.inventory.ansible import QUORUM_SASL, SASL, SASL_USERS
 from zkprov.inventory.passwords import SaslPasswords, sasl_passwords
 from zkprov.inventory.read import read_password
 from zkprov.inventory.validators import READERS, REMEDIES
+from zkprov.inventory.variable_names import QUORUM_SASL, SASL, SASL_USERS
 from zkprov.model.config.jaas import jaas, why_unusable
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import QUORUM_SASL_PASSWORD, SASL_PASSWORD, Inventory, InventoryHost

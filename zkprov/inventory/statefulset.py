@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.inventory.ansible import SASL
+from zkprov.inventory.variable_names import SASL
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import WILDCARDS, Server, ServerAddress, loopback
 from zkprov.model.config.starting import integer

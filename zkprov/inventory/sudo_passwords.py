@@ -8,8 +8,9 @@ from __future__ import annotations
 import os
 import threading
 
-from zkprov.inventory.ansible import BECOME_PASSWORDS, configured_become_password, listing
+from zkprov.inventory.ansible import configured_become_password, listing
 from zkprov.inventory.templated_values import rendered_secrets
+from zkprov.inventory.variable_names import BECOME_PASSWORDS
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import BECOME_PASSWORD, Inventory, InventoryHost, SudoPassword
 

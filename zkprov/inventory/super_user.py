@@ -11,9 +11,9 @@ import os
 import threading
 from functools import lru_cache
 
-from zkprov.inventory.ansible import PASSWORD
 from zkprov.inventory.passwords import password
 from zkprov.inventory.read import read_auth
+from zkprov.inventory.variable_names import PASSWORD
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory

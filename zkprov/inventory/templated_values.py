@@ -20,18 +20,11 @@ import msgspec
 
 from zkprov import debug_log
 from zkprov.debug_log import Exchange, Shown
-from zkprov.inventory.ansible import (
-    OPENINGS,
-    SECRETS,
-    VAULTED,
-    Listing,
-    command_path,
-    environment_with,
-    inventory_arguments,
-)
+from zkprov.inventory.ansible import OPENINGS, VAULTED, Listing, command_path, environment_with, inventory_arguments
 from zkprov.inventory.host_variables import DECRYPTED, raise_all
 from zkprov.inventory.process_limits import limit_memory
 from zkprov.inventory.ssh_access import effective
+from zkprov.inventory.variable_names import SECRETS
 from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.sources import inventory_options

@@ -10,7 +10,7 @@ import yaml
 
 from zkprov.model.limits import ALIAS_VALUES, YAML_DEPTH, YAML_VALUES, TooLarge
 
-_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 
 
 class Node(NamedTuple):
@@ -55,7 +55,7 @@ def nodes_of(text: str, place: str) -> Iterator[Node]:
     around = [_Open(None, is_mapping=False, values_before=0)]
     values = 0
     aliased = 0
-    for event in yaml.parse(text, Loader=_LOADER):
+    for event in yaml.parse(text, Loader=LOADER):
         if isinstance(event, yaml.CollectionEndEvent):
             ended = around.pop()
             size = _Size(values - ended.values_before, ended.depth_inside + 1, aliased - ended.aliased_before)

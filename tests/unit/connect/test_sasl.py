@@ -18,9 +18,10 @@ from zkprov.checks.gates.rendered_config import check_rendered_files
 from zkprov.connect.digest_md5 import DigestMd5, Refused, pairs
 from zkprov.hosts.templates import render_host
 from zkprov.inventory import sasl_users as observed
-from zkprov.inventory.ansible import QUORUM_SASL, SASL, SASL_USERS, Listing
+from zkprov.inventory.ansible import Listing
 from zkprov.inventory.read import inventory_of, read_inventory
 from zkprov.inventory.sasl_users import jaas_of, sasl_of, sasl_of_options
+from zkprov.inventory.variable_names import QUORUM_SASL, SASL, SASL_USERS
 from zkprov.model.cluster.members import Members
 from zkprov.model.config import jaas
 from zkprov.model.config.secrets import Seal, shown

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from zkprov.cli import LOOKING, SECTIONS
+from zkprov.cli import CHANGES, LOOKING, SECTIONS
 from zkprov.cli.common.arguments import command_path, root_options
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.surroundings import surroundings
@@ -34,6 +34,8 @@ if TYPE_CHECKING:
 
 ONLY_READ = ("backup list", "backup fetch", "retired list", "salvage from", "salvage compare", "runbook validate")
 """Commands of other sections that change nothing either."""
+PLANNING = (*CHANGES, "plan", "apply", "bootstrap", "recover", "render", "backup restore")
+"""Commands that act on the inventory's values. A slip in it must not stop the others, such as `status` and `abort`."""
 
 
 class NoEnsemble(BadInput):
@@ -67,7 +69,9 @@ def _read_selected(selection: InventoryOptions, *, check_passwords: bool) -> Inv
         # that group belongs to the inventory of the same file
         group = configured_value(click.get_current_context(), "ensemble")
     with naming_origin(selection.inventory):
-        return read_inventory(inventory_path(selection.inventory, group), group, check_passwords=check_passwords)
+        path = inventory_path(selection.inventory, group)
+        to_plan = _plans_change(click.get_current_context())
+        return read_inventory(path, group, check_passwords=check_passwords, to_plan=to_plan)
 
 
 def _read_statefulset(name: StatefulSetName, selection: InventoryOptions) -> Inventory:
@@ -156,6 +160,11 @@ def _changes_ensemble(ctx: click.Context) -> bool:
     if words[0] in (*SECTIONS[LOOKING], "plan", "lab"):
         return False
     return " ".join(words) not in ONLY_READ
+
+
+def _plans_change(ctx: click.Context) -> bool:
+    words = command_path(ctx)
+    return " ".join(words[:1]) in PLANNING or " ".join(words) in PLANNING
 
 
 def _refuse_beside_labs(configured: str, group: str | None) -> None:

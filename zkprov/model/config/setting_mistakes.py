@@ -79,6 +79,12 @@ _KNOWN = frozenset({
 _BY_LOWER_CASE = {name.lower(): name for name in sorted(_KNOWN)}
 
 
+def is_setting(name: str) -> bool:
+    """Whether the name is one of ZooKeeper's settings, and no everyday word such as `version`."""
+    is_word = name.isalpha() and name.islower()
+    return not is_word and (name in ZOOKEEPER_NAMES or SETTING_FAMILIES.fullmatch(name) is not None)
+
+
 def setting_warnings(names: Iterable[str], releases: Iterable[Release]) -> Iterator[str]:
     """A warning for each of these names in `zkprov_settings` that would have no effect with one of the releases.
 

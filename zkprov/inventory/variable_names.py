@@ -1,0 +1,18 @@
+"""Which variables of an inventory zkprov reads, and which of them are secret."""
+
+from __future__ import annotations
+
+from zkprov.inventory.ssh_access import VARIABLES as ACCESS
+
+PASSWORD = "zkprov_super_password"  # noqa: S105 — the variable's name
+QUORUM_SASL = "zkprov_quorum_sasl_password"
+SASL = "zkprov_sasl_password"
+SASL_USERS = "zkprov_sasl_users"
+BECOME_PASSWORDS = ("ansible_become_password", "ansible_become_pass", "ansible_sudo_pass")
+"""The variables with the password for sudo. The last one that is set counts, as in Ansible."""
+SECRETS = (PASSWORD, QUORUM_SASL, SASL, SASL_USERS, *BECOME_PASSWORDS)
+
+
+def is_read(variable: str) -> bool:
+    """Whether zkprov reads the variable."""
+    return variable.startswith("zkprov_") or variable in ACCESS or variable in BECOME_PASSWORDS

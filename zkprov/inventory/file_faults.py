@@ -266,6 +266,8 @@ def _syntax_error(file: SourceFile, text: str, error: yaml.MarkedYAMLError) -> B
     place = f"{file.path}:{number}"
     if re.match(r" *\t", lines[number - 1]):
         return BadInput("not YAML: the line is indented with a tab", place=place, remedy="indent it with blanks")
+    if lines[number - 1].startswith("```"):
+        return BadInput("not YAML: the line is a code fence of Markdown", place=place, remedy="remove it")
     what = f"not YAML: {error.problem}"
     if start != number:
         what += f" ({error.context} that starts in line {start})"

@@ -200,7 +200,7 @@ def _setting_value(key: object, value: object) -> str:
         return str(value)
     if not isinstance(value, str):
         # The value is not shown, because settings can hold secrets.
-        raise ValueError(f"{key}: not text")
+        raise ValueError(f"{key}: has no value" if value is None else f"{key}: not text")
     try:
         return _plain(value)
     except ValueError as error:

@@ -282,7 +282,7 @@ class TestOneHost:
             ("settings", {"weight.1": 3}, "R10"),
             ("settings", {"tickTime": "1\nserver.9=x"}, "line break"),
             ("settings", {"tickTime": "{{ x }}"}, "template"),
-            ("settings", {"tickTime": [1]}, "not text"),
+            ("settings", {"tickTime": {"a": 1}}, "not text"),
             ("settings", {"ssl.keyStore.password": {"__ansible_vault": "…"}}, "not|vault"),
             ("quorum_group", "east", "not a whole number"),
             ("quorum_group", -1, "0 to 1000000"),

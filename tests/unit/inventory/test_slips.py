@@ -11,7 +11,7 @@ from tests.support.inventories import own_cache, refused, write
 from zkprov.cli import zkprov
 from zkprov.inventory import findings
 from zkprov.inventory.ansible import Listing
-from zkprov.inventory.file_faults import slips_in
+from zkprov.inventory.file_faults import fault_of, slips_in
 from zkprov.inventory.fleet import read_fleet
 from zkprov.inventory.read import inventory_of, read_inventory
 from zkprov.inventory.source_files import source_files
@@ -264,6 +264,15 @@ def with_variables(**variables: object) -> Listing:
 def test_a_list_is_a_setting_with_commas() -> None:
     listed = with_variables(zkprov_settings={"4lw.commands.whitelist": ["srvr", "mntr", "ruok"]})
     assert inventory_of(listed, "i.yml", None).hosts[0].settings == {"4lw.commands.whitelist": "srvr,mntr,ruok"}
+
+
+def test_a_setting_without_a_value_is_named() -> None:
+    assert "tickTime: has no value" in str(refused(with_variables(zkprov_settings={"tickTime": None})))
+
+
+def test_a_copied_code_fence_is_named(write) -> None:
+    (file,) = source_files(write(f"```yaml\n{YAML}```\n", "hosts.yml"))
+    assert str(fault_of(file)).endswith("hosts.yml:1: not YAML: the line is a code fence of Markdown")
 
 
 def test_a_wrong_variable_of_a_group_is_reported_once() -> None:

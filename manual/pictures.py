@@ -146,7 +146,7 @@ def _make_pictures(home: str) -> dict[str, bytes]:
 
 
 def _live_page_png(home: str) -> bytes:
-    """The verdict and the sides of a split."""
+    """The verdict, the advice and the sides of a split."""
     with socket.create_server(("127.0.0.1", 0)) as reserved:
         port = reserved.getsockname()[1]
     command = [sys.executable, "-m", "zkprov", "status", "--watch", "--listen", str(port)]
@@ -166,10 +166,10 @@ def _live_page_png(home: str) -> bytes:
         window.resize(880, 900)
         window.open(f"http://127.0.0.1:{port}/")
         wait_for(lambda: len(window.texts(".split .server")) == 7, 120, "two sides")
-        if private := private_words(" ".join(window.texts("header, .verdict, .lines, .trees")), home):
+        if private := private_words(" ".join(window.texts("header, .verdict, .lines, #next, .trees")), home):
             sys.exit(f"the picture would show {', '.join(private)}")
         whole = window.screenshot(Path(home, "live.png"))
-        bottom = window.first("#next").location["y"]
+        bottom = window.first("#gates").location["y"]
     file = io.BytesIO()
     whole.crop((0, 0, whole.width, bottom)).save(file, "PNG", optimize=True)
     return file.getvalue()

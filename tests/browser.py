@@ -72,6 +72,10 @@ class Browser:
     def scrolls_sideways(self) -> bool:
         return bool(self._driver.execute_script("return document.documentElement.scrollWidth > innerWidth"))
 
+    def top_of(self, selector: str) -> float:
+        """How many pixels below the top of the page the element begins; 0 if there is none."""
+        return self._driver.execute_script("return document.querySelector(arguments[0])?.offsetTop ?? 0", selector)
+
     def all(self, selector: str, within: WebElement | None = None) -> list[WebElement]:
         return (within or self._driver).find_elements(By.CSS_SELECTOR, selector)
 

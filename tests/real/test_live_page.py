@@ -49,6 +49,7 @@ def look(window: Browser, zkprov: Zkprov, name: str) -> None:
         window.resize(width, 700)
         window.screenshot(zkprov.folder / f"{name}-{width}.png")
         assert not window.scrolls_sideways
+        assert window.top_of("#next") < 400
     (page,) = window.texts("body")
     assert not [secret for secret in zkprov.secrets if secret in page]
 
@@ -66,16 +67,18 @@ def test_follows_an_add_node_of_another_machine(make_lab: MakeLab, window: Brows
         try:
             wait_for_text(window, ".steps [aria-current]", "wait until")
             wait_for_text(window, ".tree li", "zk4 follower")
+            wait_for_text(window, ".verdict", "CHANGING add zk4, step 4 of 4")
             assert window.texts(".steps .came") == ["done", "done", "done", "running"]
             look(window, zkprov, "add-node")
         finally:
             run.signal(signal.SIGKILL)
             run.wait()
         wait_for_text(window, ".steps [aria-current]", "interrupted")
+        assert "CHANGING" not in window.title
         wait_for_text(window, "#next code", "zkprov resume")
 
         LocalHost(lab.host(4)).service.stop(10)
-        wait_for_text(window, ".apart", "zk4")
+        wait_for_text(window, ".apart", "Down zk4")
         wait_for_text(window, ".gate .advice", "zk4")
         look(window, zkprov, "degraded")
 

@@ -10,23 +10,21 @@ import hashlib
 from functools import cache
 from typing import NamedTuple
 
-import msgspec
-
-from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.verdict import Verdict
-from zkprov.ensemble.ledger.store import decode_run
-from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.sources import ensemble_options
 from zkprov.model.suggestion import parse_suggestion
-from zkprov.model.survey.ledger_entries import LedgerEntries, OpenRun
+from zkprov.model.survey.facts import ServerFacts
 from zkprov.reports.run.document import Ending
 from zkprov.reports.run.html import first_and_last, templates
+from zkprov.reports.status.changing import change_in_progress, explained_by_change
 from zkprov.reports.status.document import GateRow, StatusDocument
 from zkprov.reports.status.fleet import FleetDocument
+from zkprov.reports.status.run_row import RunRow
 from zkprov.reports.status.server_rows import ServerRow
 from zkprov.reports.status.text import fact_lines, serious_incidents
 from zkprov.reports.status.watch_update import Surveyed, WatchUpdate
+from zkprov.reports.words import counted
 from zkprov.resources import resource_text
 
 
@@ -38,31 +36,23 @@ class _Tree(NamedTuple):
     followers: list[ServerRow]
 
 
-class _Step(NamedTuple):
-    number: int
-    title: str
-    ending: Ending
-
-
-class _Run(NamedTuple):
-    """A run that has not ended. `kind`, `steps`: empty if its plan cannot be read."""
-
-    entry: OpenRun
-    kind: str
-    steps: list[_Step]
-
-
 class _Ensemble(NamedTuple):
-    """`apart`: the servers that follow no known leader. `gates`: those that fail, warn, or are required but unknown."""
+    """What the page shows of one ensemble.
+
+    `verdict`, `headline`: `changing` and the step, if the step of a run explains all problems
+    `apart`: caption → servers that follow no known leader
+    `gates`: those that warn, and those that are a problem, unless the ensemble is `changing`
+    """
 
     status: StatusDocument
+    verdict: str
+    headline: str
     facts: list[str]
     trees: list[_Tree]
-    apart: list[ServerRow]
+    apart: dict[str, list[ServerRow]]
     gates: list[GateRow]
     has_incident: bool
     next: list[str]
-    run: _Run | None
 
 
 def live_page(update: WatchUpdate | None, selected: str, age_s: float, *, is_stale: bool) -> str:
@@ -87,6 +77,8 @@ def live_page(update: WatchUpdate | None, selected: str, age_s: float, *, is_sta
         script=_script(),
         suggestion=parse_suggestion,
         first_and_last=first_and_last,
+        steps=_steps,
+        counted=counted,
     )
 
 
@@ -111,38 +103,42 @@ def _ensemble(surveyed: Surveyed) -> _Ensemble:
             followers = [rows.pop(name) for name in list(rows) if name in leader.names]
             trees.append(_Tree(leader, root, followers))
 
-    problems = [gate for gate in status.gates if gate.is_problem]
-    warnings = [gate for gate in status.gates if gate.verdict is Verdict.PASS and gate.warnings]
-    run = _present_run(ledger_of(health.topology.survey))
-    advice = status.next
-    if run and run.entry.running:
+    apart: dict[str, list[ServerRow]] = {}
+    for name, row in rows.items():
+        apart.setdefault(_caption(health.topology.survey.by_name(name)), []).append(row)
+
+    change = change_in_progress(status) if explained_by_change(status) else None
+    problems = [] if change else [gate for gate in status.gates if gate.is_problem]
+    warning = [gate for gate in status.gates if gate.verdict is Verdict.PASS and gate.warnings]
+    advice = [line for line in status.next if not any(line in gate.warnings for gate in warning)]
+    if status.open_run and status.open_run.running:
         # the page asks again by itself
         advice = [line for line in advice if not line.startswith("zkprov status")]
     return _Ensemble(
         status=status,
+        verdict="changing" if change else status.ensemble.verdict,
+        headline=change or status.ensemble.headline,
         facts=fact_lines(status),
         trees=trees,
-        apart=list(rows.values()),
-        gates=problems + warnings,
+        apart=apart,
+        gates=problems + warning,
         has_incident=bool(serious_incidents(status)),
         next=advice,
-        run=run,
     )
 
 
-def _present_run(ledger: LedgerEntries | None) -> _Run | None:
-    """The run comes from the ledger, because the journal is on the machine of its operator."""
-    if ledger is None or (entry := ledger.open_run) is None:
-        return None
-    try:
-        plan = decode_run(ledger.run_data).plan
-        steps = [_Step(step.number, plan.title_of(step), _ending(step.number, entry)) for step in plan.steps]
-    except (ZkprovError, msgspec.MsgspecError, ValueError, RecursionError):
-        return _Run(entry, "", [])
-    return _Run(entry, plan.kind, steps)
+def _caption(facts: ServerFacts | None) -> str:
+    """For a server that follows no known leader. One that does not answer may still be running."""
+    if facts is not None and facts.up:
+        return "Following no known leader"
+    return "Down" if facts is not None and facts.is_port_closed else "No answer"
 
 
-def _ending(number: int, run: OpenRun) -> Ending:
+def _steps(run: RunRow) -> list[tuple[int, str, Ending]]:
+    return [(number, title, _ending(number, run)) for number, title in enumerate(run.steps, 1)]
+
+
+def _ending(number: int, run: RunRow) -> Ending:
     if number < run.step:
         return Ending.DONE
     if number > run.step:

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from tests.support.plans import plan
-from tests.support.surveys import FakeSurvey, healthy, outage
+from tests.support.surveys import VERSION, FakeSurvey, disk_of, healthy, members, outage
 from tests.unit.cli.inspect.test_status_server import fleet_update, update_of
 from zkprov.ensemble.ledger.store import RunDocument
 from zkprov.model.errors import BadInput
@@ -60,6 +60,68 @@ def test_steps_come_from_the_ledger(lock_holder: str, ending: str) -> None:
     page = body(update_of(with_run(run_entry(), lock_holder)))
     assert all(step.title in page for step in plan().steps)
     assert re.search(f"aria-current.*>{ending}<", page)
+
+
+def ahead_on_disk() -> FakeSurvey:
+    """The survey has read the disk of zk3 after a reconfig, and everything else before it."""
+    newer = members([1, 2, 3], observers=[4], version=VERSION + 7)
+    return healthy(3).having(3, disk=disk_of(3, newer))
+
+
+def at_step(made: FakeSurvey, step: int, state: State = State.RUNNING, lock_holder: str = "op@there") -> WatchUpdate:
+    data = msgspec.json.encode(RunDocument("4f1c00", state, step, 0, "op@there", plan()))
+    return update_of(made.ledger([1, 2, 3], run=data.decode()[:200], run_data=data, lock_holder=lock_holder))
+
+
+def banner(page: str) -> str:
+    return re.sub("<.*?>", "", re.findall('<p class="verdict.*', page)[0])
+
+
+def test_step_that_explains_a_failed_gate_replaces_the_verdict() -> None:
+    update = at_step(ahead_on_disk(), 2)
+    assert update.ensembles[0].status.ensemble.verdict != "safe"
+    page = body(update)
+    assert banner(page) == "CHANGING add zk4, step 2 of 4: add zk4 as an observer"
+    assert "Waiting for this step: same config." in page
+    assert not re.search(r'class="[^"]*\bbad"', page)
+
+
+@pytest.mark.parametrize(
+    "update",
+    [
+        at_step(ahead_on_disk(), 4),
+        at_step(ahead_on_disk(), 2, lock_holder=""),
+        at_step(ahead_on_disk(), 2, State.STOPPED),
+        at_step(ahead_on_disk().down(1), 2),
+        at_step(healthy(3).down(1, 2), 2),
+        at_step(outage(), 2),
+        at_step(ahead_on_disk(), 2).as_stale(),
+    ],
+    ids=["other step", "killed", "stopped", "dead member", "no quorum", "split", "stale"],
+)
+def test_other_problems_keep_their_verdict_during_a_run(update: WatchUpdate) -> None:
+    head = update.ensembles[0].status.ensemble
+    page = body(update)
+    assert banner(page).startswith(head.verdict.upper())
+    assert 'class="gate bad"' in page
+
+
+def test_servers_without_a_leader_are_grouped_by_what_is_known() -> None:
+    page = body(update_of(healthy(7).down(1).paused(2).looking(3)))
+    captions = re.findall("<figcaption>(.*?)<", page)
+    assert dict(zip(captions[1:], pictured(page)[1:], strict=True)) == {
+        "Down": ["zk1"],
+        "No answer": ["zk2"],
+        "Following no known leader": ["zk3"],
+    }
+
+
+def test_counts_what_passes_and_shows_a_warning_once() -> None:
+    update = update_of(healthy(3).running("3.8.4"))
+    gates = update.ensembles[0].status.gates
+    page = body(update)
+    assert page.count("vulnerabilit") == 1
+    assert f"{sum(gate.verdict == 'pass' for gate in gates) - 1} checks pass." in page
 
 
 def test_ended_run_is_left_out() -> None:

@@ -1,6 +1,6 @@
-"""Text, JSON, exit codes, Nagios, metrics, alerts, notifications and the table of a fleet agree in every judged case.
+"""Text, JSON, exit codes, Nagios, metrics, notifications and the table of a fleet agree in every judged case.
 
-Each output is read as its user would read it, from the real commands.
+Each output is read as its user would read it, from the real commands. `tests/real/test_alert_rules.py` adds the alerts.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ import pytest
 from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
-from tests.alerts import firing
 from tests.cases.cases import read
 from tests.cases.test_judge_cases import FILES, health_of
 from tests.support.surveys import healthy
@@ -86,9 +85,6 @@ def test_all_outputs_agree(case: str, monkeypatch: pytest.MonkeyPatch, tmp_path:
     assert [s.labels["verdict"] for s in samples if s.name == "zkprov_verdict" and s.value] == [verdict]
     assert values["zkprov_severity"] == plugin.exit_code
     assert math.isnan(values["zkprov_quorum"]) if quorum == "unknown" else values["zkprov_quorum"] == (not no_writes)
-    alerts = firing(file.read_text(), health.topology.survey.began)
-    assert ("ZooKeeperQuorumUnknown" in alerts) == (quorum == "unknown")
-    assert ("critical" in alerts.values()) == (word == "CRITICAL")
 
     document = status_document(health)
     changes = Changes()

@@ -16,8 +16,7 @@ import pytest
 import requests
 import yaml
 
-from tests.alerts import RULES
-from tests.debian import Missing, unpack
+from tests.alerts import RULES, prometheus_programs
 from tests.pace import patient
 from tests.real.conftest import MakeLab
 from tests.real.driver import Running, Zkprov, events_in, wait_for
@@ -58,7 +57,7 @@ class Monitored:
         rules_file = folder / config["rule_files"][0]
         rules_file.write_text(rules)
         self.promtool("check", "config", "--lint-fatal", str(config_file))
-        rules_file.write_text(re.sub(r"for: \w+", "for: 0s", rules))
+        rules_file.write_text(re.sub(r"for: \w+", "for: 0s", rules).replace("[2m]", "[10s]"))
 
         command = [
             self._programs / "prometheus",
@@ -120,22 +119,10 @@ def _end(process: subprocess.Popen[bytes]) -> None:
     process.wait()
 
 
-@pytest.fixture(scope="module")
-def programs(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The folder with `prometheus` and `promtool`. They are Debian's, because conda-forge has no promtool."""
-    folder = tmp_path_factory.mktemp("prometheus")
-    try:
-        unpack("prometheus", folder)
-        if not (folder / "usr/bin/promtool").exists():
-            unpack("promtool", folder)
-    except Missing as problem:
-        pytest.skip(str(problem))
-    return folder / "usr/bin"
-
-
 @pytest.fixture
-def monitored(programs: Path, make_lab: MakeLab, tmp_path: Path) -> Iterator[Monitored]:
+def monitored(make_lab: MakeLab, tmp_path: Path) -> Iterator[Monitored]:
     """It begins with a safe ensemble, for which no alert fires."""
+    programs = prometheus_programs()
     with ExitStack() as ending:
         made = Monitored(Zkprov(make_lab(3), tmp_path / "runs"), programs, ending)
         made.expect(set(), {"Verdict": ["SAFE"], "Quorum": ["held"], "Tolerated failures": ["1"], "Run": ["none"]})
@@ -151,7 +138,8 @@ def test_failing_servers_and_a_failing_watch_raise_their_alerts(monitored: Monit
 
     kill(monitored.zkprov.lab, 1)
     modes = ["follower", "leader", "not serving"]
-    monitored.expect({"ZooKeeperToleratesNoFailure"}, {"Verdict": ["DEGRADED"], "Modes of the servers": modes})
+    alerts = {"ZooKeeperDegraded", "ZooKeeperToleratesNoFailure"}
+    monitored.expect(alerts, {"Verdict": ["DEGRADED"], "Modes of the servers": modes})
     failed = {"gate": "members answer", "verdict": "fail"}
     wait_for(lambda: failed in [row["metric"] for row in monitored.series("Gates that do not pass")], what="the gate")
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import signal
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -103,10 +102,10 @@ def test_a_broken_pipe_is_no_traceback(three: Zkprov, tmp_path: Path) -> None:
     assert "SAFE" in said and "Traceback" not in err.read_text()
 
 
-def alerts(three, later_s=0.0):
+def alerts(three, age_s=0):
     file = three.folder / "zk.prom"
     three("check", "--metrics-file", str(file))
-    return firing(file.read_text(), time.time() + later_s)
+    return firing(file.read_text(), age_s)
 
 
 def test_a_degraded_ensemble_and_a_lost_quorum_raise_their_alerts(three: Zkprov) -> None:
@@ -115,7 +114,7 @@ def test_a_degraded_ensemble_and_a_lost_quorum_raise_their_alerts(three: Zkprov)
         kill(three.lab, followers[0])
         three("status").expect(0, "DEGRADED", "tolerates no failure")
         three("check").expect(4, "DEGRADED", "members answer")
-        assert alerts(three) == {"ZooKeeperToleratesNoFailure": "warning"}
+        assert alerts(three) == {"ZooKeeperDegraded": "warning", "ZooKeeperToleratesNoFailure": "warning"}
         degraded = three("status", "--output", "json").expect(0).json
         assert degraded["ensemble"]["verdict"] == "degraded" and degraded["ensemble"]["spare"] == 0
         kill(three.lab, followers[1])
@@ -124,7 +123,7 @@ def test_a_degraded_ensemble_and_a_lost_quorum_raise_their_alerts(three: Zkprov)
         assert lost["verdict"] == "unknown" and lost["leaders"] == [] and lost["spare"] == -1
         three("check").expect(4)
         assert alerts(three) == {"ZooKeeperQuorumLost": "critical"}
-        assert "ZkprovCheckMissing" in alerts(three, later_s=1000)
+        assert "ZkprovCheckMissing" in alerts(three, age_s=1000)
         three("check", "--output", "nagios").expect(2, "ZOOKEEPER CRITICAL", "may_fail=-1")
         three.add("zk4").expect(3, "Refused (R4)", "the ensemble has no quorum", "next")
     finally:

@@ -4,6 +4,9 @@
 groups:
   - name: zkprov
     rules:
+      # An ordinary change takes servers down. It excuses that until one of its steps has taken 10 minutes.
+      - record: ensemble:zkprov_run_step:advancing
+        expr: zkprov_run_step > 0 and zkprov_unfinished_run == 0 and changes(zkprov_run_step[10m]) > 0
       - alert: ZooKeeperUnsafe
         expr: zkprov_verdict{verdict="unsafe"} == 1
         labels:
@@ -39,8 +42,36 @@ groups:
         annotations:
           summary: "{{ $labels.ensemble }}: zkprov cannot determine whether clients can write"
           description: "Certificates may have expired, or names may not resolve. Run `zkprov status -E {{ $labels.ensemble }}`."
+      - alert: ZooKeeperIncident
+        # those that are no danger to the data, such as the full disk of one member
+        expr: zkprov_incident > 0 unless ignoring (shape, verdict) zkprov_verdict{verdict="unsafe"} == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.ensemble }}: zkprov sees the incident {{ $labels.shape }}"
+          description: "Run `zkprov status -E {{ $labels.ensemble }}`: it shows the evidence and what to do."
+      - alert: ZooKeeperDegraded
+        # The 2 minutes bridge the moments in which a server in a crash loop serves. Other alerts cover a lost or
+        # unknown quorum. The last lines excuse an upgrade that soaks, in which only the releases differ.
+        expr: >-
+          max without (verdict) (max_over_time(zkprov_verdict{verdict=~"degraded|unknown"}[2m])) == 1
+          and max_over_time(zkprov_quorum[2m]) == 1
+          unless ensemble:zkprov_run_step:advancing
+          unless (zkprov_run_step > 0 and zkprov_unfinished_run == 0
+          and ignoring (verdict) zkprov_verdict{verdict="degraded"} == 1
+          unless ignoring (gate, verdict) zkprov_gate{gate!="release", verdict="fail"})
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            {{ $labels.ensemble }}: clients can write, but a member is down, or another check does not pass
+            {{- range printf "zkprov_gate{ensemble=%q, verdict='fail'}" $labels.ensemble | query | sortByLabel "gate" -}}
+            ; `{{ .Labels.gate }}` fails{{ end }}
+          description: "Run `zkprov status -E {{ $labels.ensemble }}`: it names the server, and what to do."
       - alert: ZooKeeperToleratesNoFailure
-        expr: zkprov_voters_spare == 0 and zkprov_voters > 1
+        expr: zkprov_voters_spare == 0 and zkprov_voters > 1 unless ensemble:zkprov_run_step:advancing
         for: 15m
         labels:
           severity: warning
@@ -55,6 +86,15 @@ groups:
         annotations:
           summary: "{{ $labels.ensemble }}: a change was interrupted, and other changes are refused until it is over"
           description: "Run `zkprov resume -E {{ $labels.ensemble }}` to finish it, or `zkprov abort` to end it."
+      - alert: ZkprovRunStuck
+        # if you give --soak or --settle more than 2 hours, raise `for`
+        expr: zkprov_run_step > 0 and zkprov_unfinished_run == 0 unless ensemble:zkprov_run_step:advancing
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.ensemble }}: a change has been at step {{ $value }} for 2 hours, and other changes are refused"
+          description: "Run `zkprov status -E {{ $labels.ensemble }}` to see who runs it, and look at the output of that run."
       - alert: ZkprovCheckMissing
         expr: time() - zkprov_look_timestamp_seconds > 900
         labels:

@@ -11,7 +11,7 @@ import pytest
 from click.testing import CliRunner
 from prometheus_client.parser import text_string_to_metric_families
 
-from tests.alerts import RULES, firing
+from tests.alerts import RULES
 from tests.support.surveys import FakeSurvey, healthy, outage
 from zkprov.checks.incidents.incident import Shape
 from zkprov.cli import zkprov
@@ -77,12 +77,9 @@ class TestMetrics:
             for s in family.samples
         }
 
-    def test_the_alert_rules_are_printed_and_quiet_while_all_is_well(self):
+    def test_the_alert_rules_are_printed(self):
         printed = CliRunner().invoke(zkprov, ["check", "--alert-rules"]).stdout
         assert all(f"alert: {rule['alert']}" in printed for rule in RULES)
-        assert firing(metrics(document(healthy(3)), 1000.0).decode(), 1001.0) == {}
-        assert firing(metrics(document(outage()), 1000.0).decode(), 1001.0)["ZooKeeperUnsafe"] == "critical"
-        assert firing("") == {"ZkprovMetricsMissing": "warning"}
 
     def test_metrics_describe_a_healthy_ensemble(self) -> None:
         found = self.figures(healthy(3))

@@ -9,11 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.real.driver import QUICK, Load, Zkprov, edited_inventory
-from tests.support.authorities import Authority, key, key_pem
+from tests.pace import patient
+from tests.real.driver import QUICK, Load, Zkprov, edited_inventory, wait_for
+from tests.support.authorities import Authority, key, key_pem, lay
 from tests.support.stores import PASSWORD, pkcs12, samples, trust_store
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
+from zkprov.lab.outage import kill
 
 pytestmark = [pytest.mark.real, pytest.mark.skipif(not shutil.which("keytool"), reason="needs keytool")]
 NOW = dt.datetime.now(dt.UTC)
@@ -97,3 +99,41 @@ def test_the_ca_is_replaced_in_stages(make_lab, tmp_path: Path) -> None:
         assert not [now for now in processes(lab) if now in before]
     assert not load.missing(lab.host(4))
     assert "changed after" not in zkprov("check").expect(0, "quorum TLS on 4 servers").said
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("expiring", [(3,), (1, 2, 3)], ids=["one", "all"])
+def test_advice_leads_out_of_certificates_that_expired_in_running_servers(make_lab, tmp_path: Path, expiring) -> None:
+    trust = lay(tmp_path, "trust.pem", OLD.pem)
+    keys = tmp_path / "keys.pem"
+
+    def install(ends: dt.datetime | None = None) -> None:
+        keys.write_text(key_pem(key("server")) + OLD.certificate_of("127.0.0.1", ends=ends))
+
+    def restart_manually(*numbers: int) -> None:
+        for number in numbers:
+            kill(lab, number)
+        lab.up()
+
+    install()
+    lab = make_lab(3, settings={"sslQuorum": "true", f"{KEYS}.location": str(keys), f"{TRUST}.location": str(trust)})
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    # the servers must have joined each other before that time
+    ends = dt.datetime.now(dt.UTC) + dt.timedelta(seconds=patient(15))
+    install(ends)
+    restart_manually(*expiring)
+    wait_for(lambda: dt.datetime.now(dt.UTC) > ends + dt.timedelta(seconds=1), 600, "the end of the certificate")
+
+    unrenewed = zkprov("check").expect(4, "renew the certificate")
+    assert "CA change" not in unrenewed.said
+
+    install()
+    refused = zkprov("restart", "--only", "zk1", *QUICK).expect(4, "zk3 uses a certificate that has expired")
+    assert "CA change" not in refused.said
+    if len(expiring) == 1:
+        refused.expect(4, "zkprov restart --only zk3")
+        zkprov("restart", "--only", "zk3", *QUICK).expect(0)
+    else:
+        refused.expect(4, "zk1, zk2, zk3", "all at once")
+        restart_manually(*expiring)
+    wait_for(lambda: zkprov("check").code == 0, 120, "a safe ensemble")

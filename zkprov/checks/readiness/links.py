@@ -26,6 +26,9 @@ ABOUT_FILES = {
     Outcome.TLS_ONLY: "{source} would start without sslQuorum, but {target} runs with TLS only",
     Outcome.REJECTS_CERTIFICATE: "the running {target} rejects the certificate that {source} would start with",
     Outcome.NOT_TRUSTED: "{source} would start with a trust store that rejects the running {target}",
+    Outcome.EXPIRED: "the running {target} uses a certificate that has expired",
+    Outcome.NOT_YET_VALID: "the running {target} uses a certificate that is not valid yet, by the clock of {source}",
+    Outcome.CA_NOT_VALID: "the running {target} uses a certificate whose CA has expired, or is not valid yet",
 }
 """The outcomes that concern only the next start of the source, in words."""
 UNDECIDED = {

@@ -18,8 +18,17 @@ from zkprov.checks.gates.membership import serving_voters
 from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict
 from zkprov.checks.readiness.links import Link
 from zkprov.checks.readiness.pace import Pace
-from zkprov.checks.security.stores import CERTIFICATES_FIRST, CORRECT_STORE, TRUST_FIRST, store_obstacles
-from zkprov.checks.verdict import WHY_NO_ANSWER, OutOfReach, Unanswered, Unknown, Verdict, listed, unknown_from
+from zkprov.checks.security.certificates import certificates
+from zkprov.checks.security.stores import (
+    CERTIFICATES_FIRST,
+    CHECK_CLOCKS,
+    CORRECT_STORE,
+    RENEW_CA,
+    TRUST_FIRST,
+    store_obstacles,
+    suggest_loading_renewed,
+)
+from zkprov.checks.verdict import WHY_NO_ANSWER, OutOfReach, Purpose, Unanswered, Unknown, Verdict, listed, unknown_from
 from zkprov.model.cluster.members import Members
 from zkprov.model.host.links import Outcome, PortKind
 from zkprov.model.host.start_facts import StartPart
@@ -39,6 +48,12 @@ UPGRADE_OR_NAME_ITSELF = (
     manual_step("upgrade ZooKeeper, the leader last"),
     manual_step("or write the real address into each server's own line, with quorumListenOnAllIPs=true"),
 )
+FOR_CERTIFICATES: dict[Outcome | None, Suggestions] = {
+    Outcome.REJECTS_CERTIFICATE: TRUST_FIRST,
+    Outcome.NOT_TRUSTED: CERTIFICATES_FIRST,
+    Outcome.NOT_YET_VALID: (CHECK_CLOCKS,),
+    Outcome.CA_NOT_VALID: (RENEW_CA,),
+}
 CHECK_DISK = manual_step("find out why its transaction log is slow (iostat -x on its host; flushDelay)")
 
 
@@ -151,7 +166,7 @@ def risks_of_leaving(topology: Topology, readiness: Readiness, ids: Set[int], af
             return link.source in after.observers - ids and link.target in staying and not link.is_about_files
 
         stranded = f"without {names}, an observer might not reach the next leader"
-        risks += _link_risks(Rule.ASK_EVERY_SERVER, stranded, readiness, is_of_observer)
+        risks += _link_risks(Rule.ASK_EVERY_SERVER, stranded, topology, readiness, is_of_observer)
     return _merged(risks)
 
 
@@ -163,7 +178,8 @@ def risks_of_joining(topology: Topology, readiness: Readiness, server_id: int, n
             return link.target in final.ids or link.target == _leader_of(topology)
         return link.target == server_id and link.source in final.ids and not link.is_about_files
 
-    return _link_risks(Rule.ASK_EVERY_SERVER, f"a connection between {name} and a member fails", readiness, is_needed)
+    what = f"a connection between {name} and a member fails"
+    return _link_risks(Rule.ASK_EVERY_SERVER, what, topology, readiness, is_needed)
 
 
 def _risks_of_leading(
@@ -175,7 +191,7 @@ def _risks_of_leading(
     def is_needed(link: Link) -> bool:
         return link.target == server_id and link.source in followers and not link.is_about_files
 
-    yield from _link_risks(Rule.SPARE_VOTER, what, readiness, is_needed)
+    yield from _link_risks(Rule.SPARE_VOTER, what, topology, readiness, is_needed)
     name = topology.name_of(server_id)
     start = readiness.starts.get(name, StartVerdict()).only(*IN_ELECTIONS)
     evidence = tuple(f"{name}: {obstacle.text}" for obstacle in start.obstacles)
@@ -224,7 +240,9 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
         is_call_back = link.port is PortKind.ELECTION and link.source > server_id
         return link.target == server_id and (link.is_about_address or (is_call_back and not link.is_about_files))
 
-    risks = _link_risks(Rule.ASK_EVERY_SERVER, f"{name} could not join the others again", readiness, is_needed)
+    risks = _link_risks(
+        Rule.ASK_EVERY_SERVER, f"{name} could not join the others again", topology, readiness, is_needed
+    )
     start = readiness.starts.get(name, StartVerdict()).fatal
     evidence = tuple(obstacle.text for obstacle in start.obstacles)
     if start.is_only_unanswered:
@@ -242,22 +260,28 @@ def _risks_of_return(topology: Topology, readiness: Readiness, server_id: int, *
     return risks
 
 
-def _link_risks(rule: Rule, what: str, readiness: Readiness, is_needed: Callable[[Link], bool]) -> list[Risk]:
+def _link_risks(
+    rule: Rule, what: str, topology: Topology, readiness: Readiness, is_needed: Callable[[Link], bool]
+) -> list[Risk]:
     needed = list(filter(is_needed, readiness.links))
     failed = [link for link in needed if link.verdict is Verdict.FAIL]
-    risks = [Risk(rule, Gate.LINKS, what, (link.why,), _remedy_for(link)) for link in failed]
+    risks = [Risk(rule, Gate.LINKS, what, (link.why,), _remedy_for(link, topology, readiness)) for link in failed]
     unknown = "cannot determine whether the servers reach each other"
     risks += [unanswered_risk(Gate.LINKS, unknown, (link.why,)) for link in needed if link.is_unanswered]
     return _merged(risks)
 
 
-def _remedy_for(link: Link) -> Suggestions:
-    match link.outcome:
-        case Outcome.REJECTS_CERTIFICATE:
-            return TRUST_FIRST
-        case Outcome.NOT_TRUSTED:
-            return CERTIFICATES_FIRST
-    return (MATCH_TLS if link.is_about_files else OPEN_LINKS,)
+def _remedy_for(link: Link, topology: Topology, readiness: Readiness) -> Suggestions:
+    if link.outcome not in (*FOR_CERTIFICATES, Outcome.EXPIRED):
+        return (MATCH_TLS if link.is_about_files else OPEN_LINKS,)
+    # a handshake does not show why a certificate is rejected, but a fault in the stores does
+    on_disk = certificates(topology, Purpose.LOOK)
+    if on_disk.verdict is Verdict.FAIL and on_disk.next:
+        return on_disk.next
+    if link.outcome in FOR_CERTIFICATES:
+        return FOR_CERTIFICATES[link.outcome]
+    expired = {other.target for other in readiness.links if other.outcome is Outcome.EXPIRED}
+    return (suggest_loading_renewed([topology.name_of(server_id) for server_id in sorted(expired)]),)
 
 
 def _merged(risks: Iterable[Risk]) -> list[Risk]:

@@ -365,11 +365,17 @@ def _mutual_trust_findings(servers: Sequence[ServerSecurity], now_s: float) -> I
     """
     if not servers[0].quorum:
         return
-    refusals = {
-        (showing.label, checking.label)
-        for showing, checking in permutations(servers, 2)
-        if _is_refused(showing.stores.quorum_keys, checking.stores.quorum_trust, now_s)
-    }
+    refusals = set()
+    outdated = set()
+    for showing, checking in permutations(servers, 2):
+        stores = showing.stores.quorum_keys, checking.stores.quorum_trust
+        if _is_refused(*stores):
+            refusals.add((showing.label, checking.label))
+        elif _is_refused(*stores, now_s):
+            outdated.add(showing.label)
+    for label in sorted(outdated):
+        what = "a CA's certificate in its chain has expired, or is not valid yet"
+        yield Finding(label, what, f"put a valid certificate of that CA into the key store of {label}")
     while refusals:
         conflicts = Counter(label for pair in refusals for label in set(pair))
         in_conflict = [server for server in servers if conflicts[server.label]]
@@ -378,8 +384,8 @@ def _mutual_trust_findings(servers: Sequence[ServerSecurity], now_s: float) -> I
         refusals = {pair for pair in refusals if odd.label not in pair}
 
 
-def _is_refused(keys: KeyStore | None, trust: TrustStore | None, now_s: float) -> bool:
-    """Whether both stores were read, and the trust store does not trust the certificate."""
+def _is_refused(keys: KeyStore | None, trust: TrustStore | None, now_s: float | None = None) -> bool:
+    """Whether both stores were read, and the trust store does not trust the certificate. `now_s`: None ignores dates."""
     if keys is None or trust is None or not keys.chain or not trust.certificates:
         return False
     return not leads_to(keys.chain, trust.certificates, now_s)
@@ -392,16 +398,11 @@ def _describe_refusals(
     refusing = [other for other in servers if (server.label, other.label) in refusals]
     keys = server.stores.quorum_keys
     if refusing and keys and keys.leaf:
-        trust_stores = [other.stores.quorum_trust for other in refusing]
-        is_only_expired = all(store and leads_to(keys.chain, store.certificates) for store in trust_stores)
         why = "none of the CAs that they trust signed it"
-        if is_only_expired:
-            why = "a CA's certificate in its chain has expired"
         issuer = keys.leaf.issuer or "no issuer"
         what = f"its certificate, signed by {issuer}, is not trusted by {labels(refusing)}: {why}"
         remedy = f"give {server.label} a certificate of the CA that the members trust"
-        stage = "" if is_only_expired else _missing_stage([server], refusing)
-        yield Finding(server.label, what, stage or remedy)
+        yield Finding(server.label, what, _missing_stage([server], refusing) or remedy)
 
     refused = [other for other in servers if (other.label, server.label) in refusals]
     trust = server.stores.quorum_trust

@@ -5,9 +5,12 @@ The stages: (1) all servers trust both CAs, (2) all get new certificates, (3) al
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from zkprov.model.host.certificates import STORE_NAMES, KeyStore, Lock, Stores, TrustStore
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.suggestion import Suggestion, manual_step
+from zkprov.model.text.shell import shell_command
 
 LOAD_STORES = "zkprov restart --config"
 TRUST_IS_MISSING = "stage 1 of a CA change is missing: keep the old certificates, and trust both CAs on all members"
@@ -16,6 +19,8 @@ CERTIFICATES_ARE_MISSING = (
 )
 TRUST_FIRST = (manual_step(TRUST_IS_MISSING), Suggestion(LOAD_STORES, "loads the trust stores"))
 CERTIFICATES_FIRST = (manual_step(CERTIFICATES_ARE_MISSING), Suggestion(LOAD_STORES, "loads the certificates"))
+CHECK_CLOCKS = manual_step("correct the clocks of these hosts; if they are right, wait until the certificate is valid")
+RENEW_CA = manual_step("add a valid certificate of that CA, with the same key, to the trust store of each member")
 CORRECT_STORE = (
     manual_step("put back the former store, or set the password and the type of this one in zkprov_settings"),
     Suggestion(LOAD_STORES, "writes these settings"),
@@ -28,6 +33,16 @@ _LOCKS = {
     Lock.KEY_PASSWORD: "the key in {path} has another password than the store; ZooKeeper uses one for both",
     Lock.NEEDLESS_PASSWORD: "the key in {path} is not encrypted, but {setting} is set",
 }
+
+
+def suggest_loading_renewed(names: Sequence[str]) -> Suggestion:
+    """For members that run with expired certificates. A server that starts cannot join any of them."""
+    if len(names) == 1:
+        return Suggestion(shell_command("zkprov restart --only {}", names[0]), "first: loads its renewed certificate")
+    return manual_step(
+        f"renew the key stores of {', '.join(names)}, then restart these servers manually, all at once: "
+        "one alone could not join the others again; writes may stop until they are back"
+    )
 
 
 def why_not_loaded(store: KeyStore | TrustStore, field: str) -> str:

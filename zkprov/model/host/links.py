@@ -62,6 +62,9 @@ class Outcome(StrEnum):
     TLS_ONLY = "runs with TLS only"
     REJECTS_CERTIFICATE = "rejects the certificate"
     NOT_TRUSTED = "its certificate is not trusted"
+    EXPIRED = "its certificate has expired"
+    NOT_YET_VALID = "its certificate is not valid yet"
+    CA_NOT_VALID = "its CA is not valid"
     CERTIFICATES_NOT_TRIED = "certificates not tried"
 
 

@@ -5,6 +5,7 @@ A server without TLS takes the first eight bytes for a server id. So only a serv
 
 import contextlib
 import socket
+import time
 
 from ..files.safe_files import open_file
 from ..stores.content import Content, NotOpened
@@ -27,18 +28,27 @@ MODE_BYTES = 5
 CLOSES_WITHIN_S = 0.2
 PARTIAL_CHAIN = 0x80000
 """OpenSSL's flag with which each certificate of a trust store counts, as in Java."""
+NO_CHECK_TIME = 0x200000
+"""OpenSSL's flag with which a certificate is valid at any time."""
 REJECTIONS = ("CERTIFICATE_UNKNOWN", "BAD_CERTIFICATE", "UNKNOWN_CA", "CERTIFICATE_EXPIRED", "CERTIFICATE_REQUIRED")
 MOST_STORE_BYTES = 1_000_000
 NOT_TRUSTED = "its certificate is not trusted"
 REJECTS = "rejects the certificate"
+EXPIRED = "its certificate has expired"
+NOT_YET_VALID = "its certificate is not valid yet"
+CA_NOT_VALID = "its CA is not valid"
 
 
 class Contexts:
-    """Both show this host's certificate. `verifying` has its trust store, and `trusting` accepts every server."""
+    """All show this host's certificate.
 
-    def __init__(self, verifying: "ssl.SSLContext", trusting: "ssl.SSLContext") -> None:
-        self.verifying = verifying
-        self.trusting = trusting
+    `verifying` has its trust store, `timeless` has it too but ignores dates, and `trusting` accepts every server.
+    """
+
+    def __init__(self, keys: Content, password: str, trusted: str) -> None:
+        self.verifying = context_of(keys, password, trusted)
+        self.timeless = context_of(keys, password, trusted, NO_CHECK_TIME)
+        self.trusting = context_of(keys, password, trusted=None)
 
 
 def try_plain_text(connection: socket.socket) -> str:
@@ -64,6 +74,9 @@ def try_tls(connect_and: "Callable[[Callable[[socket.socket], str]], str]", cont
     outcome = connect_and(lambda connection: shake_hands(connection, contexts.verifying))
     if outcome != NOT_TRUSTED:
         return outcome
+    outcome = connect_and(lambda connection: shake_hands(connection, contexts.timeless))
+    if outcome != NOT_TRUSTED:
+        return CA_NOT_VALID if outcome == "open" else outcome
     # if both ends reject each other, a change of the CA lacks its first stage
     is_mutual = connect_and(lambda connection: shake_hands(connection, contexts.trusting)) == REJECTS
     return REJECTS if is_mutual else NOT_TRUSTED
@@ -91,7 +104,7 @@ def contexts_of(settings: "dict[str, str]", pid: int, folder: str) -> "Contexts 
         keys = content_of(key_store)
         password = key_store.read_password()
         trusted = certificates_text(content_of(trust_store))
-        return Contexts(context_of(keys, password, trusted), context_of(keys, password, trusted=None))
+        return Contexts(keys, password, trusted)
     except (ImportError, OSError, ValueError, NotOpened):
         return None
 
@@ -101,14 +114,14 @@ def content_of(store: StoreSettings) -> Content:
         return open_store(file.read(MOST_STORE_BYTES), store.type, store.read_password(), store.has_keys)
 
 
-def context_of(keys: Content, password: str, trusted: "str | None") -> "ssl.SSLContext":
+def context_of(keys: Content, password: str, trusted: "str | None", flags: int = 0) -> "ssl.SSLContext":
     """`trusted`: certificates as PEM; None to accept every server."""
     import ssl
 
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     # the gate `certificates` compares the names, by ZooKeeper's rules
     context.check_hostname = False
-    context.verify_flags |= PARTIAL_CHAIN
+    context.verify_flags |= PARTIAL_CHAIN | flags
     with contextlib.suppress(ssl.SSLError):
         context.set_ciphers("DEFAULT:@SECLEVEL=0")
     if trusted is None:
@@ -124,6 +137,7 @@ def shake_hands(connection: socket.socket, context: "ssl.SSLContext") -> str:
 
     try:
         with context.wrap_socket(connection) as secured:
+            shown = secured.getpeercert()
             # with TLS 1.3, the server rejects a certificate only after the handshake
             secured.sendall(MAGIC)
             secured.recv(1)
@@ -134,4 +148,12 @@ def shake_hands(connection: socket.socket, context: "ssl.SSLContext") -> str:
         return REJECTS if reason.endswith(REJECTIONS) else "certificates not tried"
     except OSError:
         return "certificates not tried"
-    return "open"
+    return judge_dates(str(shown["notBefore"]), str(shown["notAfter"])) if shown else "open"
+
+
+def judge_dates(not_before: str, not_after: str) -> str:
+    import ssl
+
+    if time.time() > ssl.cert_time_to_seconds(not_after):
+        return EXPIRED
+    return NOT_YET_VALID if time.time() < ssl.cert_time_to_seconds(not_before) else "open"

@@ -33,7 +33,7 @@ from zkprov.model.host.certificates import KeyForm, KeyStore, Stores, TrustStore
 from zkprov.model.host.disk_facts import ConfigOnDisk, DiskSpace, FailedWrite, History, Recreation
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
-from zkprov.model.survey.facts import Digests, Fact, FactOutcome, Mode, Srvr, ZabState
+from zkprov.model.survey.facts import Conf, Digests, Fact, FactOutcome, Mode, Srvr, ZabState
 from zkprov.model.survey.ledger_entries import Retired
 from zkprov.observe.host.key_stores import certificates_of
 
@@ -105,9 +105,13 @@ def _late(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
 
 
 def _standalone(made: FakeSurvey, rest: list[str]) -> FakeSurvey:
+    """`standalone 2 id 0`: it reports this id, as a server does that has not read `myid`."""
     alone = Srvr(Mode.STANDALONE, 9, "3.9.5", 0, 5)
     at = HostPort(f"10.0.0.{rest[0]}", 2181)
-    return made.also(facts(f"zk{rest[0]}", at, srvr=alone, config=FactOutcome.ABSENT, identity=FactOutcome.ABSENT))
+    answers = {"srvr": alone, "config": FactOutcome.ABSENT, "identity": FactOutcome.ABSENT}
+    if "id" in rest:
+        answers["conf"] = Conf({"serverId": rest[-1]})
+    return made.also(facts(f"zk{rest[0]}", at, **answers))
 
 
 def _port(made: FakeSurvey, rest: list[str]) -> FakeSurvey:

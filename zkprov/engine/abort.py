@@ -17,7 +17,7 @@ from zkprov.model.suggestion import NarrowSuggestion, Suggestions
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
-from zkprov.plan.rules.refusals import start_members
+from zkprov.plan.rules.refusals import replace_members, start_members
 from zkprov.plan.step import Step
 
 
@@ -89,6 +89,7 @@ def with_missing_members(run: ActiveRun, outcome: Outcome, *, start_options: str
     closed = [facts for facts in topology.members if facts.srvr.outcome is FactOutcome.REFUSED]
     if not suggestions or len(closed) < len(missing_ids):
         suggestions = [suggest_bringing_back(topology, excused=topology.live.ids - missing_ids)]
+    suggestions += replace_members(health)
     narrow = [NarrowSuggestion(*suggestion) for suggestion in suggestions]
     return outcome._replace(next=(*narrow, *outcome.next))
 

@@ -54,7 +54,7 @@ from zkprov.plan.rules.promotion import (
     short_period_without_digests,
 )
 from zkprov.plan.rules.quorum_groups import SeatCandidate, group_notes, refuse_early_vote, refuse_lone_quorum, seat_for
-from zkprov.plan.rules.refusals import failed_safety_gate, start_members
+from zkprov.plan.rules.refusals import failed_safety_gate, replace_members, start_members
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Traits
@@ -172,7 +172,7 @@ def _refuse_too_few_answers(draft: Draft, host: InventoryHost) -> Refusal | None
     refusal = refuse_early_vote(promotion, draft.options, names, draft.command, evidence=evidence)
     if refusal is None:
         return None  # enough voters are in sync
-    return msgspec.structs.replace(refusal, next=(*start_members(health), *refusal.next))
+    return msgspec.structs.replace(refusal, next=(*start_members(health), *refusal.next, *replace_members(health)))
 
 
 def _hypothetical_promotion(host: InventoryHost, health: Health, live: Members, command: str) -> Promotion | None:

@@ -41,7 +41,7 @@ from zkprov.plan.names import listed, names_in
 from zkprov.plan.plan import Leaver, Plan, Refusal
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
-from zkprov.plan.rules.refusals import AGAIN, refusal_for, refuse_maybe_running
+from zkprov.plan.rules.refusals import AGAIN, refusal_for, refuse_maybe_running, replace_members
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.traits import Traits
 
@@ -63,7 +63,9 @@ def plan_remove(health: Health, inventory: Inventory, request: RemoveRequest) ->
     draft = Draft(health, inventory, request)
     servers = in_removal_order(member_named(health.topology, name) for name in request.names)
     if refusal := append_removals(draft, servers):
-        suggestions = (*refusal.next, *_suggest_removing_others(health, request, servers))
+        with_others = _suggest_removing_others(health, request, servers)
+        repeated = replace_members(health) if with_others else ()
+        suggestions = (*(step for step in refusal.next if step not in repeated), *with_others)
         return msgspec.structs.replace(refusal, next=suggestions)
     return draft.as_plan(PlanKind.REMOVE)
 

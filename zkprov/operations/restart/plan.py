@@ -21,7 +21,7 @@ from zkprov.checks.cluster.server_reports import expected_elsewhere
 from zkprov.checks.cluster.topology import Topology, release_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import suggest_correcting_id, why_not_its_disk, why_not_new, why_not_start
-from zkprov.checks.health import Health
+from zkprov.checks.health import Condition, Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.boot import Boot
@@ -70,7 +70,7 @@ from zkprov.plan.plan import (
 from zkprov.plan.provenance import Request
 from zkprov.plan.restarts import switches_sasl
 from zkprov.plan.rules.new_service import NewContainer
-from zkprov.plan.rules.refusals import AGAIN, bring_back, refuse_unread_disk
+from zkprov.plan.rules.refusals import AGAIN, bring_back, refuse_unread_disk, replace_members
 from zkprov.plan.rules.start_checks import OTHER_RELEASE
 from zkprov.plan.step import SWITCHING, Step
 from zkprov.plan.step_kinds import StepKind
@@ -200,7 +200,7 @@ def append_restarts(draft: Draft, asked: Sequence[Leaver], request: RestartReque
     roll = RollingRestart(draft, asked, request, "the restarts create new containers" if recreations else "")
     unneeded_gates = frozenset(NEEDED) if roll.handing_over is None else frozenset()
     refusal = (
-        _refuse_not_in_inventory(draft.inventory, asked, request)
+        _refuse_not_in_inventory(draft, asked, request)
         or _refuse_unstartable(topology, roll.members, request.command)
         or refuse_unexpected_members(draft.health)
         or draft.refuse_for_state(unneeded_gates)
@@ -387,12 +387,15 @@ def _why_no_handover(roll: RollingRestart, leader: Leaver) -> str:
     return request.no_right or why_no_transfer(health, leader.id, roll.in_sync, roll.draft.members)
 
 
-def _refuse_not_in_inventory(inventory: Inventory, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:
+def _refuse_not_in_inventory(draft: Draft, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:
+    inventory = draft.inventory
     unknown = [member.name for member in asked if inventory.host(member.name) is None]
     if not unknown:
         return None
+    if draft.health.condition is Condition.UNSAFE:
+        return draft.refuse_for_state()  # a member that runs standalone reports no id, and so is not recognized
 
-    suggestions = [manual_step(f"add it to {inventory.path}, so that zkprov can stop and start it")]
+    suggestions = [manual_step(f"add it to the inventory {inventory.path}, so that zkprov can stop and start it")]
     if others := tuple(member.name for member in asked if member.name not in unknown):
         only_others = msgspec.structs.replace(request, names=others, every=False)
         suggestions.append(Suggestion(only_others.command, "restarts the others"))
@@ -516,7 +519,7 @@ def _refuse_loss_of_quorum(draft: Draft, asked: Sequence[Leaver], request: Resta
                 Rule.SPARE_VOTER,
                 f"without {member.name} there would be no quorum.",
                 evidence=evidence,
-                next=(*first_steps, override),
+                next=(*first_steps, *replace_members(draft.health), override),
             )
         # after its restart, the member is in sync
         in_sync |= {member.id}

@@ -44,6 +44,7 @@ from zkprov.plan.rules.refusals import (
     refuse_maybe_running,
     refuse_unread_disk,
     remove_and_add,
+    replace_members,
 )
 from zkprov.plan.rules.server_lines import refuse_several_addresses
 from zkprov.plan.step_kinds import StepKind
@@ -328,7 +329,7 @@ def _refuse_for_now(draft: Draft, moved: Moved) -> Refusal | None:
     if reason.rule == Rule.SPARE_VOTER:
         missing = draft.members.voters - draft.in_sync
         override = Suggestion(f"{command} --override R4 --reason …", "if it cannot be reached there, writes stop")
-        suggestions = (*bring_back(missing, draft.names, command), override)
+        suggestions = (*bring_back(missing, draft.names, command), *replace_members(health), override)
     else:
         suggestions = _how_to_hand_over(moved, command)
     return msgspec.structs.replace(refusal_for(reason, command), next=suggestions)

@@ -9,6 +9,7 @@ import msgspec
 from zkprov.checks.changes.lost_quorum import ways_to_quorum
 from zkprov.checks.changes.stop_or_remove import Reason, configuration_unknown, current_blockers
 from zkprov.checks.cluster.newcomers import newcomers_to_await
+from zkprov.checks.cluster.releases import too_old
 from zkprov.checks.cluster.server_reports import expected_elsewhere, is_at_client_port
 from zkprov.checks.cluster.standalone import lone_standalone
 from zkprov.checks.cluster.topology import Topology
@@ -62,7 +63,7 @@ def refuse_for_state(health: Health, command: str, unneeded: Set[Gate] = frozens
     stopping_gate = first_stop([gate for gate in health.gates if gate.gate not in unneeded])
     if stopping_gate is None:
         return None
-    return refuse_by_gate(stopping_gate, command, start_members(health))
+    return refuse_by_gate(stopping_gate, command, (*start_members(health), *replace_members(health)))
 
 
 def _refuse_unchangeable(topology: Topology, command: str) -> Refusal | None:
@@ -203,6 +204,22 @@ def start_members(health: Health, ids: Set[int] | None = None, *, options: str =
     purpose = "starts them, if their hosts run" if len(startable) > 1 else "starts it, if its host runs"
     command = f"zkprov restart --only {','.join(startable)} {options}".rstrip()
     return (Suggestion(command, purpose), *repairs)
+
+
+def replace_members(health: Health) -> Suggestions:
+    """The way out if the members that are down cannot be brought back; empty if zkprov would refuse it."""
+    topology = health.topology
+    is_dynamic = topology.live is not None and bool(topology.live.version)
+    if not is_dynamic or too_old(topology) or health.spare < 0 or health.incidents or current_blockers(health):
+        return ()
+    down = [facts for facts in topology.members if not facts.serving]
+    if not down or any(facts.up or "inventory" not in facts.known_as for facts in down):
+        return ()
+    names = [facts.name for facts in down]
+    if len(names) == 1:
+        return (Suggestion(f"zkprov replace-node {names[0]} NEW", "if its host is lost; NEW is another host"),)
+    # `replace-node` needs all other members
+    return (Suggestion(f"zkprov remove-node {' '.join(names)}", "if their hosts are lost; then add new ones"),)
 
 
 def _is_stopped_inventory_host(facts: ServerFacts, server: Server) -> bool:

@@ -18,7 +18,7 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import BEYOND_REPLICAS, FactOutcome, Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
 from zkprov.model.text.shell import shell_command
-from zkprov.plan.rules.refusals import start_members
+from zkprov.plan.rules.refusals import replace_members, start_members
 from zkprov.reports.status.repair_advice import about_repair
 from zkprov.reports.status.run_advice import RunsHere, about_fences, about_unfinished_run
 from zkprov.reports.words import next_lines
@@ -74,7 +74,7 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
 
     steps = _without_repetitions(remedies)[:MOST_OF_A_KIND]
     if health.leaders and health.spare >= 0:
-        steps += next_lines(start_members(health))
+        steps += next_lines((*start_members(health), *replace_members(health)))
     steps += _about_warnings(health)
     if is_unsafe:
         return ["keep clients away from the other side", *steps, *_address_changes(topology)]

@@ -25,6 +25,7 @@ from zkprov.reports.words import next_lines
 
 MOST_OF_A_KIND = 3
 """Lines of each kind of advice, such as remedies or warnings."""
+BEFORE_SECOND_LEADER = "restart no server until this is fixed: a second leader could be elected"
 
 
 def status_advice(health: Health, here: RunsHere) -> list[str]:
@@ -77,7 +78,9 @@ def _about_gates(health: Health, here: RunsHere) -> list[str]:
         steps += next_lines((*start_members(health), *replace_members(health)))
     steps += _about_warnings(health)
     if is_unsafe:
-        return ["keep clients away from the other side", *steps, *_address_changes(topology)]
+        is_latent = [gate.gate for gate in failing if gate.is_danger] == [Gate.ONE_QUORUM]
+        first = BEFORE_SECOND_LEADER if is_latent else "keep clients away from the other side"
+        return [first, *steps, *_address_changes(topology)]
 
     steps += _disks_of_others(topology.survey)
     steps += _address_changes(topology)

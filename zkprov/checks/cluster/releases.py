@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import itertools
+import re
 from collections.abc import Iterator, Sequence, Set
 from functools import lru_cache
 from typing import NamedTuple
@@ -35,6 +36,8 @@ TRUST_EMPTY = "snapshot.trust.empty=true"
 """Lets a server start without a snapshot. It then writes one as soon as it is in sync (ZOOKEEPER-3781, from 3.5.10)."""
 ONLY_FLAGS = "znode.container."
 """ZooKeeper reads these properties without its prefix, so a line of zoo.cfg has no effect."""
+RELEASE_NAME = re.compile(r"(?<![\w.])(\d+\.\d+\.\d+)(?![\w.])")
+"""Three numbers that are no part of an address."""
 HALF_A_YEAR = datetime.timedelta(days=183)
 
 
@@ -91,6 +94,18 @@ def vulnerabilities_text(release: Release) -> str:
         return ""
     noun = "vulnerability" if len(names) == 1 else "vulnerabilities"
     return f"known {noun} {', '.join(names)}"
+
+
+def with_counted_vulnerabilities(text: str) -> str:
+    """`text` with a number in place of the `vulnerabilities_text` of the release that it names."""
+    named = RELEASE_NAME.search(text)
+    release = Release.read(named[1]) if named else None
+    if release is None or len(known := vulnerabilities(release)) < 2:
+        return text
+    count = f"{len(known)} known vulnerabilities"
+    if fixed := sum(vulnerability.is_fixed_by_debian(release) for vulnerability in known):
+        count += f" (Debian fixes {fixed})"
+    return text.replace(vulnerabilities_text(release), count)
 
 
 def new_default_notes(topology: Topology, path: Sequence[Release], written: Set[str] = frozenset()) -> Iterator[str]:

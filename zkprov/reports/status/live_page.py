@@ -10,6 +10,7 @@ import hashlib
 from functools import cache
 from typing import NamedTuple
 
+from zkprov.checks.cluster.releases import with_counted_vulnerabilities
 from zkprov.checks.gates.leaders import Leader
 from zkprov.checks.verdict import Verdict
 from zkprov.model.inventory.sources import ensemble_options
@@ -79,6 +80,7 @@ def live_page(update: WatchUpdate | None, selected: str, age_s: float, *, is_sta
         first_and_last=first_and_last,
         steps=_steps,
         counted=counted,
+        in_short=with_counted_vulnerabilities,
     )
 
 

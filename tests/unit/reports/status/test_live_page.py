@@ -120,7 +120,8 @@ def test_counts_what_passes_and_shows_a_warning_once() -> None:
     update = update_of(healthy(3).running("3.8.4"))
     gates = update.ensembles[0].status.gates
     page = body(update)
-    assert page.count("vulnerabilit") == 1
+    assert len(re.findall(r"\d+ known vulnerabilities; upgrade to", page)) == 1
+    assert "CVE-" not in page
     assert f"{sum(gate.verdict == 'pass' for gate in gates) - 1} checks pass." in page
 
 

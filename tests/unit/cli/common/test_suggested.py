@@ -112,6 +112,10 @@ def test_commands_for_an_unfinished_run_get_the_typed_options(tmp_path: Path) ->
         assert completed(busy_with("bob", "/zkprov/lock").remedy).endswith(f": zkprov pause --reason …{ADDED}")
 
 
+def test_a_held_lock_names_the_option_that_waits() -> None:
+    assert "--lock-timeout 10m" in busy_with("bob", "/zkprov/lock").remedy
+
+
 def test_commands_for_a_disk_that_can_still_vote_get_the_typed_options() -> None:
     left = Retired(6, "zk6", None, 1, "zk6:/var/lib/zookeeper", LEFT_BEHIND)
     following = status_document(healthy(3).ledger((1, 2, 3), {}, (left,)).health()).next

@@ -76,7 +76,9 @@ def test_all_outputs_agree(case: str, monkeypatch: pytest.MonkeyPatch, tmp_path:
     assert (text.exit_code, as_json.exit_code, plugin.exit_code) == (status_code, check_code, NAGIOS.index(word))
 
     shown = " ".join(text.stdout.split())
-    assert shown.startswith(f"kafka-zk {verdict.upper()} {' '.join(head['headline'].split())}")
+    assert shown.startswith(f"kafka-zk {verdict.upper()} ")
+    detailed = " ".join(run(zkprov, ["status", "--details"]).stdout.split())
+    assert detailed.startswith(f"kafka-zk {verdict.upper()} {' '.join(head['headline'].split())}")
     assert ("quorum lost" in shown) == ("quorum lost" in as_json.stdout) == (quorum == "lost")
     assert plugin.stdout.startswith(f"ZOOKEEPER {word} - kafka-zk: {verdict}, ")
 

@@ -109,6 +109,8 @@ class Zkprov:
         self.secrets = secrets_of(lab) if secrets is None else secrets
         self.inventory = inventory or lab.inventory_path
         self.journal = folder / "journal.db"
+        self.view: tuple[str, ...] = ("--details",)
+        """Most tests examine the evidence. A test of the everyday screens sets this to `()`."""
         self._started = 0
         folder.mkdir(parents=True, exist_ok=True)
 
@@ -118,7 +120,7 @@ class Zkprov:
     def start(self, *arguments: str, inventory: bool = True) -> Running:
         self._started += 1
         named = ("-i", str(self.inventory)) if inventory else ()
-        command = (*COMMAND, "--journal", str(self.journal), *named, *at_pace(arguments))
+        command = (*COMMAND, "--journal", str(self.journal), *named, *self.view, *at_pace(arguments))
         with (
             (self.folder / f"{self._started}.out").open("wb") as out,
             (self.folder / f"{self._started}.err").open("wb") as err,

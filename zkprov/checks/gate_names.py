@@ -64,3 +64,17 @@ class Gate(StrEnum):
     STOPPED = "stopped"
     WRITE = "write"
     ZOO_CFG = "zoo.cfg"
+
+    @property
+    def label(self) -> str:
+        """Its name on a screen. That differs from its value only where an operator would not understand the value."""
+        return _LABELS.get(self, self.value)
+
+
+_LABELS = {
+    Gate.DISK_SPACE: "disk space",
+    Gate.LINKS: "quorum ports",
+    Gate.NO_ROGUE: "outside servers",
+    Gate.PACE: "log speed",
+    Gate.SPARE: "fault tolerance",
+}

@@ -98,11 +98,18 @@ class Health(msgspec.Struct, frozen=True):
         if standalone := lone_standalone(self.topology.survey):
             return f"{standalone.name} is a standalone server, not a member of an ensemble"
 
+        worst = self.worst_gate
+        if worst is None:
+            return ""
+        return worst.summary if worst.gate in SELF_EXPLANATORY else f"{worst.gate.label}: {worst.summary}"
+
+    @property
+    def worst_gate(self) -> GateResult | None:
+        """The gate that explains the verdict best; None if no gate would stop a change."""
         stopping = [result for result in self.gates if result.stops]
         if not stopping:
-            return ""
-        worst = first_danger(stopping) or _first_to_explain(stopping)
-        return worst.summary if worst.gate in SELF_EXPLANATORY else f"{worst.name}: {worst.summary}"
+            return None
+        return first_danger(stopping) or _first_to_explain(stopping)
 
     def _is_due_to_incident(self) -> bool:
         """Whether the first incident explains the condition."""

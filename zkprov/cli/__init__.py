@@ -18,6 +18,7 @@ from zkprov.cli.common.interrupted import INTERRUPTED, exit_interrupted, on_sign
 from zkprov.cli.common.other_words import in_place_of_command, with_connect_option
 from zkprov.cli.common.suggested import completed, sources_option, target_option
 from zkprov.cli.common.surroundings import KEY, Surroundings
+from zkprov.cli.options.details import add_details_option
 from zkprov.cli.options.shared import HELP_OPTIONS, HelpContext, prepare
 from zkprov.cli.options.slips import refuse_slips
 from zkprov.cli.options.statefulset import add_statefulset_options
@@ -225,6 +226,7 @@ def zkprov(ctx: click.Context, inventory: str | None, ensemble: str | None, jour
 
 
 add_statefulset_options(zkprov, ())
+add_details_option(zkprov)
 add_verbose_option(zkprov)
 
 

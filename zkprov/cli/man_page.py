@@ -163,7 +163,7 @@ EXIT_CODES = {
     1: "Failed: an unexpected error.",
     2: "Wrong usage or an invalid file; nothing was changed.",
     3: "Refused by a rule, or the ensemble is unsafe.",
-    4: "Not healthy: a gate failed, or the time ran out. The failed step was undone; earlier ones stay.",
+    4: "Not healthy: a check failed, or the time ran out. The failed step was undone; earlier ones stay.",
     5: "Busy or paused: another run holds the lock, or changes are blocked.",
     6: "Plan out of date: the ensemble, the inventory or the templates changed since.",
     7: "Interrupted: a part may be done. Continue with zkprov resume.",

@@ -33,7 +33,7 @@ from zkprov.engine.journal.result import Outcome, Result
 from zkprov.engine.journal.store import NotRecorded
 from zkprov.engine.run.active_run import ActiveRun, Phase, RunContext, StepReport
 from zkprov.engine.run.canary import emit_write_pauses, with_canary_stats, writing
-from zkprov.engine.run.ending import End, Ending, Stop, carry_out, report_failure
+from zkprov.engine.run.ending import End, Ending, Stop, carry_out, report_failure, state_in_step
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.signals import signal_error
@@ -281,11 +281,14 @@ class Executor(ActiveRun):
         where = f"at step {step.number} of {self.whole_plan.last_number}"
         if self._is_at_beginning:
             where = "before the first step"
+        state = self.server_state
+        if self.stop.is_set() and not state:
+            state = state_in_step(self.whole_plan, step)
         outcome = Outcome(
             exit_code=interruption.exit_code,
             headline=f"Stopped {where}: {interruption}.",
             undone=undone,
-            stands="" if undone else self.server_state,
+            stands="" if undone else state,
             next=suggestions_for(interruption) or (RESUME,),
         )
         return Stop(outcome, step)

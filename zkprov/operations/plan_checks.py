@@ -38,7 +38,7 @@ from zkprov.plan.difference import Difference
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.release_notes import with_release_notes, with_setting_warnings
+from zkprov.plan.release_notes import with_even_voters_warning, with_release_notes, with_setting_warnings
 from zkprov.plan.restarts import target_release
 from zkprov.plan.rules.backup import refuse_backup
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_unremovable
@@ -131,6 +131,7 @@ def annotate_plan(
     """
     without_unit = _joiners_without_unit(ensemble, observation.survey, plan)
     plan = with_host_changes(plan, ensemble.inventory, observation.survey, without_unit)
+    plan = with_even_voters_warning(plan)
     plan = with_release_notes(plan)
     of_joiners = _differences_of_joiners(ensemble, observation, plan)
     plan = msgspec.structs.replace(plan, differences=(*plan.differences, *of_joiners))

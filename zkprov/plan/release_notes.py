@@ -1,4 +1,4 @@
-"""What a plan notes about releases: known vulnerabilities, patch releases that zkprov does not know, and ignored settings."""
+"""What a plan notes about its result: vulnerable or unknown releases, ignored settings, and an even number of voters."""
 
 from __future__ import annotations
 
@@ -9,7 +9,13 @@ from zkprov.model.config.setting_mistakes import setting_warnings
 from zkprov.model.config.zoo_cfg import OF_VOTERS
 from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.release.release import TABLE, Release, nearest_secure, vulnerabilities
+from zkprov.plan.difference import Difference
 from zkprov.plan.plan import Plan
+
+WARNING = "warning: "
+"""A note that begins with this is a warning. Stored plans have no other mark for that."""
+SETTING = "zoo.cfg "
+"""How `Difference.what` begins for a setting."""
 
 
 def with_release_notes(plan: Plan) -> Plan:
@@ -25,13 +31,33 @@ def with_setting_warnings(plan: Plan, inventory: Inventory) -> Plan:
     if not plan.differences and not plan.joiners:
         return plan
     hosts = [host for host in inventory.hosts if host.name in plan.hosts]
-    listed = [host.release for host in hosts if host.release]
-    releases = parse_releases(list(_installed(plan)) or plan.releases.values() or listed)
+    releases = _releases_afterwards(plan) or parse_releases(host.release for host in hosts if host.release)
     # zkprov writes its own settings for every release
     names = [name for host in hosts for name in host.settings if name not in OF_VOTERS]
     warnings = setting_warnings(names, releases)
     # a sync has those of its members already
     return plan.with_notes(*(new for new in warnings if not any(note.endswith(new) for note in plan.notes)))
+
+
+def warnings_about(difference: Difference, plan: Plan) -> list[str]:
+    """The warnings among the plan's notes that are about the setting of this difference."""
+    if difference.sign == "-" or not difference.what.startswith(SETTING):
+        return []
+    warnings = setting_warnings([difference.what.removeprefix(SETTING)], _releases_afterwards(plan))
+    return [warning for warning in warnings if any(note.endswith(warning) for note in plan.notes)]
+
+
+def with_even_voters_warning(plan: Plan) -> Plan:
+    """The plan with a warning if the number of voters becomes even. Groups have their own rule for a quorum."""
+    count = len(plan.final.voters)
+    was_even = bool(plan.base.voters) and len(plan.base.voters) % 2 == 0
+    if count % 2 or was_even or plan.final.groups or plan.split is not None:
+        return plan
+    return plan.with_notes(f"{WARNING}{count} voters tolerate no more failures than {count - 1}; prefer an odd number")
+
+
+def _releases_afterwards(plan: Plan) -> list[Release]:
+    return parse_releases(list(_installed(plan)) or plan.releases.values())
 
 
 def _installed(plan: Plan) -> Iterable[str]:
@@ -46,7 +72,7 @@ def _installed(plan: Plan) -> Iterable[str]:
 def release_notes(used: Iterable[str], installed: Iterable[str]) -> tuple[str, ...]:
     """A warning for each vulnerable release that is `installed`, and a note for each newer patch release that is `used`."""
     notes = [
-        f"warning: {release} has the {vulnerabilities_text(release)}; prefer {nearest_secure(release)}"
+        f"{WARNING}{release} has {vulnerabilities_text(release)}; prefer {nearest_secure(release)}"
         for release in parse_releases(installed)
         if vulnerabilities(release)
     ]

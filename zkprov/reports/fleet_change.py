@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence, Set
+from collections.abc import Callable, Collection, Mapping, Sequence, Set
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -136,15 +136,20 @@ def _for_ensemble(line: str, ensemble: str, inventory: str) -> str:
     return next_line(f"{command} {ensemble_options(inventory, ensemble)}", purpose)
 
 
-def show_planned(
-    planned: Sequence[Planned], canaries: Set[str], left: Set[str], not_begun: Sequence[str], inventory: str
+def show_planned(  # noqa: PLR0913 - the screen of a plan is no part of the overview
+    planned: Sequence[Planned],
+    canaries: Set[str],
+    left: Set[str],
+    not_begun: Sequence[str],
+    inventory: str,
+    *,
+    show_plan: Callable[[Plan], None],
 ) -> None:
-    """Print every plan, then an overview of their differences and their order.
+    """Print every plan with `show_plan`, then an overview of their differences and their order.
 
     `left`: hosts that are in no ensemble. `not_begun`: ensembles that will not be begun,
     because another one has no plan.
     """
-    from zkprov.reports.plan.text import show_plan
     from zkprov.reports.text import show_refusal
 
     out = console()

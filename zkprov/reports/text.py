@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import sys
 import textwrap
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import zip_longest
 from typing import IO, TYPE_CHECKING, Any, cast
 
+from zkprov.checks.verdict import Verdict
 from zkprov.model.errors import BadInputs
 from zkprov.model.suggestion import parse_suggestion
 from zkprov.model.survey.clients import client_lines
@@ -29,6 +30,7 @@ COLOURS = {
     "degraded": "yellow",
     "unknown": "yellow",
     "unsafe": "bold red",
+    "changing": "cyan",
     "pass": "green",
     "fail": "red",
 }
@@ -160,16 +162,19 @@ def _widths(rows: Sequence[Sequence[str]], width: int) -> list[int]:
     return widths
 
 
-def labelled(out: Console, entries: Iterable[tuple[str, str]]) -> None:
-    """Print texts with their labels in front, such as `now` and `next`. An equal label is not repeated.
+def labelled(out: Console, entries: Iterable[tuple[str, str]], *, repeats: bool = False) -> None:
+    """Print texts with their labels in front, such as `now` and `next`.
 
     Two blanks in a text separate a command from its purpose.
+
+    `repeats`: whether an equal label is repeated, so that each finding stands out. `next` never is.
     """
     shown = [(label, text) for label, text in entries if text]
     column = max((len(label) for label, _ in shown), default=0) + GAP
     last_label = ""
     for label, text in shown:
-        first = ("" if label == last_label else label).ljust(column)
+        is_omitted = label == last_label and (label == "next" or not repeats)
+        first = ("" if is_omitted else label).ljust(column)
         last_label = label
         if COMMAND.fullmatch(text):
             print_lines(out, command_lines(text, "", out.width, first))
@@ -255,12 +260,22 @@ def lines(text: Iterable[str]) -> None:
         paragraph(out, line, indent, f"{indent}  ", style="bold" if number == 0 else "")
 
 
-def show_result(ended: Result) -> None:
-    """Print how a run ended, what is in place now, and what to do next."""
+def show_result(ended: Result, *, details: bool = True, said: Collection[str] = ()) -> None:
+    """Print how a run ended, what is in place now, and what to do next.
+
+    `details`: whether to print the figures that need no attention
+    `said`: what the run could not check, if this command has printed that already
+    """
     out = console(err=ended.exit_code != 0)
     headline = ended.headline
-    if ended.exit_code == 0 and ended.longest_pause_s:
-        headline = f"{headline.rstrip('.')}. Longest write pause: {milliseconds(ended.longest_pause_s)}."
+    pause = milliseconds(ended.longest_pause_s) if ended.exit_code == 0 and ended.longest_pause_s else ""
+    writes = f"zkprov's own: {account_text(ended.writes)}" if ended.writes else ""
+    if not details and ended.writes and ended.writes.verdict is Verdict.PASS:
+        writes = "none of zkprov's test writes was lost"
+        if pause:
+            writes = f"paused for {pause} at most; {writes}"
+    elif pause:
+        headline = f"{headline.rstrip('.')}. Longest write pause: {pause}."
     paragraph(out, headline, "", "  ", style="bold" if ended.exit_code else "green")
     for line in ended.evidence:
         paragraph(out, line, "  ", "    ")
@@ -269,8 +284,10 @@ def show_result(ended: Result) -> None:
     members = ended.stands.partition("{")[2]
     is_repeated = members and members in headline and not ended.exit_code
     now = "" if is_repeated else ended.stands
-    writes = f"zkprov's own: {account_text(ended.writes)}" if ended.writes else ""
-    clients = client_lines(ended.clients) if ended.clients else []
+    clients = client_lines(ended.clients, all_sessions=details) if ended.clients else []
+    warnings = [("warning", text) for text in ended.warnings]
+    unknown = [("unknown", text) for text in ended.unchecked if details or text not in said]
     following = [("next", step) for step in ended.next]
-    doubts = [*(("warning", text) for text in ended.warnings), *(("unknown", text) for text in ended.unchecked)]
-    labelled(out, [("undone", ended.undone), ("writes", writes), ("now", now), *clients, *doubts, *following])
+    labelled(
+        out, [("undone", ended.undone), ("writes", writes), ("now", now), *clients, *warnings, *unknown, *following]
+    )

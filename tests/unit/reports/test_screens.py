@@ -13,7 +13,6 @@ from tests.support.plans import plan, server
 from tests.support.runs import RunStory, finished_run
 from tests.support.surveys import FakeSurvey, healthy, outage
 from zkprov.checks.health import check_health
-from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Result
 from zkprov.model.release.release import TABLE
@@ -31,7 +30,7 @@ from zkprov.reports.run.build import run_report
 from zkprov.reports.run.listing import show_runs
 from zkprov.reports.run.progress import Progress
 from zkprov.reports.run.text import show as show_report
-from zkprov.reports.status.document import GateRow, StatusDocument, status_document
+from zkprov.reports.status.document import StatusDocument, status_document
 from zkprov.reports.status.fleet import fleet_document, seen_row, show_seen
 from zkprov.reports.status.text import show_status, unknown_facts
 from zkprov.reports.words import command_lines, step_label, wrapped
@@ -82,14 +81,14 @@ def document(made: FakeSurvey) -> StatusDocument:
 
 
 class TestStatus:
-    def test_a_healthy_ensemble_takes_three_lines_and_a_table(self, screen: Screen) -> None:
+    def test_the_details_have_the_configuration_and_every_gate(self, screen: Screen) -> None:
         shown = screen(lambda: show_status(document(healthy(3).running(str(TABLE.best)).spare("zk4", "zk5"))))
         assert shown.splitlines()[:3] == [
             "kafka-zk  SAFE  one leader: zk3",
             "  3 voters, tolerates 1 failure; epoch 7, config 700000012",
             "  3 of 3 members answer; 2 hosts of the inventory are not members",
         ]
-        assert len(shown.splitlines()) == 8
+        assert all(f"\n{gate.gate} " in shown for gate in healthy(3).health().gates)
 
     @pytest.mark.parametrize(("days", "is_old"), [(-1, False), (183, False), (184, True)])
     def test_an_old_table_of_releases_adds_only_a_note(self, screen: Screen, days: int, is_old: bool) -> None:
@@ -107,7 +106,6 @@ class TestStatus:
         found = msgspec.structs.replace(found, ensemble=head, servers=[*found.servers, second])
         assert "  3 of 3 members answer" in screen(lambda: show_status(found)).splitlines()
 
-    @pytest.mark.parametrize("gates", [False, True])
     @pytest.mark.parametrize(
         "made",
         [
@@ -118,8 +116,12 @@ class TestStatus:
             outage(),
         ],
     )
-    def test_status_fits_80_columns(self, screen: Screen, made: FakeSurvey, gates: bool) -> None:
-        screen(lambda: show_status(document(made), gates=gates))
+    def test_status_fits_80_columns(self, screen: Screen, made: FakeSurvey) -> None:
+        screen(lambda: show_status(document(made)))
+
+    def test_the_details_have_the_evidence_that_a_summary_leaves_out(self, screen: Screen) -> None:
+        shown = " ".join(screen(lambda: show_status(document(healthy(9).down(1, 2, 3, 4)))).split())
+        assert "and 1 more; zk4: connection refused" in shown
 
     def test_the_sides_of_a_split_have_a_line_each(self, screen: Screen) -> None:
         lines = screen(lambda: show_status(document(outage()))).splitlines()
@@ -129,65 +131,24 @@ class TestStatus:
     def test_equal_reasons_share_a_line_with_the_servers_named_once(self) -> None:
         made = healthy(3).having(1, mntr=FactOutcome.CLOSED, conf=FactOutcome.CLOSED).having(2, mntr=FactOutcome.CLOSED)
         found = document(made.having(3, disk=FactOutcome.DENIED))
-        gates = [
-            GateRow(name, Verdict.UNKNOWN, False, False, "", [f"{who}: disk at zk3:1: no access"], [], "")
-            for name, who in (("room", "zk3"), ("certificates", "3 (zk3)"))
-        ]
-        assert unknown_facts(found, gates) == [
-            "room, certificates: disk: no access (zk3)",
-            "mntr, conf: closed (zk1, zk2)",
-            "disk: denied (zk3)",
-        ]
-
-    def test_a_warning_is_no_reason_why_a_gate_is_unknown(self) -> None:
-        warning = "zk1: runs a vulnerable release"
-        gate = GateRow("release", Verdict.UNKNOWN, False, False, "", ["zk3: timeout", warning], [], "", [warning])
-        assert unknown_facts(document(healthy(3)), [gate]) == ["release: timeout (zk3)"]
-
-    def test_missing_session_is_one_reason_for_all_questions(self) -> None:
-        why = "no session: no answer in 3.0 s"
-        gates = [
-            GateRow(
-                name,
-                Verdict.UNKNOWN,
-                False,
-                False,
-                "",
-                [f"zk{n}: {asked} at zk{n}:2181: {why}" for n in (1, 2)],
-                [],
-                "",
-            )
-            for name, asked in (("same config", "/zookeeper/config"), ("same history", "identity"))
-        ]
-        assert unknown_facts(document(healthy(3)), gates)[0] == f"same config, same history: {why} (zk1, zk2)"
+        assert unknown_facts(found) == ["mntr, conf: closed (zk1, zk2)", "disk: denied (zk3)"]
 
     def test_commands_that_an_admin_server_lacks_share_a_line(self) -> None:
         lacking = {
             name: Fact(name, FactOutcome.CLOSED, detail=f"Unknown command: {name}") for name in ("zabstate", "leader")
         }
-        (line,) = unknown_facts(document(healthy(3).having(2, **lacking)), [])
+        (line,) = unknown_facts(document(healthy(3).having(2, **lacking)))
         assert line.startswith("AdminServer of zk2 (zabstate, leader): Unknown command")
 
-    def test_unknown_facts_say_whether_there_is_anything_to_do(self) -> None:
-        found = document(healthy(3).having(2, **dict.fromkeys(("zabstate", "leader", "hash"), FactOutcome.TIMEOUT)))
-        unread = GateRow("room", Verdict.UNKNOWN, False, False, "", ["zk1: disk: not read"], [], "")
-        digests = GateRow("digests", Verdict.UNKNOWN, False, False, "not compared yet", [], [], "")
-        assert unknown_facts(found, [unread, digests]) == [
-            "room: needs SSH: zkprov discover --help (zk1)",
-            "digests: not compared yet; nothing to do",
-            "AdminServer of zk2 (zabstate, leader, hash): timeout; nothing to do",
-        ]
-
     def test_a_quorum_that_does_not_answer_in_time_is_not_called_lost(self, screen: Screen) -> None:
-        frozen = screen(lambda: show_status(document(healthy(3).paused(1, 2)), gates=True))
+        frozen = screen(lambda: show_status(document(healthy(3).paused(1, 2))))
         assert "  3 voters, no quorum seen" in frozen and "no answer from 2 of 3 servers in " in frozen
         assert "zk1, zk2 may hang or be cut off: look at their processes" in " ".join(frozen.split())
         assert "3 voters, quorum lost" in screen(lambda: show_status(document(healthy(3).down(1, 2).looking(3))))
 
     def test_unasked_questions_and_silent_servers_are_not_listed_as_unknown(self) -> None:
         found = document(healthy(3).telling(*("srvr", "mntr", "conf", "cons", "config", "identity")).down(2))
-        gate = GateRow("x", Verdict.UNKNOWN, False, False, "", ["zk2: refused", "zk1: disk: not asked"], [], "")
-        assert unknown_facts(found, [gate]) == []
+        assert unknown_facts(found) == []
 
 
 class TestPlan:
@@ -228,8 +189,9 @@ class TestRun:
         lines = screen(lambda: list(map(progress, told.events))).splitlines()
         assert lines[0].split() == ["#", "step", "took", "write", "pause", "result"]
         assert lines[3].split() == ["3", "promote", "zk4", "1.25", "s", "483", "ms", "voting"]
-        assert lines[5].split(maxsplit=3) == ["4", "wait", "FAILED", "gate `members answer`"]
-        assert " ".join(" ".join(lines[6:]).split()) == f"1 start zk4 FAILED {LONG}"
+        assert lines[5].split(maxsplit=3) == ["4", "wait", "FAILED", "check `members answer`"]
+        failed = " ".join(" ".join(lines[6:]).split())
+        assert failed.endswith(" …") and f"1 start zk4 FAILED {LONG}".startswith(failed.removesuffix(" …"))
 
     def test_result_fits_the_screen(self, screen: Screen) -> None:
         done = Result("r", State.DONE, 0, "Done: {1,2,3}.", stands="members {1,2,3}", longest_pause_s=0.378)

@@ -147,4 +147,4 @@ def _completed(
 
 def _reason_of_gate(gate: GateResult) -> Reason:
     evidence = tuple(map(str, gate.evidence[:MOST_EVIDENCE])) or (gate.summary,)
-    return Reason(Rule.ASK_EVERY_SERVER, f"gate `{gate.name}` failed", evidence, suggestion_lines(gate.next))
+    return Reason(Rule.ASK_EVERY_SERVER, f"check `{gate.gate.label}` failed", evidence, suggestion_lines(gate.next))

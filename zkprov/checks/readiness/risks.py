@@ -321,4 +321,4 @@ def _lines_by_reason(topology: Topology, reasons: Mapping[int, str]) -> list[str
 
 def unmeasured_lines(topology: Topology, readiness: Readiness) -> list[str]:
     """`unmeasured`, with the gate before each line."""
-    return [f"{gate}: {line}" for gate, lines in unmeasured(topology, readiness).items() for line in lines]
+    return [f"{gate.label}: {line}" for gate, lines in unmeasured(topology, readiness).items() for line in lines]

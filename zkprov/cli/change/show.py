@@ -34,6 +34,6 @@ def show(args: ShowArguments) -> None:
     from zkprov.reports.plan.text import show_origin
 
     plan = as_shown(load_plan(args.plan))
-    print_plan(plan, args.output)
     if args.output == "text":
         show_origin(plan)
+    print_plan(plan, args.output)

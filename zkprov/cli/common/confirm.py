@@ -58,7 +58,7 @@ def agrees(question: str, *, err: bool = False) -> bool:
     # the reader of a pipe may never show the question
     err = err or (sys.stderr.isatty() and not sys.stdout.isatty())
     with AREA.suspended():
-        return click.confirm(f"\n{question}", default=False, err=err)
+        return click.confirm(question, default=False, err=err)
 
 
 def confirm_run(run: RunDocument, why: str) -> bool:

@@ -14,6 +14,7 @@ from zkprov.terminal.closed_pipe import begin_change
 
 GIVE_UP_S = 4.2
 """Time from the first signal until the process ends. It may end anywhere, because each action is recorded before it begins."""
+STATE_UNKNOWN = "unknown: zkprov had no time to find out; zkprov status shows it"
 
 
 class SignalHandler:
@@ -57,5 +58,5 @@ class SignalHandler:
         for last_act in self.on_forced_exit:
             last_act()
         drain_before_exit()
-        AREA.interject(f"interrupted\nnext   {self._again}", last=True)
+        AREA.interject(f"interrupted\nnow    {STATE_UNKNOWN}\nnext   {self._again}", last=True)
         os._exit(ExitCode.INTERRUPTED)

@@ -46,7 +46,7 @@ HEADINGS = {
         "kerberos_service",
     ),
     "Your own templates and playbooks": ("templates", "playbooks"),
-    "Output and CI": ("output", "detailed_exitcode", "events", "junit", "made_by", "verbose", "help"),
+    "Output and CI": ("output", "details", "detailed_exitcode", "events", "junit", "made_by", "verbose", "help"),
 }
 """Heading → the options below it, in the order of the help.
 

@@ -19,6 +19,7 @@ from zkprov.cli.common.suggested import completed
 from zkprov.cli.common.surroundings import surroundings
 from zkprov.cli.inspect.fleet_status import fleet_status, show_fleet_status
 from zkprov.cli.inspect.statefulset_status import with_kubernetes_advice
+from zkprov.cli.options.details import wants_details
 from zkprov.cli.options.duration_types import Duration
 from zkprov.cli.options.fleet import FleetSelection, fleet_options, selected_fleet
 from zkprov.cli.options.general import output_option, was_typed
@@ -113,7 +114,7 @@ def _show_once(args: StatusArguments) -> Health:
     with outlets(args.metrics_file, notify=None) as monitoring, _watcher(args.target, is_routine=True) as watcher:
         with working("asking the servers"):
             health = watcher.watch_until_clear()
-        monitoring.publish(health, _print(health, args.output, gates=False))
+        monitoring.publish(health, _print(health, args.output, is_check=False))
     return health
 
 
@@ -164,7 +165,6 @@ def _watch(args: StatusArguments) -> WatchUpdate:
 
 @contextlib.contextmanager
 def _watching_one(args: StatusArguments) -> Iterator[NextUpdate]:
-    from zkprov.reports.status.text import show_status
     from zkprov.reports.status.watch_update import Surveyed, WatchUpdate
 
     def next_update() -> tuple[WatchUpdate, PrintFrame]:
@@ -174,7 +174,7 @@ def _watching_one(args: StatusArguments) -> Iterator[NextUpdate]:
         monitoring.publish(health, document)
         monitoring.notify_of_change(document, began_s)
         shown = _with_typed_target(document)
-        return WatchUpdate(document, [Surveyed(health, shown)]), lambda out: show_status(shown, out=out)
+        return WatchUpdate(document, [Surveyed(health, shown)]), partial(_screen(health, is_check=False), shown)
 
     with outlets(args.metrics_file, args.notify) as monitoring, _watcher(args.target, is_routine=True) as watcher:
         yield next_update
@@ -255,7 +255,9 @@ class CheckArguments(NamedTuple):
 def check(args: CheckArguments) -> None:
     """Run all health checks once. Nothing is changed.
 
-    Each check (gate) prints pass, fail or unknown, with its evidence. Exit codes: 0 safe, 3 unsafe, 4 degraded or unknown.
+    It shows the checks that do not pass, counts the others, and ends with the verdict.
+
+    Exit codes: 0 safe, 3 unsafe, 4 degraded or unknown.
 
     With --manifest, the verdict is about applying that manifest. It is unsafe if that could create a second ensemble, or
     lose the quorum or the data.
@@ -290,7 +292,7 @@ def check(args: CheckArguments) -> None:
             health, compared = _compare_trees(watcher, health, args.subtree or "/", max_znodes)
         health = watcher.with_brokers(health)
 
-    monitoring.publish(health, _print(health, args.output, gates=True, trees=compared))
+    monitoring.publish(health, _print(health, args.output, is_check=True, trees=compared))
     overall = health.overall
     exit_with(overall.severity.plugin_code if is_plugin else overall.exit_code(strict=True))
 
@@ -322,10 +324,8 @@ def _document(health: Health, trees: Compared | None = None) -> StatusDocument:
     return with_kubernetes_advice(status_document(health, trees, here), health, here)
 
 
-def _print(health: Health, output: str, *, gates: bool, trees: Compared | None = None) -> StatusDocument:
-    """Print the result, and return its document. `gates`: list each gate."""
-    from zkprov.reports.status.text import show_status
-
+def _print(health: Health, output: str, *, is_check: bool, trees: Compared | None = None) -> StatusDocument:
+    """Print the result, and return its document."""
     document = _document(health, trees)
     if (ci_recorder := current_ci_recorder()) is not None:
         ci_recorder.judged(document)
@@ -335,8 +335,18 @@ def _print(health: Health, output: str, *, gates: bool, trees: Compared | None =
     elif output == "nagios":
         _print_plugin_line(document)
     else:
-        show(_with_typed_target(document), partial(show_status, gates=gates))
+        show(_with_typed_target(document), _screen(health, is_check=is_check))
     return document
+
+
+def _screen(health: Health, *, is_check: bool) -> Callable[..., None]:
+    """The function that prints the document of `health`. It takes the document, and may take a console."""
+    from zkprov.reports.status.brief import show_brief_check, show_brief_status
+    from zkprov.reports.status.text import show_status
+
+    if wants_details():
+        return show_status
+    return partial(show_brief_check if is_check else show_brief_status, health)
 
 
 def _print_json(document: object, *, one_line: bool) -> None:

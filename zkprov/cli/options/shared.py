@@ -8,6 +8,7 @@ from weakref import WeakSet
 import click
 
 from zkprov.cli.common.other_words import add_json_flag
+from zkprov.cli.options.details import add_details_option
 from zkprov.cli.options.statefulset import add_statefulset_options
 from zkprov.cli.options.verbose import add_verbose_option
 
@@ -50,4 +51,5 @@ def _prepare_one(command: click.Command, path: tuple[str, ...]) -> None:
     command.get_help_option(click.Context(command, help_option_names=HELP_OPTIONS))
     add_statefulset_options(command, path)
     add_json_flag(command)
+    add_details_option(command)
     add_verbose_option(command)

@@ -22,7 +22,7 @@ READ_ONLY_VERBS = {
 }
 """Verb → the path of its command. These verbs do not change the ensemble."""
 
-_NOT_FOR_STEPS = frozenset({"alert-rules", "verbose", "statefulset", "context", "manifest"})
+_NOT_FOR_STEPS = frozenset({"alert-rules", "verbose", "details", "statefulset", "context", "manifest"})
 """Further options that a step does not have. All steps act on the ensemble of the runbook's inventory."""
 
 

@@ -21,7 +21,7 @@ _TYPED_WORDS = "zkprov.arguments"
 _NOT_PASSED_ON = frozenset(
     {
         "fleet_all", "fleet_limit", "parallel", "max_fail", "canaries", "inventory", "ensemble",
-        "yes", "dry_run", "detailed_exitcode", "output", "events", "junit", "ask_become_pass", "verbose",
+        "yes", "dry_run", "detailed_exitcode", "output", "events", "junit", "ask_become_pass", "verbose", "details",
     }
 )  # fmt: skip
 """Options that apply to the whole change."""

@@ -22,7 +22,7 @@ from zkprov.cli.options.general import number_option, with_options
 from zkprov.cli.options.run import RunOptions
 from zkprov.cli.options.target import TargetOptions
 from zkprov.cli.running.child_command_lines import ChildCommandLines
-from zkprov.cli.running.plan_output import NOTHING_TO_DO
+from zkprov.cli.running.plan_output import NOTHING_TO_DO, plan_screen
 from zkprov.cli.running.run_command import event_lines
 from zkprov.model.errors import BadInput
 
@@ -150,7 +150,8 @@ class FleetChange:
         skipped = outlook(self._order.canaries, self._order.others, refused, self._options)
         if self._run.prints_text:
             left_out = set(self._ensembles.left_out)
-            show_planned(planned, set(self._order.canaries), left_out, skipped, self._ensembles.path_to_name)
+            inventory = self._ensembles.path_to_name
+            show_planned(planned, set(self._order.canaries), left_out, skipped, inventory, show_plan=plan_screen())
         if self._run.dry_run:
             has_plans = any(one.can_run for one in planned)
             code = dry_run_exit_code(list(refused.values()), has_plans=has_plans, detailed=self._run.detailed_exitcode)

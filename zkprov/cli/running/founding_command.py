@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple, NoReturn, TypeVar
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.confirm import ask_to_apply, require_acceptance_of_unknown
 from zkprov.cli.common.output import exit_with
+from zkprov.cli.options.details import wants_details
 from zkprov.cli.options.general import Decorator, dry_run_option, operator_option, with_options, yes_option
 from zkprov.cli.options.run import RunOptions, ci_options, events_option
 from zkprov.cli.options.steps import StepOptions, accept_option, pace_options
@@ -60,6 +61,7 @@ def confirm_and_found(
 
     `founding`: what will be done. `carry_out` reports each action as one line, on stderr and for CI.
     """
+    from zkprov.checks.cluster.releases import with_counted_vulnerabilities
     from zkprov.ensemble.preflight import check_pythons
     from zkprov.plan.provenance import unknown_releases
     from zkprov.plan.release_notes import release_notes
@@ -72,7 +74,7 @@ def confirm_and_found(
     show(founding, ensemble)
     releases = [host.release for host in hosts if host.release]
     notes = release_notes(used=releases, installed=releases)
-    labelled(console(), [("note", note) for note in notes])
+    labelled(console(), [("note", note if wants_details() else with_counted_vulnerabilities(note)) for note in notes])
     if args.run.dry_run:
         exit_with(ExitCode.DONE)
     require_acceptance_of_unknown(unknown_releases(releases, options))

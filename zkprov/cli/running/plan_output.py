@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NoReturn
 
@@ -12,6 +12,7 @@ import click
 from zkprov.cli.common.ci_reports import current_ci_recorder
 from zkprov.cli.common.output import exit_with, print_json, show
 from zkprov.cli.common.suggested import completed_refusal, typed_target
+from zkprov.cli.options.details import wants_details
 from zkprov.cli.options.target import TargetOptions
 from zkprov.model.exit_codes import ExitCode
 
@@ -25,7 +26,6 @@ NOTHING_TO_DO = "nothing to do"
 
 def print_plan(plan: Plan, output: str) -> None:
     from zkprov.reports.documents import ChangeDocument
-    from zkprov.reports.plan.text import show_plan
 
     if output == "json":
         print_json(ChangeDocument(plan=plan))
@@ -34,7 +34,15 @@ def print_plan(plan: Plan, output: str) -> None:
 
         show(plan, lambda shown: click.echo(plan_markdown(shown)))
     else:
-        show(plan, show_plan)
+        show(plan, plan_screen())
+
+
+def plan_screen() -> Callable[[Plan], None]:
+    """The function that prints a plan for this command."""
+    from zkprov.reports.plan.brief import show_brief_plan
+    from zkprov.reports.plan.text import show_plan
+
+    return show_plan if wants_details() else show_brief_plan
 
 
 def warn_if_no_reconfig_permission(ensemble: Ensemble, survey: Survey, plan: Plan) -> None:

@@ -14,6 +14,7 @@ from zkprov.cli.common.confirm import confirm_run
 from zkprov.cli.common.output import print_json, show
 from zkprov.cli.common.suggested import completed_result, typed_target
 from zkprov.cli.common.surroundings import surroundings
+from zkprov.cli.options.details import wants_details
 from zkprov.cli.options.run import STDOUT, RunOptions
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import BadInput, ZkprovError
@@ -153,5 +154,6 @@ def _print_result(result: Result, plan: Plan | None, options: RunOptions) -> Non
     if options.output == "json":
         print_json(ChangeDocument(plan=plan, result=result))
     elif options.prints_text:
-        show(completed_result(result), show_result)
+        said = plan.unchecked if plan else ()
+        show(completed_result(result), partial(show_result, details=wants_details(), said=said))
     sys.stdout.flush()

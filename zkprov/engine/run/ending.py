@@ -23,6 +23,7 @@ from zkprov.model.suggestion import ABORT, RESUME
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 from zkprov.plan.step import Step
+from zkprov.plan.step_kinds import PASSIVE, RECONFIGURING, StepKind
 
 
 class Stop(NamedTuple):
@@ -171,6 +172,23 @@ def describe_failure(run: PlanRun, error: RunError) -> Outcome:
 
     headline = f"Stopped at step {run.current_step.number} of {run.whole_plan.last_number}: {reason.rstrip('.')}."
     return Outcome(ExitCode.INTERRUPTED, headline, tuple(evidence))
+
+
+def state_in_step(plan: Plan, step: Step) -> str:
+    """The state of the ensemble if a run stops at any moment of `step`, and has stopped no server in it.
+
+    It follows from the plan, because a signal leaves no time to ask the servers.
+    """
+    name = plan.name_of(step.server)
+    if step.kind in PASSIVE:
+        return f"members {step.before}; step {step.number} changes no server"
+    if step.kind is StepKind.START:
+        return f"members {step.before}; {name} may be running, but is no member yet"
+    if step.kind is StepKind.RETIRE:
+        return f"members {step.before}; {name} is no member any more, but may still be running"
+    if step.kind in RECONFIGURING and str(step.before) != str(step.after):
+        return f"members {step.before}, or {step.after} if step {step.number} has taken effect"
+    return f"members {step.before}; step {step.number} ({plan.title_of(step)}) may be partly done"
 
 
 def aborted(plan: Plan) -> Outcome:

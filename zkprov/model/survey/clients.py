@@ -45,9 +45,9 @@ def is_uneven(servers: tuple[ServerSessions, ...]) -> bool:
     return share >= FEW and (min(counts) < share / 2 or max(counts) > share * 2)
 
 
-def client_lines(clients: Clients) -> list[tuple[str, str]]:
-    """(label, text) for people."""
-    lines = [("clients", text) for text in _sessions(clients)]
+def client_lines(clients: Clients, *, all_sessions: bool = True) -> list[tuple[str, str]]:
+    """(label, text) for people. `all_sessions`: whether to count the sessions even if they are not uneven."""
+    lines = [("clients", text) for text in _sessions(clients)] if all_sessions or clients.uneven else []
     if not clients.members_changed:
         return lines
     if clients.connect_string is None:

@@ -177,7 +177,6 @@ def find_gaps(
 
     disks = member_disks(topology)
     notes += _overridden_flags(members, disks)
-    notes += _no_admin_server_note(topology, inventory)
 
     other_password = needs_digest and all(_has_active_digest(disk, static=static) for disk in disks.values())
     right = "" if with_password else no_right
@@ -207,13 +206,6 @@ def _silent_admin_server_note(facts: ServerFacts, disk: Disk, host: InventoryHos
     if facts.zabstate.value is None and _has_admin(disk, reported_release(facts)):
         problem = f"its AdminServer does not answer ({facts.zabstate})"
         yield f"{host.name}: {problem}; check zkprov_admin_port and zkprov_admin_address"
-
-
-def _no_admin_server_note(topology: Topology, inventory: Inventory) -> Iterator[str]:
-    members = {facts.name for facts in topology.members}
-    names = ", ".join(host.name for host in inventory.hosts if host.admin_port is None and host.name in members)
-    if names:
-        yield f"digests are not compared, because there is no AdminServer (zkprov_admin_port: 0): {names}"
 
 
 def _overridden_flags(members: Sequence[MemberGaps], disks: Mapping[str, Disk]) -> Iterator[str]:

@@ -22,8 +22,9 @@ from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.release.release import TABLE, Release, why_refused
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
-from zkprov.operations.adopt.layout_texts import missing_lines, notes_about
+from zkprov.operations.adopt.layout_texts import missing_lines, moved_folders, notes_about
 from zkprov.operations.upgrade.release_switch import refuse_failing_start
+from zkprov.plan.difference import Difference
 from zkprov.plan.names import names_in
 from zkprov.plan.plan import Refusal
 from zkprov.plan.step import CORRECTED, CURRENT
@@ -49,6 +50,7 @@ class LayoutChange(msgspec.Struct, frozen=True):
     moves: Mapping[str, Layout] = {}
     install: Mapping[Release, tuple[str, ...]] = {}
     lines: tuple[str, ...] = ()
+    differences: tuple[Difference, ...] = ()
     notes: tuple[str, ...] = ()
     postponed: Refusal | None = None
     moves_later: frozenset[str] = frozenset()
@@ -169,6 +171,7 @@ def _meet_need(need: _Need, health: Health, inventory: Inventory, layouts: Mappi
         moves=need.unsuited,
         install=install,
         lines=missing_lines(need.hosts, need.unsuited, need.old, path),
+        differences=moved_folders(need.hosts, need.unsuited),
         notes=(
             *notes_about(need.hosts, need.unsuited, need.old, path),
             *new_default_notes(health.topology, (need.old, *path), written={WHITELIST, ADMIN_ENABLED}),

@@ -13,6 +13,7 @@ from zkprov.model.host.layout import Layout
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.release.release import Release, concerns
 from zkprov.operations.adopt.host_texts import group_by_text
+from zkprov.plan.difference import Difference
 
 REVERT = "zkprov adopt --revert"
 
@@ -41,19 +42,30 @@ def _missing_on(host: InventoryHost, layout: Layout) -> Iterator[str]:
         yield f"a drop-in that suits {unit} as it is now (it is written again)"
     elif not layout.switches:
         yield f"a unit that starts {host.install_dir}/current (a drop-in for {unit} does that)"
+    if layout.hidden:
+        yield f"other jars ({unit} sees the jars of zkprov in the place of {' and '.join(layout.hidden)})"
     if layout.folder:
         yield f"a folder where ZooKeeper can write zoo.cfg (it moves to {layout.folder}, with a link)"
+
+
+def moved_folders(hosts: Sequence[InventoryHost], moves: Mapping[str, Layout]) -> tuple[Difference, ...]:
+    """A difference for each zoo.cfg that moves to a folder in which ZooKeeper can write it."""
+    return tuple(
+        Difference("~", "folder of zoo.cfg", host.zoo_cfg_dir, moves[host.name].folder, hosts=(host.name,))
+        for host in hosts
+        if host.name in moves and moves[host.name].folder
+    )
 
 
 def notes_about(
     hosts: Sequence[InventoryHost], moves: Mapping[str, Layout], old: Release, path: Sequence[Release]
 ) -> tuple[str, ...]:
-    on_hosts = {host.name: _notes_on(host, moves[host.name]) for host in hosts if host.name in moves}
+    on_hosts = {host.name: _notes_on(moves[host.name]) for host in hosts if host.name in moves}
     notes = list(group_by_text(on_hosts))
 
-    stay = "old releases, units and scripts stay on the hosts"
+    stay = "the old release and unit stay"
     if moves and old.has_reconfig:
-        notes.append(f"{stay}; to use them again: {REVERT}")
+        notes.append(f"{stay}; to go back: {REVERT}")
     elif moves:
         notes.append(f"{stay}, but {old} cannot read newer data")
     if path[-1] != old:
@@ -63,9 +75,7 @@ def notes_about(
     return tuple(notes)
 
 
-def _notes_on(host: InventoryHost, layout: Layout) -> Iterator[str]:
-    if layout.hidden:
-        yield f"{host.unit}.service sees the jars of zkprov in the place of {' and '.join(layout.hidden)}"
+def _notes_on(layout: Layout) -> Iterator[str]:
     if layout.copies_command:
         yield "the drop-in has a copy of ExecStart that names the moved zoo.cfg; if you change yours, adopt again"
     if layout.frozen:

@@ -208,6 +208,7 @@ def _as_adoption(roll: Plan, health: Health, live: Members, gaps: AdoptionGaps, 
         # members that are behind restart first, and need not pass the gates until then
         restarted=_as_down(roll.restarted, gaps.behind),
         missing=(*change.lines, *gaps.lines),
+        differences=(*roll.differences, *change.differences),
         lacks=settings,
         zoo_cfgs=digests(health.topology),
         notes=(

@@ -52,7 +52,7 @@ def safe_to_write(health: Health) -> None:
     if health.condition is Condition.SAFE:
         return
     error_type = Unsafe if health.condition is Condition.UNSAFE else NotHealthyError
-    headline = health.headline or "a gate failed"
+    headline = health.headline or "a check failed"
     raise error_type(
         f"{health.condition.value}: {headline}; zkprov replays writes only if the ensemble is safe",
         place=health.topology.survey.ensemble,

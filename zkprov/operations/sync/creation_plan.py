@@ -14,7 +14,6 @@ from zkprov.operations.bootstrap.plan import FENCE, BootstrapPlan, Stage, has_se
 from zkprov.operations.draft import NO_MEMBERS
 from zkprov.operations.sync.draft import SyncDraft
 from zkprov.operations.sync.member_parts import plan_completion, plan_growth
-from zkprov.operations.sync.wrong_inventory import even_voters_warning
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Joiner, Plan, Refusal
 from zkprov.plan.provenance import Request, unknown_releases
@@ -71,7 +70,6 @@ def plan_creation(health: Health, inventory: Inventory, request: Request, bootst
 
     releases = [host.release for host in inventory.present_hosts if host.release]
     draft.notes[:0] = [
-        *even_voters_warning(NO_MEMBERS, draft.members),
         "no host of the inventory has data, so this creates a new, empty ensemble",
         *release_notes(used=releases, installed=releases),
     ]

@@ -40,7 +40,6 @@ from zkprov.operations.sync.remaining import remaining_notes
 from zkprov.operations.sync.restart_parts import plan_restarts
 from zkprov.operations.sync.settings import NewFiles, new_files
 from zkprov.operations.sync.traits import ALLOW_DOWNGRADE, COMMAND
-from zkprov.operations.sync.wrong_inventory import even_voters_warning
 from zkprov.operations.upgrade.release_switch import SwitchRequest, refuse_mixed, release_lines
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
@@ -85,7 +84,6 @@ def plan_sync(health: Health, inventory: Inventory, request: SyncRequest) -> Pla
     if refusal := draft.refuse_for_state():
         return refusal
 
-    draft.notes[:0] = even_voters_warning(draft.live, draft.members)
     draft.notes += remaining_notes(health.topology, inventory, comparison, request.drift)
     draft.differences += files.differences
     plan = draft.as_plan(PlanKind.SYNC)

@@ -171,12 +171,3 @@ def refuse_tls_too_early(topology: Topology, inventory: Inventory) -> Refusal | 
         ),
         exit_code=ExitCode.WRONG_USAGE,
     )
-
-
-def even_voters_warning(before: Members, after: Members) -> tuple[str, ...]:
-    """A warning if the number of voters becomes even. Groups have their own rule for a quorum."""
-    count = len(after.voters)
-    was_even = bool(before.voters) and len(before.voters) % 2 == 0
-    if count % 2 or was_even or after.groups:
-        return ()
-    return (f"warning: {count} voters tolerate no more failures than {count - 1}; prefer an odd number",)

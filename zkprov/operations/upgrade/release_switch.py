@@ -96,7 +96,6 @@ def plan_release_change(health: Health, inventory: Inventory, request: SwitchReq
     if refusal or not draft.steps:
         return refusal
 
-    draft.notes.append("members cannot be added or removed until all run the same release")
     return msgspec.structs.replace(draft.as_plan(request.kind), releases=releases_to_record(health))
 
 

@@ -11,6 +11,7 @@ from zkprov.checks.changes.data_size import EMPTY_HEAP_BYTES, DataSize
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.rules import Rule
 from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.release_notes import WARNING
 from zkprov.plan.rules.next_start import NextStart
 from zkprov.plan.rules.space_for_data import Space
 from zkprov.plan.rules.time_for_data import TAKES_LEADERSHIP, Timing
@@ -79,5 +80,5 @@ def with_capacity(
 
 def _with_warnings(plan: Plan, warnings: Iterable[str]) -> Plan:
     """The plan with the warnings before its other notes."""
-    notes = [f"warning: {text}" for text in warnings]
+    notes = [WARNING + text for text in warnings]
     return msgspec.structs.replace(plan, notes=(*notes, *plan.notes))

@@ -40,7 +40,7 @@ AFTER_THAT = "again, after that"
 
 SHOW_SERVERS = Suggestion("zkprov status", "shows all servers")
 SHOW_MEMBERS = Suggestion("zkprov status", "shows the members")
-SHOW_GATES = Suggestion("zkprov check", "shows all gates")
+SHOW_GATES = Suggestion("zkprov check", "shows all that is wrong")
 SHOW_QUORUMS = Suggestion("zkprov prove", "shows which servers could elect a leader")
 ADD_VOTER_FIRST = Suggestion("zkprov add-node HOST", "adds another voter first")
 
@@ -170,7 +170,7 @@ def refuse_by_gate(gate: GateResult, command: str, starts: Suggestions = ()) -> 
     has_failed = gate.verdict is Verdict.FAIL
     return Refusal(
         rule=Rule.ASK_EVERY_SERVER,
-        headline=f"gate `{gate.gate}` failed." if has_failed else f"gate `{gate.gate}` is unknown.",
+        headline=f"check `{gate.gate.label}` {'failed' if has_failed else 'is unknown'}.",
         evidence=tuple(map(str, gate.evidence)) or (gate.summary,),
         next=tuple(suggestions),
         exit_code=ExitCode.NOT_HEALTHY,

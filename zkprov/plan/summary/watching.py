@@ -132,4 +132,4 @@ def _unchecked_sessions(plan: Plan, clients: ClientSurvey) -> Iterator[str]:
 def unchecked_gates(gates: Iterable[GateResult]) -> dict[str, str]:
     """Gate → a line, for each gate whose result is unknown, and which does not stop a run."""
     unknown = (gate for gate in gates if gate.verdict is Verdict.UNKNOWN and not gate.required)
-    return {gate.gate: f"{gate.gate}: {gate.summary}" for gate in unknown}
+    return {gate.gate: f"{gate.gate.label}: {gate.summary}" for gate in unknown}

@@ -31,11 +31,15 @@ def summary_lines(plan: Plan) -> list[str]:
 def difference_lines(plan: Plan) -> list[str]:
     """A printable line for each difference, which begins with its sign. A last line counts those that are left out."""
     shown = as_shown(plan)
-    lines = [difference_line(difference) for difference in shown.differences]
-    if shown.differences_left_out > 0:
-        more = counted(shown.differences_left_out, "more difference")
-        lines.append(f"… and {more}, which `zkprov plan configure --diff` shows")
-    return lines
+    return [*map(difference_line, shown.differences), *left_out_lines(shown)]
+
+
+def left_out_lines(plan: Plan) -> list[str]:
+    if plan.differences_left_out <= 0:
+        return []
+    return [
+        f"… and {counted(plan.differences_left_out, 'more difference')}, which `zkprov plan configure --diff` shows"
+    ]
 
 
 def difference_line(difference: Difference) -> str:

@@ -1,4 +1,4 @@
-"""A plan as text: what it changes, its steps, and what was proved."""
+"""A plan with all its details: what it changes, its steps, and what was proved."""
 
 from __future__ import annotations
 
@@ -99,7 +99,7 @@ def note_rows(plan: Plan) -> list[tuple[str, str]]:
 def step_table(plan: Plan) -> tuple[list[str], list[list[str]]]:
     """The titles of the columns, and the rows."""
     if plan.split is not None:
-        return ["#", "step"], [list(row) for row in _grouped(plan)]
+        return ["#", "step"], [list(row) for row in step_rows(plan)]
     columns = _step_columns(plan)
     return list(columns), [[cell_of(step) for cell_of in columns.values()] for step in plan.steps]
 
@@ -221,7 +221,7 @@ def _named_or_counted(names: Sequence[str]) -> str:
     return ", ".join(names) if len(names) <= MOST_NAMES else f"{len(names)} servers"
 
 
-def _grouped(plan: Plan) -> list[tuple[str, str]]:
+def step_rows(plan: Plan) -> list[tuple[str, str]]:
     """(numbers, title) of the steps. Servers that are fenced one after the other share a row."""
     rows: list[tuple[str, str]] = []
     for _, group in groupby(plan.steps, key=_row_key):

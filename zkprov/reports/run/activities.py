@@ -113,7 +113,7 @@ class RunActivity:
             case HealthyCheck(good=good, of=needed):
                 phase = f"{good} of {needed} healthy checks in a row"
             case GatesPassed() if isinstance(self._last, WaitForGates):
-                phase = "all gates passed"
+                phase = "all checks passed"
         return phase
 
     def _progress(self, progress: ProgressMade, now: float) -> Activity:
@@ -143,7 +143,7 @@ class RunActivity:
             began = now
         return Activity(
             title=self._step.title,
-            phase=f"waiting for gate `{gate.gate}`: {gate.summary}",
+            phase=f"waiting for check `{gate.gate}`: {gate.summary}",
             began=began,
             limit_s=None if gate.limit_s is UNSET else gate.limit_s,
         )

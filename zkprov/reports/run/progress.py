@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import textwrap
 import time
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
@@ -37,6 +38,7 @@ WIDEST_STEP = 26
 """A longer name of a step gets a line of its own, which leaves room for the result in 80 columns."""
 TOOK = 8
 PAUSE = 11
+LONGEST_REASON = 72
 
 
 class Progress(LiveLine):
@@ -67,10 +69,9 @@ class Progress(LiveLine):
             case ReaderLost(why=why):
                 self._print(f"a reader of the events was lost: {why}")
             case ClientWarning(what=what):
-                for line in wrapped(what, self._out.width, "warning  "):
-                    self._print(line)
+                self._print_wrapped(what, "warning  ")
             case Fixing(what=what):
-                self._print(f"    {what}")
+                self._print_wrapped(what, "    ")
 
     def _print_done(self, number: int, done: StepDone) -> None:
         pause = milliseconds(done.longest_pause_s) if done.longest_pause_s else ""
@@ -80,8 +81,10 @@ class Progress(LiveLine):
         # a step may fail while it is prepared, before `StepBegun`
         if failed.host is not UNSET:
             self._host = failed.host
-        # the result has the evidence of a gate
-        result = f"gate `{failed.gate}`" if failed.gate else failed.why
+        # the end of the run has the whole reason, but an undo may come first
+        result = (
+            f"check `{failed.gate}`" if failed.gate else textwrap.shorten(failed.why, LONGEST_REASON, placeholder=" …")
+        )
         self._print_step(number, failed.step, took="FAILED", pause="", result=result)
 
     def _print_step(self, number: int, name: str, *, took: str, pause: str, result: str) -> None:
@@ -97,8 +100,10 @@ class Progress(LiveLine):
             first = self._row("", "", took, pause)
         else:
             first = self._row(str(number), label, took, pause)
-        rest = self._row("", "", "", "")
-        for line in wrapped(result, self._out.width, first, rest):
+        self._print_wrapped(result, first, rest=self._row("", "", "", ""))
+
+    def _print_wrapped(self, text: str, first: str, rest: str | None = None) -> None:
+        for line in wrapped(text, self._out.width, first, rest):
             self._print(line)
 
     def _row(self, number: str, step: str, took: str, pause: str) -> str:

@@ -1,4 +1,4 @@
-"""The output of `zkprov status` and `check`: the verdict, the servers, and what is wrong or unknown."""
+"""The output of `zkprov status` and `check` with `--details`: the verdict, the servers, every gate, and each unknown fact."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from zkprov.checks.verdict import Verdict
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.survey.ledger_entries import GONE, RECOVERED
 from zkprov.model.text.printable import printable
+from zkprov.reports.status.changing import change_in_progress
 from zkprov.reports.status.dependent_rows import dependent_text
 from zkprov.reports.status.document import EnsembleRow, GateRow, IncidentRow, RetiredRow, SideRow, StatusDocument
 from zkprov.reports.status.server_rows import ServerRow
@@ -44,45 +45,37 @@ MEMBERS = ("voter", "newcomer", "observer")
 ADMIN_SERVER = ("zabstate", "leader", "hash")
 """The questions to an AdminServer."""
 TENTHS = re.compile(r"(\d)\.\d s\b")
-NOT_READ = {"disk: not read": "needs SSH: zkprov discover --help"}
-"""Reasons that a command can remove."""
-PLACE = re.compile(r"^(\S+) at \S+: ")
-"""Where a question was asked: `identity at 10.0.0.1:2181: …`."""
 
 
-def show_status(document: StatusDocument, *, gates: bool = False, out: Console | None = None) -> None:
-    """Print the verdict, the servers, and what is wrong or unknown. `gates`: with the result of every gate."""
+def show_status(document: StatusDocument, out: Console | None = None) -> None:
     out = out or console()
-    _print_verdict(out, document.ensemble)
+    head = document.ensemble
+    print_verdict(out, head.name, head.verdict, head.headline)
     for fact in fact_lines(document):
         paragraph(out, fact, "  ", "    ")
+    if change := change_in_progress(document):
+        paragraph(out, f"being changed: {change}", "  ", "    ")
     if document.servers:
         out.print()
         _print_servers(out, document)
     for retired in document.retired:
         paragraph(out, _retired_text(retired, document), "retired  ")
     labelled(out, [("clients", dependent_text(row)) for row in document.dependents])
-    unknown = [g for g in document.gates if g.verdict is Verdict.UNKNOWN and not g.required]
-    shown = document.gates
-    if not gates:
-        problems = [gate for gate in document.gates if gate.verdict is not Verdict.PASS and gate not in unknown]
-        shown = [gate for gate in problems if not _already_shown(gate, document)]
-    if shown:
-        out.print()
-        table(out, ["gate", "verdict", "evidence"], [[g.gate, _verdict_of(g), g.summary] for g in shown], right=())
-    reasons = unknown_facts(document, () if gates else unknown)
+    out.print()
+    gates = [[gate.gate, _verdict_of(gate), _evidence_of(gate)] for gate in document.gates]
+    table(out, ["gate", "verdict", "evidence"], gates, right=())
+    reasons = unknown_facts(document)
     if reasons or document.next:
         out.print()
     labelled(out, [*(("unknown", reason) for reason in reasons), *(("next", step) for step in document.next)])
     labelled(out, [("note", note) for note in document.notes])
 
 
-def _print_verdict(out: Console, head: EnsembleRow) -> None:
+def print_verdict(out: Console, ensemble: str, verdict: str, headline: str) -> None:
     from rich.text import Text
 
-    name = printable(head.name)
-    verdict = str(head.verdict)
-    first, *more = wrapped(head.headline, out.width, f"{name}  {verdict.upper()}  ", "  ")
+    name = printable(ensemble)
+    first, *more = wrapped(headline, out.width, f"{name}  {verdict.upper()}  ", "  ")
     verdict_begin = len(name) + 2
     line = Text(first)
     line.stylize("bold", 0, len(name))
@@ -106,18 +99,25 @@ def _verdict_of(gate: GateRow) -> str:
     return "warning" if gate.verdict is Verdict.PASS and gate.warnings else str(gate.verdict)
 
 
-def _already_shown(gate: GateRow, document: StatusDocument) -> bool:
-    """Whether the lines above the gates already show what this gate says."""
-    if document.incidents:
-        evidence = {line for incident in document.incidents for line in incident.evidence}
-        if gate.gate == Gate.NO_INCIDENT or (gate.evidence and evidence.issuperset(gate.evidence)):
-            return True
+def _evidence_of(gate: GateRow) -> str:
+    """The summary, and all evidence against the gate that the summary leaves out."""
+    against = [] if gate.verdict is Verdict.PASS else [line for line in gate.evidence if line not in gate.warnings]
+    return "; ".join([gate.summary, *(line for line in against if line not in gate.summary)])
+
+
+def is_shown_by_incident(name: Gate, document: StatusDocument) -> bool:
+    """Whether the lines about the incidents show what this gate says, or make it misleading."""
+    if not document.incidents:
+        return False
+    gate = next(row for row in document.gates if row.gate == name)
+    evidence = {line for incident in document.incidents for line in incident.evidence}
+    if name is Gate.NO_INCIDENT or (gate.evidence and evidence.issuperset(gate.evidence)):
+        return True
 
     serious = serious_incidents(document)
     is_split = any(_sides(incident) for incident in serious)
     # in an incident, a server with another configuration must not be "corrected" before the repair
-    hidden = {Gate.SPARE, Gate.SAME_CONFIG} if serious else {Gate.SPARE}
-    return gate.gate in hidden or gate.summary in document.ensemble.headline or (is_split and gate.unsafe)
+    return (bool(serious) and name in (Gate.SPARE, Gate.SAME_CONFIG)) or (is_split and gate.unsafe)
 
 
 def serious_incidents(document: StatusDocument) -> list[IncidentRow]:
@@ -132,13 +132,16 @@ def _sides(incident: IncidentRow) -> list[SideRow]:
 
 def fact_lines(document: StatusDocument) -> list[str]:
     """What is below the verdict, line by line. The first two are about the members, and about which servers answer."""
+    return [_members_line(document.ensemble), _answers(document), *special_facts(document)]
+
+
+def special_facts(document: StatusDocument) -> list[str]:
+    """The lines below the verdict that an ordinary, healthy ensemble does not have."""
     return list(dict.fromkeys(_facts(document)))  # incidents may share a side
 
 
 def _facts(document: StatusDocument) -> Iterator[str]:
     head = document.ensemble
-    yield _members_line(head)
-    yield _answers(document)
     if head.groups:
         groups = ", ".join(f"{group} {voters}" for group, voters in head.groups.items())
         yield f"a quorum needs most of these groups: {groups}"
@@ -257,15 +260,16 @@ def _config_text(side: SideRow) -> str:
     return f"{version} {{{ids}}}"
 
 
-def _print_servers(out: Console, document: StatusDocument) -> None:
-    """Print the table of servers. In an incident without notes, the last column has the clients instead."""
+def server_notes(document: StatusDocument) -> dict[str, str]:
+    """Name → the server's note, unless the line about its side of a split describes it."""
     sides = [side for incident in document.incidents for side in _sides(incident)]
     in_split = [name for side in sides for name in side.servers]
-    notes = {}
-    for server in document.servers:
-        is_described_above = server.name in in_split and server.mode
-        notes[server.name] = "" if is_described_above else server.note.removeprefix(f"{server.role} ")
+    return {server.name: "" if server.name in in_split and server.mode else server.note for server in document.servers}
 
+
+def _print_servers(out: Console, document: StatusDocument) -> None:
+    """Print the table of servers. In an incident without notes, the last column has the clients instead."""
+    notes = server_notes(document)
     columns = list(WIDE_COLUMNS if out.width >= WIDE else NARROW_COLUMNS)
     if out.width < WIDE and len(document.ensemble.histories) < 2:
         columns.remove("history")  # one history says nothing
@@ -293,31 +297,25 @@ def _server_cells(server: ServerRow, note: str) -> dict[str, object]:
         "history": server.history,
         "age s": f"{server.age_s:.1f}",
         "clients": server.clients,
-        "note": note,
+        "note": note.removeprefix(f"{server.role} "),
     }
 
 
 class _Unknown(NamedTuple):
-    """Why a fact is unknown. `subject`: a gate or a question. `server`: empty if it concerns none."""
+    """Why a question to a server, its `subject`, has no answer."""
 
     subject: str
     server: str
     reason: str
 
 
-def unknown_facts(document: StatusDocument, gates: Iterable[GateRow]) -> list[str]:
-    """Why facts are unknown: one line for each reason, with all gates or questions and all servers that it concerns.
+def unknown_facts(document: StatusDocument) -> list[str]:
+    """Why questions have no answer: one line for each reason, with all questions and servers that it concerns.
 
     What this command did not ask for is left out, and so are servers that do not answer: the table shows them.
-    In a safe ensemble, what will be known later by itself has the words `nothing to do`.
     """
-    gates = list(gates)
-    lacks_digests = any(gate.gate == Gate.DIGESTS and gate.remedy for gate in (*gates, *document.gates))
-    reassurance = "; nothing to do" if document.ensemble.verdict == "safe" and not lacks_digests else ""
     up = {server.name for server in document.servers if server.mode or server.config_version}
-
-    of_gates = _unknown_of_gates(gates, document.servers, reassurance)
-    general = [unknown for unknown in of_gates if not unknown.server or unknown.server in up]
+    general = []
     of_admin_servers = []
     for question, name, reason in _unanswered_questions(document.servers, up):
         if question in ADMIN_SERVER and not reason.endswith(str(FactOutcome.NOT_ASKED)):
@@ -331,26 +329,11 @@ def unknown_facts(document: StatusDocument, gates: Iterable[GateRow]) -> list[st
     lines = []
     for reason, alike in _by_reason(asked).items():
         names = _server_names(alike)
-        on_servers = "" if not names or set(names) == up else f" ({', '.join(names)})"
-        lines.append(f"{_subjects(alike)}: {NOT_READ.get(reason, reason)}{on_servers}")
+        on_servers = "" if set(names) == up else f" ({', '.join(names)})"
+        lines.append(f"{_subjects(alike)}: {reason}{on_servers}")
     for reason, alike in _by_reason(of_admin_servers).items():
-        lines.append(f"AdminServer of {', '.join(_server_names(alike))} ({_subjects(alike)}): {reason}{reassurance}")
+        lines.append(f"AdminServer of {', '.join(_server_names(alike))} ({_subjects(alike)}): {reason}")
     return lines
-
-
-def _unknown_of_gates(gates: Iterable[GateRow], servers: Iterable[ServerRow], reassurance: str) -> Iterator[_Unknown]:
-    """`reassurance`: is added to the reason why digests are unknown."""
-    names = {label: server.name for server in servers for label in _labels_of(server)}
-    for gate in gates:
-        reasons = [text for text in gate.evidence if text not in gate.warnings]
-        for text in reasons or [gate.summary]:
-            label, _, reason = text.partition(": ")
-            if label in names:
-                yield _Unknown(gate.gate, names[label], _without_place(reason))
-            elif gate.gate == Gate.DIGESTS:
-                yield _Unknown(gate.gate, server="", reason=text + reassurance)
-            else:
-                yield _Unknown(gate.gate, server="", reason=text)
 
 
 def _unanswered_questions(servers: Iterable[ServerRow], up: Set[str]) -> Iterator[_Unknown]:
@@ -373,10 +356,4 @@ def _subjects(unknowns: Iterable[_Unknown]) -> str:
 
 
 def _server_names(unknowns: Iterable[_Unknown]) -> list[str]:
-    return list(dict.fromkeys(unknown.server for unknown in unknowns if unknown.server))
-
-
-def _without_place(reason: str) -> str:
-    """The reason without the address. Without a session, the question does not matter either."""
-    _, missing, why = reason.partition("no session: ")
-    return missing + why if missing else PLACE.sub(r"\1: ", reason)
+    return list(dict.fromkeys(unknown.server for unknown in unknowns))

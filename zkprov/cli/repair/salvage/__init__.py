@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import click
 
+from zkprov.cli.options.details import DETAILS
 from zkprov.cli.options.verbose import is_verbose_option
 from zkprov.cli.repair.salvage.find import compare, from_
 from zkprov.cli.repair.salvage.replay import apply, show
@@ -17,7 +18,7 @@ class _SalvageGroup(click.Group):
     default = DEFAULT
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        first = next((word for word in args if not is_verbose_option(word)), None)
+        first = next((word for word in args if not is_verbose_option(word) and word != DETAILS), None)
         if first is not None and first not in (*self.commands, *ctx.help_option_names):
             args = [DEFAULT, *args]
         return super().parse_args(ctx, args)

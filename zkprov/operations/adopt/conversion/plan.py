@@ -105,6 +105,7 @@ def plan_conversion(survey: Survey, inventory: Inventory, request: ConversionReq
         leader=-1,
         restarted=(Restarted(host.name, server, up=True),),
         missing=(*change.lines, *myid, *gaps.lines),
+        differences=change.differences,
         lacks={member.id: member.settings for member in gaps.members},
         zoo_cfgs=digests(health.topology),
         notes=(*_notes(host, disk), *gaps.notes, *files_made_private(health, gaps), *change.notes),

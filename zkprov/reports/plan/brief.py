@@ -1,0 +1,159 @@
+"""The everyday screen of a plan: what changes, the steps, what may go wrong, and one line that sums it up."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from zkprov.checks.changes.data_size import sync_s
+from zkprov.checks.cluster.releases import with_counted_vulnerabilities
+from zkprov.checks.readiness.risks import NEVER_CHECKED
+from zkprov.checks.verdict import listed
+from zkprov.plan.difference import Difference
+from zkprov.plan.kinds import PlanKind
+from zkprov.plan.plan import Plan
+from zkprov.plan.release_notes import WARNING, warnings_about
+from zkprov.plan.step_kinds import StepKind
+from zkprov.plan.summary.complete import as_shown
+from zkprov.reports.plan.heal import show_split
+from zkprov.reports.plan.summary import about, difference_line, left_out_lines, weakest_text
+from zkprov.reports.plan.text import (
+    NOTICEABLE_S,
+    brokers_know,
+    data_text,
+    headline,
+    proof_sentences,
+    show_differences,
+    step_rows,
+)
+from zkprov.reports.text import console, labelled, paragraph
+from zkprov.reports.words import counted
+
+if TYPE_CHECKING:
+    from rich.console import Console
+
+
+def show_brief_plan(plan: Plan) -> None:
+    plan = as_shown(plan)
+    out = console()
+    paragraph(out, f"Plan {plan.id} on {plan.ensemble}: {headline(plan)}", "", "  ", style="bold")
+    out.print()
+    if plan.split is not None:
+        show_split(out, plan.split)
+        out.print()
+    if plan.differences:
+        _print_differences(out, plan)
+        out.print()
+
+    steps = step_rows(plan)
+    width = max((len(number) for number, _ in steps), default=0)
+    for number, title in steps:
+        paragraph(out, title, f"{number:>{width}}  ")
+    out.print()
+    if remarks := list(_remarks(plan)):
+        labelled(out, remarks, repeats=True)
+        out.print()
+    paragraph(out, summary_text(plan), "", "  ", style="bold")
+
+
+def _print_differences(out: Console, plan: Plan) -> None:
+    """Print each difference, and below it the warning about a setting that ZooKeeper would ignore."""
+    everywhere = {plan.name_of(server_id) for server_id in plan.base.ids | plan.final.ids}
+    for difference in plan.differences:
+        hosts = () if set(difference.hosts) == everywhere else difference.hosts
+        show_differences(out, [difference_line(msgspec.structs.replace(difference, hosts=hosts))])
+        for warning in warnings_about(difference, plan):
+            paragraph(out, warning, "    ", style="yellow")
+    show_differences(out, left_out_lines(plan))
+
+
+def _remarks(plan: Plan) -> Iterator[tuple[str, str]]:
+    """(label, text) for what bears on the decision. The most important ones are last, next to the question."""
+    if not plan.differences:
+        yield from (("missing", lacking) for lacking in plan.missing)
+    if plan.on_hosts:
+        places = counted(len({change.place for change in plan.on_hosts}), "place")
+        hosts = listed(host for change in plan.on_hosts for host in change.hosts)
+        yield "changes", f"{places} on {hosts} (--details lists the files and units)"
+    if plan.data is not None and sync_s(plan.data) >= NOTICEABLE_S:
+        yield "data", data_text(plan.data)
+    if any(len(set(counts)) > 1 for counts in plan.brokers.values()):
+        yield from (("brokers", text) for text in brokers_know(plan))
+    if plan.split is not None or plan.kind == PlanKind.CONVERT:
+        yield from (("note", sentence) for sentence in proof_sentences(plan))
+
+    notes = _notes(plan)
+    yield from (("note", note) for note in notes if not note.startswith(WARNING))
+    yield from (("unknown", text) for text in plan.unchecked if text != NEVER_CHECKED)
+    yield from (("warning", note.removeprefix(WARNING)) for note in notes if note.startswith(WARNING))
+    yield from (("risk", text) for text in _risks(plan))
+
+
+def _notes(plan: Plan) -> list[str]:
+    """The notes that are not next to a difference, with their vulnerabilities counted."""
+    shown = tuple(warning for difference in plan.differences for warning in warnings_about(difference, plan))
+    return [with_counted_vulnerabilities(note) for note in plan.notes if not note.endswith(shown)]
+
+
+def _risks(plan: Plan) -> Iterator[str]:
+    """When writes stop, or one more failure would stop them."""
+    for step in plan.steps:
+        if not all(proof.is_safe for proof in step.proofs):
+            yield f"step {step.number}: {step.proof_summary}"
+    forecast = plan.forecast
+    if forecast is None or forecast.tolerates > 0:
+        return
+    is_weakened = forecast.tolerates == 0 and (forecast.tolerates_before or 0) > 0
+    if not is_weakened or not forecast.weakest_steps:
+        yield weakest_text(plan)
+        return
+
+    *earlier, last = map(str, forecast.weakest_steps)
+    when = f"during step {', '.join(earlier)} or {last}" if earlier else f"during step {last}"
+    if plan.steps[-1].spare_after <= 0 and plan.final.voters != plan.base.voters:
+        when = f"from step {forecast.weakest_steps[0]} on"
+    yield f"if one more voter fails {when}, writes stop"
+
+
+def summary_text(plan: Plan) -> str:
+    """`lab: 3 → 4 voters, no restart, about 40 s`."""
+    parts = list(_what_changes(plan))
+    restarts = sum(
+        len(step.hosts) if step.kind is StepKind.REUNITE else step.kind is StepKind.RESTART for step in plan.steps
+    )
+    if plan.split is None and plan.base.servers:
+        parts.append(counted(restarts, "restart") if restarts else "no restart")
+    if plan.forecast is not None:
+        parts.append(about(plan.forecast))
+    return f"Summary for {plan.ensemble}: {', '.join(parts)}"
+
+
+def _what_changes(plan: Plan) -> Iterator[str]:
+    if plan.split is not None:
+        yield f"keep side {plan.split.keep}, fence {counted(len(plan.split.losers), 'server')}"
+        return
+    before = plan.base
+    after = plan.final
+    if before.voters != after.voters:
+        yield _count_change(len(before.voters), len(after.voters), "voter")
+    if before.observers != after.observers:
+        yield _count_change(len(before.observers), len(after.observers), "observer")
+    releases = [step.release for step in plan.steps if step.kind is StepKind.RESTART and step.release]
+    if releases:
+        yield f"release {releases[-1]}"
+    if others := [difference for difference in plan.differences if not _is_counted(difference, plan, bool(releases))]:
+        count = len(others) + plan.differences_left_out
+        yield counted(count, "other change" if len(others) < len(plan.differences) else "change")
+
+
+def _count_change(before: int, after: int, noun: str) -> str:
+    return f"{before} → {counted(after, noun)}" if before != after else f"still {counted(after, noun)}"
+
+
+def _is_counted(difference: Difference, plan: Plan, has_release: bool) -> bool:
+    """Whether the numbers of members, or the release, stand for this difference."""
+    names = [plan.name_of(server_id) for server_id in plan.base.ids | plan.final.ids]
+    about_members = {f"{aspect} {name}" for name in names for aspect in ("member", "role of")}
+    return difference.what in about_members or (has_release and difference.what == "release")

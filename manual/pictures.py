@@ -1,5 +1,5 @@
 """`make pictures` makes the pictures of the README from real servers: the terminal and the HTML report of one `add-node`,
-and the live page during a split.
+`status` with a dead member, and the live page during a split.
 
 The terminal is an SVG with text only. Each word has its own position and width, so the columns line up in any font.
 """
@@ -31,6 +31,7 @@ from tests.real.driver import wait_for
 FOLDER = ROOT / "docs" / "pictures"
 LAB = "zkprov lab up --name kafka_zk --znodes 20000 --load 100"
 COMMAND = "zkprov add-node zk4 --settle 5s"
+STATUS = "zkprov status"
 
 COLUMNS = 80
 ROWS = 200
@@ -51,14 +52,14 @@ COLOURS = {
 REPORT_BYTES = 200_000
 
 
-def terminal_svg(screen: pyte.Screen) -> str:
+def terminal_svg(screen: pyte.Screen, title: str = COMMAND) -> str:
     """The screen down to its last line with text, in a window."""
     rows = max(number for number, line in enumerate(screen.display, 1) if line.strip())
     width = round(screen.columns * CELL_WIDTH + 2 * MARGIN)
     height = TITLE_HEIGHT + rows * CELL_HEIGHT + MARGIN
     parts = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}">',
-        f"<title>{escape(COMMAND)}</title>",
+        f"<title>{escape(title)}</title>",
         f'<rect width="{width}" height="{height}" rx="8" fill="#14181f"/>',
         *(f'<circle cx="{MARGIN + 5 + 18 * number}" cy="17" r="5" fill="#3d444d"/>' for number in range(3)),
         f'<g font-family="{FONTS}" font-size="14" fill="{COLOURS["default"]}">',
@@ -92,23 +93,23 @@ def private_words(text: str, home: str) -> list[str]:
 # -- commands, the browser and files
 
 
-def _run_in_terminal(home: str, names: Mapping[str, str]) -> pyte.Screen:
-    """The screen after `COMMAND`, whose question is answered with yes."""
+def _run_in_terminal(command: str, home: str, names: Mapping[str, str]) -> pyte.Screen:
+    """The screen after `command`, whose question is answered with yes."""
     environment = environment_of(home) | {"TERM": "xterm", "COLUMNS": str(COLUMNS)}
     del environment["NO_COLOR"]
     environment.pop("COLORTERM", None)
     printed = io.StringIO()
     with pexpect.spawn(
-        "/bin/sh", ["-c", COMMAND], env=environment, cwd=home, encoding="utf-8", timeout=300, dimensions=(50, COLUMNS)
+        "/bin/sh", ["-c", command], env=environment, cwd=home, encoding="utf-8", timeout=300, dimensions=(50, COLUMNS)
     ) as shell:
         shell.logfile_read = printed
         if shell.expect([r"\[y/N\]: ", pexpect.EOF]) == 0:
             shell.sendline("y")
             shell.expect(pexpect.EOF)
     if shell.exitstatus != 0:
-        sys.exit(f"{COMMAND}: exit code {shell.exitstatus}\n{printed.getvalue()}")
+        sys.exit(f"{command}: exit code {shell.exitstatus}\n{printed.getvalue()}")
     screen = pyte.Screen(COLUMNS, ROWS)
-    prompt = f"\x1b[32m$\x1b[0m \x1b[1m{COMMAND}\x1b[0m\r\n"
+    prompt = f"\x1b[32m$\x1b[0m \x1b[1m{command}\x1b[0m\r\n"
     pyte.Stream(screen).feed(prompt + renamed(printed.getvalue(), names))
     return screen
 
@@ -129,20 +130,23 @@ def _make_pictures(home: str) -> dict[str, bytes]:
     page = Path(home, "report.html")
     try:
         type_line(LAB, home)
-        screen = _run_in_terminal(home, names)
+        screen = _run_in_terminal(COMMAND, home, names)
         type_line(f"zkprov report last --html {page.name}", home)
+        type_line("zkprov lab break kill zk2 --name kafka_zk", home)
+        status = _run_in_terminal(STATUS, home, names)
     finally:
         type_line("zkprov lab down --all", home)
     page.write_text(renamed(page.read_text(), names))
 
     # a path may be broken into two lines
-    shown = re.sub(r"\s+", "", "".join(screen.display) + page.read_text())
+    shown = re.sub(r"\s+", "", "".join(screen.display + status.display) + page.read_text())
     if private := private_words(shown, home):
         sys.exit(f"the pictures would show {', '.join(private)}")
     report = _report_png(page)
     if len(report) > REPORT_BYTES:
         sys.exit(f"the picture of the report has {len(report):,} bytes, more than {REPORT_BYTES:,}")
-    return {"add-node.svg": terminal_svg(screen).encode(), "report.png": report}
+    terminals = {"add-node.svg": terminal_svg(screen), "status.svg": terminal_svg(status, STATUS)}
+    return {name: svg.encode() for name, svg in terminals.items()} | {"report.png": report}
 
 
 def _live_page_png(home: str) -> bytes:

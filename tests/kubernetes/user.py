@@ -40,7 +40,7 @@ class User:
         self._started += 1
         files = self.folder / str(self._started)
         files.with_suffix(".in").write_text(text)
-        command = (*COMMAND, *at_pace((*arguments, *_SURVEY)), "--statefulset", self.namespace.statefulset)
+        command = (*COMMAND, "--details", *at_pace((*arguments, *_SURVEY)), "--statefulset", self.namespace.statefulset)
         with (
             files.with_suffix(".in").open("rb") as given,
             files.with_suffix(".out").open("wb") as out,

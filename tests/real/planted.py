@@ -204,7 +204,7 @@ class Planted:
         self.commands.append(arguments)
         self._started += 1
         path = self.sources / f"{inventory}.yml" if isinstance(inventory, str) else inventory
-        command = (*COMMAND, *(("-i", str(path)) if path else ()), *at_pace(arguments))
+        command = (*COMMAND, "--details", *(("-i", str(path)) if path else ()), *at_pace(arguments))
         out, err = (self.written / f"{self._started}.{stream}" for stream in ("out", "err"))
         with out.open("wb") as stdout, err.open("wb") as stderr:
             process = subprocess.Popen(

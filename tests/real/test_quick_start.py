@@ -17,9 +17,9 @@ pytestmark = [pytest.mark.real, pytest.mark.always]
 
 NONZERO_EXITS = [("zkprov add-node zk7 --yes", 3), ("zkprov status", 3)]
 """The commands that the page expects to fail, in its order: the refusal, and the outage."""
-KEY_LINE = re.compile(r"Done:|Apply\?|next |\d+ voters,|\d+ of \d+ members|with zk\d")
+KEY_LINE = re.compile(r"Done:|Apply\?|next |risk |with zk\d")
 """Lines that the page asks its reader to look at. The first line of each output is a key line too."""
-_VARYING = re.compile(r"\b[0-9a-f]{6}\b|\bepoch \d+|\. Longest write pause.*")
+_VARYING = re.compile(r"\b[0-9a-f]{6}\b|\bepoch \d+")
 
 
 def key_lines(typed: Typed) -> list[str]:

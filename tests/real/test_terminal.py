@@ -36,8 +36,9 @@ def test_live_screens_and_the_summary_of_clients(make_lab: MakeLab, tmp_path: Pa
             seen.interrupt()
             assert seen.ends() == 7
             assert "1 start zk4: " in seen.raw and "until stable  [" not in seen.text
+            assert re.search(r"^now +members \{1,2,3,4\}; step 4 changes no server$", seen.text, re.MULTILINE)
 
-        with terminal("resume", "--timeout", "30") as seen:
+        with terminal("resume", "--timeout", "30", "--details") as seen:
             assert seen.ends() == 0
             assert re.search(r"^clients +sessions: zk1 2, zk2 0, zk3 0, zk4 0$", seen.text, re.MULTILINE)
             assert zkprov("connect-string").expect(0).out.strip() in seen.text
@@ -64,3 +65,20 @@ def test_live_screens_and_the_summary_of_clients(make_lab: MakeLab, tmp_path: Pa
         assert seen.ends() == 0
         assert re.search(r"shrink, \d wait: until stable", seen.raw) and "until stable  [" not in seen.text
         assert "new connect string" in seen.text
+
+
+def test_the_everyday_screens_fit_a_small_terminal(make_lab: MakeLab, tmp_path: Path) -> None:
+    lab = make_lab(3)
+    target = ("--journal", str(tmp_path / "journal.db"), "-i", str(lab.inventory_path))
+
+    def rows_of(*words: str) -> list[str]:
+        with Terminal([*COMMAND, *target, *at_pace((*words, "--timeout", "20"))]) as seen:
+            assert seen.ends() == 0, seen.text
+            return seen.rows
+
+    status = rows_of("status")
+    assert len(status) <= 10 and " SAFE  3 of 3 voters up, leader zk" in status[0]
+    check = rows_of("check")
+    assert len(check) <= 20 and check[-1] == status[0]
+    plan = rows_of("add-node", "zk4", "--dry-run")
+    assert len(plan) <= 15 and "3 → 4 voters, no restart, about " in plan[-1]

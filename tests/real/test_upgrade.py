@@ -120,7 +120,7 @@ def test_a_server_that_does_not_start_is_rolled_back_and_an_interrupted_run_is_r
     half("upgrade", "--to", "3.9.7", *QUICK).expect(
         7, f"{second.id} is back on 3.8.6 and serves again", f"3.9.7 on {first.name}", "zkprov resume", "zkprov abort"
     )
-    half("plan", "add", "zk4").expect(4, "gate `release` failed")
+    half("plan", "add", "zk4").expect(4, "check `release` failed")
     # who gives it up has them all back
     half("abort").expect(0, "Aborted run", "Rollback in run", "all run 3.8.6")
     assert releases(lab) == ["3.8.6"] * 3

@@ -59,7 +59,7 @@ class Command:
         self._began = time.monotonic()
         with self._text.open("wb") as out:
             self.process = subprocess.Popen(
-                (sys.executable, "-m", "zkprov", *arguments),
+                (sys.executable, "-m", "zkprov", "--details", *arguments),
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=subprocess.STDOUT,

@@ -96,7 +96,7 @@ def test_the_screen_the_json_the_report_and_the_metrics_of_a_run_agree(
     change: str, canary: PausingCanary, tmp_path: Path
 ) -> None:
     scene = Scene("healthy 3", "spare zk4")
-    run = scene.play(change, at={"event step.begun #3": lambda: canary.pause(0.298)})
+    run = scene.play(f"{change} --details", at={"event step.begun #3": lambda: canary.pause(0.298)})
     report = document(scene, "report last")
     head = checked_status(scene, tmp_path)["ensemble"]
 

@@ -75,7 +75,7 @@ def test_a_sync_names_each_change_and_fits_80_columns() -> None:
         "absent zk1",
         "edit all release=3.9.5 settings.tickTime=3000",
     )
-    lines = scene.play("zkprov plan sync").text.splitlines()
+    lines = scene.play("zkprov plan sync --details").text.splitlines()
     assert max(map(len, lines)) <= 80
     assert "on main: upgrade 5 servers; add zk6; remove zk1 (leader" in lines[0]
     assert "~ release: 3.8.6 → 3.9.5 (on zk1, zk2, zk3, zk4, zk5)" in lines
@@ -85,12 +85,12 @@ def test_a_sync_names_each_change_and_fits_80_columns() -> None:
 
 
 def test_a_new_ensemble_shows_what_its_first_server_gets() -> None:
-    outcome = Scene("empty 3", "edit all settings.vendor.password=c4nary").play("zkprov plan sync")
+    outcome = Scene("empty 3", "edit all settings.vendor.password=c4nary").play("zkprov plan sync --details")
     assert outcome.text.splitlines()[0].endswith("on main: create the ensemble with zk1, zk2, zk3")
     assert "+ release: 3.9.5 (on zk1, zk2, zk3)" in outcome.text
     assert "+ zoo.cfg vendor.password: (hidden) (on zk1, zk2, zk3)" in outcome.text
     assert "the ensemble tolerates no failure until step 7 is done" in outcome.text
-    assert "cannot elect" not in outcome.text
+    assert "cannot elect" not in outcome.text and "odd number" not in outcome.text
     assert outcome.plan is not None and "c4nary" not in repr(outcome.plan)
     assert {change.hosts for change in outcome.plan.on_hosts} == {("zk1", "zk2", "zk3")}
 

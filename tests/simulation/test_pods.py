@@ -423,7 +423,7 @@ def test_the_weakest_moment_of_a_change_by_one(
         statefulset.scene.play(f"bounce zk{size}", "wait 20s")
     statefulset.apply(replicas, members=members)
     outcome = statefulset.scene.play(RESTART)
-    assert outcome.exit_code == 0 and "writes stop" not in said(outcome)
+    assert outcome.exit_code == 0 and "so writes stop" not in said(outcome)
     forecast = outcome.plan.forecast
     hosts = [outcome.plan.step_numbered(number).host for number in forecast.weakest_steps]
     assert (forecast.tolerates, hosts) == weakest

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from tests.simulation.explore.changes import CHANGES
@@ -38,15 +40,16 @@ def test_a_lasting_weakness_is_not_called_a_passing_one():
 
 @pytest.mark.parametrize("change", CHANGES, ids=lambda change: change.name)
 def test_each_plan_keeps_its_steps_notes_and_unknowns(change):
-    outcome = Scene(*change.before, change.command, checked=False).stage.outcomes[-1]
+    outcome = Scene(*change.before).play(change.command)
     if outcome.plan is None:
         return  # such a command prints no plan of steps
     shown = words(outcome)
-    assert shown.count("Summary for ") == 1
+    assert shown.count("Summary for ") == len(re.findall(r"\bPlan \w{6} on ", shown)) > 0
     for note in outcome.plan.notes:
         assert "CVE" in note or " ".join(note.removeprefix("warning: ").split()) in shown
     for unknown in outcome.plan.unchecked:
         assert shown.count(unknown) == (0 if unknown.startswith("never checked") else 1)
+    assert shown.count("log speed: ") <= 1
 
 
 @pytest.mark.parametrize("command", ["--details plan add-node zk4", "plan add-node zk4 --details"])
@@ -92,7 +95,7 @@ def test_status_names_an_interrupted_run_below_the_verdict():
 @pytest.mark.parametrize(
     ("command", "point", "state"),
     [
-        ("add zk6", "at after start", "members {1,2,3,4,5}; zk6 may be running, but is no member yet"),
+        ("add zk6", "at after start zk6", "members {1,2,3,4,5}; zk6 may be running, but is no member yet"),
         ("add zk6", "at after reconfig", "members {1,2,3,4,5}, or {1,2,3,4,5} +6o if step 2 has taken effect"),
         ("restart zk1", "at after restart zk1", "zk1 was "),
     ],
@@ -101,3 +104,19 @@ def test_an_interrupted_run_says_what_state_it_leaves(command, point, state):
     outcome = Scene("healthy 5", "spare zk6", command, f"{point}: interrupt").stage.outcomes[-1]
     assert outcome.exit_code == 7
     assert f" now {state}" in words(outcome)
+
+
+@pytest.mark.parametrize("option", ["--reason", "--as", "--events"])
+def test_an_option_that_swallows_the_only_server_does_not_restart_all(option):
+    outcome = Scene("healthy 3").play(f"zkprov restart --yes {option} zk1")
+    assert outcome.exit_code == 2 and not outcome.events
+    assert f"The value after '{option}' is the host zk1" in words(outcome)
+
+
+def test_a_host_may_be_the_reason_if_servers_are_named():
+    assert Scene("healthy 3").play("zkprov restart zk2 --dry-run --reason zk1").exit_code == 0
+
+
+@pytest.mark.parametrize(("voters", "command", "warns"), [(5, "remove-node zk1", True), (4, "restart", False)])
+def test_only_a_number_of_voters_that_becomes_even_gets_a_warning(voters, command, warns):
+    assert ("prefer an odd number" in words(Scene(f"healthy {voters}").play(f"zkprov plan {command}"))) is warns

@@ -37,7 +37,8 @@ def test_each_refusal_says_what_to_do_next() -> None:
 def test_the_page_has_the_gates_of_check_and_no_unknown_one() -> None:
     table = TEXT.partition("| gate | what it checks")[2].partition("\n\n")[0]
     listed = {line.split("|")[1].strip() for line in table.splitlines()[2:]}
-    assert {gate.name for gate in healthy(3).health().gates} <= listed <= set(Gate)
+    names = {gate: gate.value if gate.label == gate else f"{gate.label} (`{gate}`)" for gate in Gate}
+    assert {names[gate.gate] for gate in healthy(3).health().gates} <= listed <= set(names.values())
 
 
 @pytest.mark.parametrize("rule", ["R1", "R2", "R4", "R6"])

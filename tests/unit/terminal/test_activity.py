@@ -65,7 +65,7 @@ GATE: dict[str, Value] = {"gate": "synced", "summary": "zk4 is behind", "limit_s
         ("act", {"what": "zk4: stop and start"}, "stop and start; 14 s"),
         ("progress", CATCHING_UP, "catching up; 1,200 of 4,000 transactions; 9 s, limit 60 s"),
         ("progress", {"phase": "installing", "host": "zk2"}, "zk2: installing; 4 s"),
-        ("gate", GATE, "waiting for gate `synced`: zk4 is behind; 4 s, limit 60 s"),
+        ("gate", GATE, "waiting for check `synced`: zk4 is behind; 4 s, limit 60 s"),
         ("settling", {"left_s": 20, "of_s": 30, "good": 9}, "until stable; 14 s of 30 s"),
         ("seasoning", {"left_s": 600, "of_s": 900}, "newcomer period; 5 min 04 s of 15 min"),
         ("draining", {"clients": 7, "left_s": 8, "of_s": 10}, "waiting for 7 clients to leave; 6 s, limit 10 s"),
@@ -80,7 +80,7 @@ def test_time_goes_on_after_the_last_event(kind: str, evidence: dict[str, Value]
 
 def test_gate_does_not_hide_a_phase_that_is_still_reported() -> None:
     assert after((10, "progress", CATCHING_UP), (11, "gate", GATE), now=11).startswith("catching up")
-    assert after((10, "progress", CATCHING_UP), (20, "gate", GATE), now=20).startswith("waiting for gate")
+    assert after((10, "progress", CATCHING_UP), (20, "gate", GATE), now=20).startswith("waiting for check")
 
 
 def test_tasks_of_a_play_are_shown_within_their_phase() -> None:

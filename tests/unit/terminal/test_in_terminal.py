@@ -149,7 +149,9 @@ def test_run_that_hangs_after_ctrl_c_leaves_the_terminal_usable() -> None:
         seen.until("copying")
         seen.interrupt()
         assert seen.ends() == 7
-        assert seen.rows == ["stopping; recording what was done", "interrupted", "next   zkprov resume"]
+        *stopping, now, following = seen.rows
+        assert stopping == ["stopping; recording what was done", "interrupted"]
+        assert now.startswith("now    unknown: ") and following == "next   zkprov resume"
 
 
 def test_fleet_has_a_row_for_each_running_ensemble() -> None:

@@ -138,9 +138,9 @@ def _completed(
     notes = [*answer.notes, *(f"accepted: {reason.what}: {reason.evidence[0]}" for reason in waived)]
     if not reasons:
         if unknown and not has_access:
-            notes.append("not checked without the members' files: " + ", ".join(gate.name for gate in unknown))
+            notes.append("not checked without the members' files: " + ", ".join(gate.gate.label for gate in unknown))
         else:
-            notes += [f"{gate.name} is unknown: {gate.summary}" for gate in unknown]
+            notes += [f"{gate.gate.label} is unknown: {gate.summary}" for gate in unknown]
         notes += unmeasured_lines(health.topology, health.readiness or Readiness())
     return msgspec.structs.replace(answer, reasons=tuple(reasons), notes=tuple(notes))
 

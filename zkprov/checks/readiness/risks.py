@@ -316,7 +316,12 @@ def _lines_by_reason(topology: Topology, reasons: Mapping[int, str]) -> list[str
     voters_by_reason: dict[str, list[str]] = {}
     for server_id, why in sorted(reasons.items()):
         voters_by_reason.setdefault(why, []).append(topology.name_of(server_id))
-    return [f"not measured on {listed(names)}: {why}" for why, names in voters_by_reason.items()]
+    lines = []
+    for why, names in voters_by_reason.items():
+        # without names, the line stays the same when the members change
+        where = "" if len(names) == len(topology.live_voters) else f" on {listed(names)}"
+        lines.append(f"not measured{where}: {why}")
+    return lines
 
 
 def unmeasured_lines(topology: Topology, readiness: Readiness) -> list[str]:

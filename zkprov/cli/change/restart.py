@@ -8,6 +8,7 @@ import click
 
 from zkprov.cli.options import completion
 from zkprov.cli.options.general import duration_option, split_at_commas, was_typed, with_options
+from zkprov.cli.options.slips import refuse_host_as_value
 from zkprov.cli.options.statefulset import selected_statefulset
 from zkprov.cli.options.steps import no_handover_option, season_option
 from zkprov.cli.running.change_command import ChangeDefinition
@@ -55,6 +56,8 @@ def _make_plan(args: RestartArguments, change: ChangeInput) -> PlanningOutcome:
     servers = split_at_commas(named)
     if named and not servers:
         raise click.BadParameter("it names no server", param_hint="--only" if args.only else "SERVER")
+    if not named:
+        refuse_host_as_value(lambda value: change.ensemble.inventory.host(value) is not None)
     if was_typed("reboot_timeout_s") and not args.reboot:
         raise click.BadParameter("it has no effect without --reboot", param_hint="--reboot-timeout")
 

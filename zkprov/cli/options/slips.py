@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import pairwise
+from pathlib import Path
 from typing import NamedTuple
 
 import click
 
+from zkprov.cli.options.details import DETAILS
+from zkprov.cli.options.general import was_typed
 from zkprov.cli.options.verbose import is_verbose_option
 
 MAY_BE_EMPTY = ("--reason", "--as", "--notify")
@@ -65,6 +68,16 @@ def refuse_slips(ctx: click.Context, words: Sequence[str]) -> None:
     _refuse_repeated(ctx, typed)
 
 
+def refuse_host_as_value(is_host: Callable[[str], bool]) -> None:
+    """Raises `UsageError` if the value of an option is a host. For a command that acts on all hosts if it names none."""
+    ctx = click.get_current_context()
+    for name, option in _options_of(ctx, ctx.command).items():
+        value = ctx.params.get(option.name or "")
+        if isinstance(value, str | Path) and was_typed(option.name or "") and is_host(str(value)):
+            problem = f"The value after {name!r} is the host {value}, and no server is named. {_UNSET}"
+            raise click.UsageError(f"{problem}\nIf you mean all members, name them, or use another value.", ctx)
+
+
 def _refuse_repeated(ctx: click.Context, typed: Sequence[_Typed]) -> None:
     """An option after the command may override one before it."""
     first: dict[tuple[str, bool], str] = {}
@@ -95,7 +108,7 @@ def _scan(ctx: click.Context, words: Sequence[str]) -> tuple[list[click.Command]
                 commands.append(below)
                 continue
             # `zkprov salvage DIR` means `zkprov salvage from DIR`
-            if (default := getattr(command, "default", None)) and not is_verbose_option(word):
+            if (default := getattr(command, "default", None)) and not is_verbose_option(word) and word != DETAILS:
                 commands.append(command.commands[default])
             has_ended = not word.startswith("-")
         if word == "--" and not isinstance(commands[-1], click.Group):

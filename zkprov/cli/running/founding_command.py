@@ -65,6 +65,7 @@ def confirm_and_found(
     from zkprov.ensemble.preflight import check_pythons
     from zkprov.plan.provenance import unknown_releases
     from zkprov.plan.release_notes import release_notes
+    from zkprov.reports.plan.brief import note_row
     from zkprov.reports.text import console, labelled
 
     hosts = ensemble.inventory.present_hosts
@@ -74,7 +75,8 @@ def confirm_and_found(
     show(founding, ensemble)
     releases = [host.release for host in hosts if host.release]
     notes = release_notes(used=releases, installed=releases)
-    labelled(console(), [("note", note if wants_details() else with_counted_vulnerabilities(note)) for note in notes])
+    shown = notes if wants_details() else map(with_counted_vulnerabilities, notes)
+    labelled(console(), map(note_row, shown))
     if args.run.dry_run:
         exit_with(ExitCode.DONE)
     require_acceptance_of_unknown(unknown_releases(releases, options))

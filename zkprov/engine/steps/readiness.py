@@ -66,6 +66,6 @@ class ReadinessGate:
             return result(risk.gate, summary, rule=risk.rule, evidence=evidence, remedy=risk.next)
         for gate, lines in unmeasured(topology, readiness).items():
             if lines:
-                run.gates.unchecked[gate] = f"{gate}: {'; '.join(map(str, lines))}"
+                run.gates.unchecked[gate] = f"{gate.label}: {'; '.join(map(str, lines))}"
         self._passed_under = [leader_in(health)]
         return None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -10,7 +10,6 @@ import msgspec
 from zkprov.checks.changes.data_size import sync_s
 from zkprov.checks.cluster.releases import with_counted_vulnerabilities
 from zkprov.checks.readiness.risks import NEVER_CHECKED
-from zkprov.checks.verdict import listed
 from zkprov.plan.difference import Difference
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan
@@ -74,9 +73,9 @@ def _remarks(plan: Plan) -> Iterator[tuple[str, str]]:
     if not plan.differences:
         yield from (("missing", lacking) for lacking in plan.missing)
     if plan.on_hosts:
-        places = counted(len({change.place for change in plan.on_hosts}), "place")
-        hosts = listed(host for change in plan.on_hosts for host in change.hosts)
-        yield "changes", f"{places} on {hosts} (--details lists the files and units)"
+        places = len({change.place for change in plan.on_hosts})
+        hosts = counted(len({host for change in plan.on_hosts for host in change.hosts}), "host")
+        yield "changes", f"{places} files, folders and units on {hosts} (--details lists them)"
     if plan.data is not None and sync_s(plan.data) >= NOTICEABLE_S:
         yield "data", data_text(plan.data)
     if any(len(set(counts)) > 1 for counts in plan.brokers.values()):
@@ -84,11 +83,16 @@ def _remarks(plan: Plan) -> Iterator[tuple[str, str]]:
     if plan.split is not None or plan.kind == PlanKind.CONVERT:
         yield from (("note", sentence) for sentence in proof_sentences(plan))
 
-    notes = _notes(plan)
-    yield from (("note", note) for note in notes if not note.startswith(WARNING))
+    notes = [note_row(note) for note in _notes(plan)]
+    yield from ((label, text) for label, text in notes if label == "note")
     yield from (("unknown", text) for text in plan.unchecked if text != NEVER_CHECKED)
-    yield from (("warning", note.removeprefix(WARNING)) for note in notes if note.startswith(WARNING))
+    yield from ((label, text) for label, text in notes if label == "warning")
     yield from (("risk", text) for text in _risks(plan))
+
+
+def note_row(note: str) -> tuple[str, str]:
+    """The label and the text of a note, which may be a warning."""
+    return ("warning", note.removeprefix(WARNING)) if note.startswith(WARNING) else ("note", note)
 
 
 def _notes(plan: Plan) -> list[str]:
@@ -137,9 +141,9 @@ def _what_changes(plan: Plan) -> Iterator[str]:
     before = plan.base
     after = plan.final
     if before.voters != after.voters:
-        yield _count_change(len(before.voters), len(after.voters), "voter")
+        yield _members_change(before.voters, after.voters, "voter")
     if before.observers != after.observers:
-        yield _count_change(len(before.observers), len(after.observers), "observer")
+        yield _members_change(before.observers, after.observers, "observer")
     releases = [step.release for step in plan.steps if step.kind is StepKind.RESTART and step.release]
     if releases:
         yield f"release {releases[-1]}"
@@ -148,8 +152,11 @@ def _what_changes(plan: Plan) -> Iterator[str]:
         yield counted(count, "other change" if len(others) < len(plan.differences) else "change")
 
 
-def _count_change(before: int, after: int, noun: str) -> str:
-    return f"{before} → {counted(after, noun)}" if before != after else f"still {counted(after, noun)}"
+def _members_change(before: Set[int], after: Set[int], noun: str) -> str:
+    """`3 → 4 voters`, or `1 of 3 voters replaced`."""
+    if len(before) == len(after):
+        return f"{len(before - after)} of {counted(len(after), noun)} replaced"
+    return f"{len(before)} → {counted(len(after), noun)}"
 
 
 def _is_counted(difference: Difference, plan: Plan, has_release: bool) -> bool:

@@ -48,7 +48,7 @@ def test_no_change_is_made_while_a_member_would_not_start_again() -> None:
     assert check_health(made.health().topology.survey, Purpose.CHANGE).gate("next start").verdict is Verdict.FAIL
     refusal = restart(made, 1)
     assert isinstance(refusal, Refusal)
-    assert refusal.headline == "gate `next start` failed."
+    assert refusal.headline == "check `next start` failed."
 
 
 def test_a_member_that_is_down_is_not_started_in_vain() -> None:

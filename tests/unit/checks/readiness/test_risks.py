@@ -136,7 +136,7 @@ def test_a_measured_fault_comes_before_a_check_without_a_result():
     health = healthy(3).health(readiness=readiness)
     answer = complete_stop(ok_to_stop(health, ["zk3"]), health)
     assert (answer.exit_code, answer.reasons[0].rule) == (3, "R4")
-    assert health.headline.startswith("links: closed")
+    assert health.headline.startswith("quorum ports: closed")
 
 
 def test_accepting_a_failed_start_does_not_risk_the_quorum():
@@ -150,6 +150,6 @@ def test_without_access_to_the_hosts_the_answer_names_what_is_unchecked():
     untried = Link(1, 2, PortKind.QUORUM, Verdict.UNKNOWN, "no access")
     health = healthy(3).telling("srvr", "mntr", "config", "identity").health(readiness=Readiness(links=(untried,)))
     answer = complete_stop(ok_to_stop(health, ["zk1"]), health)
-    assert answer.ok and "links: not all were tried: no access" in answer.notes
+    assert answer.ok and "quorum ports: not all were tried: no access" in answer.notes
     assert any("same config, next start" in note for note in answer.notes)
     assert health.gate("links").verdict is Verdict.UNKNOWN

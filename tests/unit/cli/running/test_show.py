@@ -34,7 +34,7 @@ def show(path: Path, *options: str) -> int:
 
 
 def test_text_has_what_was_stored(saved: Path, capsys: Capture) -> None:
-    assert show(saved) == 0
+    assert show(saved, "--details") == 0
     shown = capsys.readouterr().out
     assert "\n~ zoo.cfg tickTime: 2000 → ?[2J3000 (on zk1)\n" in shown
     assert "\ntakes    about 11 min, with 30 s of waits (partly by earlier runs)\n" in shown

@@ -133,7 +133,9 @@ def test_typed_options_are_passed_unchanged_to_the_process_that_needs_them(
 
 def test_the_commands_of_a_refused_plan_select_its_ensemble(capsys: pytest.CaptureFixture[str]) -> None:
     refusal = Refusal("R8", "no leader.", (), (("", "wait"), ("zkprov restart --only zk1", "again")))
-    show_planned([Planned("beta", 4, refusal=refusal, headline="no leader")], set(), set(), (), "a.yml")
+    show_planned(
+        [Planned("beta", 4, refusal=refusal, headline="no leader")], set(), set(), (), "a.yml", show_plan=print
+    )
     assert "zkprov restart --only zk1 -i a.yml -E beta  # again" in capsys.readouterr().err
 
 

@@ -85,7 +85,7 @@ def test_an_unread_disk_is_named_in_the_plan() -> None:
         (stopped(ONE_WAITS, 2, history=History(was_read=True)), "R5", "zk2 is down and has no data"),
         (ONE_WAITS.having(2, disk=disk_of(3, LIVE, active=False)), "R5", "cannot be started safely"),
         (ONE_WAITS.having(2, disk=FORBIDDEN), "R8", "cannot be started safely"),
-        (ONE_WAITS.having(2, disk=FactOutcome.TIMEOUT), "R8", "gate `one quorum` is unknown"),
+        (ONE_WAITS.having(2, disk=FactOutcome.TIMEOUT), "R8", "check `one quorum` is unknown"),
         (ONE_WAITS.having(2, disk=disk_of(2, members((2,), version=5), active=False)), "R1", "is unsafe"),
         (RUNS_EMPTY, "R5", "a server without data would complete the quorum"),
     ],

@@ -13,7 +13,6 @@ from zkprov.operations.sync.comparison import HostedMember, keeps_plain_port, wa
 from zkprov.operations.sync.wrong_inventory import (
     check_members_fit,
     check_one_tls_mode,
-    even_voters_warning,
     refuse_missing_members,
 )
 
@@ -99,11 +98,6 @@ def test_tls_on_only_some_present_hosts_is_an_error():
     with pytest.raises(BadInput, match="plain on zk1; quorum-tls on zk2"):
         check_one_tls_mode(listing(plain, secured))
     check_one_tls_mode(listing(msgspec.structs.replace(plain, is_absent=True), secured))
-
-
-@pytest.mark.parametrize(("before", "after", "warns"), [(3, 4, True), (0, 2, True), (3, 5, False), (4, 4, False)])
-def test_a_number_of_voters_that_becomes_even_gets_a_warning(before, after, warns):
-    assert bool(even_voters_warning(members(before), members(after))) is warns
 
 
 @pytest.mark.parametrize(

@@ -256,7 +256,7 @@ def test_a_plan_notes_a_newer_patch_release() -> None:
 
 def test_a_plan_warns_only_of_the_vulnerable_release_that_stays() -> None:
     assert notes_about_releases(planned(on(healthy(3), "3.9.2"), "3.9.6")) == (
-        "warning: 3.9.6 has the known vulnerabilities CVE-2026-115448, CVE-2026-100302, CVE-2026-100300, "
+        "warning: 3.9.6 has known vulnerabilities CVE-2026-115448, CVE-2026-100302, CVE-2026-100300, "
         "CVE-2026-100252, CVE-2026-100235; prefer 3.9.7",
     )
     restart = msgspec.structs.replace(planned(on(healthy(3), "3.9.4"), "3.9.5"), steps=())

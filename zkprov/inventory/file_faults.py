@@ -95,6 +95,7 @@ def _hidden_variables(files: Sequence[SourceFile]) -> dict[Path, Path]:
             file.kind is Kind.VARIABLES
             and file.path.parent.name in VARIABLE_FOLDERS
             and file.path.suffix in YAML_SUFFIXES
+            and file.path.stem == file.owner
         ):
             candidates = (file.path.with_name(file.owner + suffix) for suffix in ("", *YAML_SUFFIXES))
             if (first := next(path for path in candidates if path in existing)) != file.path:

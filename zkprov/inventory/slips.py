@@ -24,7 +24,8 @@ from zkprov.model.text.printable import printable
 SETTINGS = "zkprov_settings"
 _SECTIONS = ("hosts", "vars", "children")
 _OF_ONE_HOST = ("ansible_host", "zkprov_address", "zkprov_id")
-_WANT_YES_OR_NO = ("forceSync", "leaderServes", "skipACL")
+_ONLY_WORD = {"forceSync": "no", "leaderServes": "no", "skipACL": "yes"}
+"""Setting → the only value with which ZooKeeper leaves its default."""
 _MERGE = "<<"
 _INDENT = "correct its indentation"
 _TEMPLATE = re.compile(r"\{[{%][^}\n]{1,1000}")
@@ -133,7 +134,7 @@ class Slips:
         self._check_variables(host.inner, host_owners(host.key, group), is_whole=":" not in host.key)
         self._check_other_value(host, group)
         for entry in host.inner:
-            if not entry.text and re.sub(r"\d", "", entry.key) == re.sub(r"\d", "", host.key):
+            if not entry.text and _differs_in_number(entry.key, host.key):
                 problem = f"Ansible reads {_name(entry)} as a variable of {_name(host)}, not as a host"
                 self._report(entry, problem, _INDENT, mentioned=[group])
 
@@ -197,7 +198,7 @@ class Slips:
             if is_read(entry.key):
                 problem = f"{_name(entry)} is inside {SETTINGS}, so it would be a line of zoo.cfg"
                 self._report(entry, problem, _INDENT, owners)
-            elif entry.key in _WANT_YES_OR_NO and entry.text in ("yes", "no") and not entry.is_quoted:
+            elif entry.text == _ONLY_WORD.get(entry.key) and not entry.is_quoted:
                 problem = f"YAML turns the value of {entry.key} into true or false, but ZooKeeper knows only yes and no"
                 self._report(entry, problem, "put the value in quotes", owners)
         if is_whole:
@@ -250,6 +251,10 @@ class Slips:
 def _name(entry: Entry) -> str:
     """The key without a value that a missing blank has joined to it."""
     return printable(_VALUE.sub("", entry.key)[:80])
+
+
+def _differs_in_number(name: str, other: str) -> bool:
+    return name != other and re.split(r"\d+", name) == re.split(r"\d+", other)
 
 
 def _inner_of(section: Entry) -> list[Entry]:

@@ -97,6 +97,8 @@ def slips(write, files: dict[str, str], settings: str = "") -> list[str]:
         (YAML.replace("  maxClientCnxns", "maxClientCnxns"), "12: the setting maxClientCnxns is outside"),
         (YAML + at(10, "zkprov_heap: 1g\n"), "13: zkprov_heap is inside zkprov_settings"),
         (YAML + at(10, "leaderServes: no\n"), "13: YAML turns the value of leaderServes"),
+        (YAML + at(10, "forceSync: no\n"), "13: YAML turns the value of forceSync"),
+        (YAML + at(10, "skipACL: yes\n"), "13: YAML turns the value of skipACL"),
         (YAML.replace(": 127.0.0.13", ":127.0.0.13"), "7: ansible_host is not set"),
         (YAML.replace(": 127.0.0.13", "=127.0.0.13"), "7: ansible_host is not set"),
         (HOSTS + at(6, "vars:\n  ansible_user:me\n"), "8: ansible_user is not set"),
@@ -192,6 +194,13 @@ ORDINARY = {
         + "zkprov_client_port=2181 # usual\nzkprov_data_dir='/data' # SSD\nmotd=a # b\n"
         + "zkprov_super_password=a #b\nzkprov_stop_command=sh -c 'a ; b'\n"
     },
+    "yes and no where true and false mean the same": {
+        "hosts.yml": YAML + at(10, "forceSync: yes\nleaderServes: yes\nskipACL: no\n")
+    },
+    "a variable of a role that is named like its host": {
+        "hosts.yml": "zk:\n  hosts:\n    zookeeper1:\n      zookeeper: {heap: 2g}\n    kafka:\n      kafka: [a, b]\n"
+    },
+    "a folder host_vars among the files of a group": {"group_vars/zk/host_vars/a.yml": SETTINGS},
     "a playbook and a plugin": {
         "site.yml": "- hosts: zk\n  hosts: web\n",
         "cloud.yml": "plugin: a\nvars: {zkprov_id: 1}",

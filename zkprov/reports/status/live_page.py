@@ -133,7 +133,7 @@ def _caption(facts: ServerFacts | None) -> str:
     """For a server that follows no known leader. One that does not answer may still be running."""
     if facts is not None and facts.up:
         return "Following no known leader"
-    return "Down" if facts is not None and facts.is_port_closed else "No answer"
+    return "Down" if facts is not None and facts.has_no_listener else "No answer"
 
 
 def _steps(run: RunRow) -> list[tuple[int, str, Ending]]:

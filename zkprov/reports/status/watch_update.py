@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.health import Health
 from zkprov.checks.overall import Condition, Severity
+from zkprov.reports.status.changing import explained_by_change
 from zkprov.reports.status.document import StatusDocument
 from zkprov.reports.status.fleet import FleetDocument, fleet_document, seen_row
 
@@ -48,7 +49,8 @@ class WatchUpdate(NamedTuple):
         for _, status in self.ensembles:
             head = status.ensemble
             shapes = [incident.shape for incident in status.incidents]
-            essence.append((head.name, head.overall, head.leaders, head.voters, head.observers, head.answered, shapes))
+            verdict = (head.overall, explained_by_change(status))
+            essence.append((head.name, verdict, head.leaders, head.voters, head.observers, head.answered, shapes))
         return essence
 
     def as_stale(self) -> WatchUpdate:

@@ -116,6 +116,20 @@ def test_servers_without_a_leader_are_grouped_by_what_is_known() -> None:
     }
 
 
+def test_a_host_without_a_route_is_not_called_down() -> None:
+    made = healthy(3).down(1)
+    refused = made.survey.by_name("zk1").srvr
+    page = body(update_of(made.having(1, srvr=msgspec.structs.replace(refused, has_no_route=True))))
+    assert re.findall("<figcaption>(.*?)<", page)[1:] == ["No answer"]
+
+
+def test_the_log_of_a_watch_gets_an_entry_when_a_step_explains_the_verdict_no_more() -> None:
+    changing = at_step(ahead_on_disk(), 2)
+    degraded = at_step(ahead_on_disk(), 4)
+    assert banner(body(changing)).startswith("CHANGING") and banner(body(degraded)).startswith("DEGRADED")
+    assert changing.essence != degraded.essence
+
+
 def test_counts_what_passes_and_shows_a_warning_once() -> None:
     update = update_of(healthy(3).running("3.8.4"))
     gates = update.ensembles[0].status.gates

@@ -120,3 +120,7 @@ def test_a_host_may_be_the_reason_if_servers_are_named():
 @pytest.mark.parametrize(("voters", "command", "warns"), [(5, "remove-node zk1", True), (4, "restart", False)])
 def test_only_a_number_of_voters_that_becomes_even_gets_a_warning(voters, command, warns):
     assert ("prefer an odd number" in words(Scene(f"healthy {voters}").play(f"zkprov plan {command}"))) is warns
+
+
+def test_a_host_may_be_a_value_that_is_attached_as_in_a_runbook():
+    assert Scene("healthy 3").play("zkprov restart --dry-run --reason=zk1").exit_code == 0

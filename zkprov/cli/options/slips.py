@@ -5,13 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 from itertools import pairwise
-from pathlib import Path
 from typing import NamedTuple
 
 import click
 
 from zkprov.cli.options.details import DETAILS
-from zkprov.cli.options.general import was_typed
 from zkprov.cli.options.verbose import is_verbose_option
 
 MAY_BE_EMPTY = ("--reason", "--as", "--notify")
@@ -32,6 +30,7 @@ ONE_VALUE = {
 }
 """Option → what to do instead of repeating it. For other options, such as times, the last value counts."""
 _LONG_OPTION = re.compile(r"--([a-zA-Z][\w-]*(=.*)?)?", re.DOTALL)
+_TYPED = "zkprov.typed_values"
 _UNSET = "Is a variable unset?"
 
 
@@ -55,6 +54,7 @@ def refuse_slips(ctx: click.Context, words: Sequence[str]) -> None:
             raise click.UsageError(f"The value of {name!r} is empty. {_UNSET}", ctx)
 
     commands, typed = _scan(ctx, words)
+    ctx.meta[_TYPED] = typed
     options = {name: option for command in commands for name, option in _options_of(ctx, command).items()}
     for one in typed:
         if one.next_word_at is None:
@@ -71,10 +71,9 @@ def refuse_slips(ctx: click.Context, words: Sequence[str]) -> None:
 def refuse_host_as_value(is_host: Callable[[str], bool]) -> None:
     """Raises `UsageError` if the value of an option is a host. For a command that acts on all hosts if it names none."""
     ctx = click.get_current_context()
-    for name, option in _options_of(ctx, ctx.command).items():
-        value = ctx.params.get(option.name or "")
-        if isinstance(value, str | Path) and was_typed(option.name or "") and is_host(str(value)):
-            problem = f"The value after {name!r} is the host {value}, and no server is named. {_UNSET}"
+    for one in ctx.meta.get(_TYPED, ()):
+        if one.next_word_at is not None and not one.is_before_command and is_host(one.value):
+            problem = f"The value after {one.name!r} is the host {one.value}, and no server is named. {_UNSET}"
             raise click.UsageError(f"{problem}\nIf you mean all members, name them, or use another value.", ctx)
 
 

@@ -111,7 +111,7 @@ def _new_listing(path: str, files: Sequence[SourceFile], settings_text: str) -> 
     with THREADS.pool(1) as pool:
         settings = pool.submit(_settings, path)
         answer, findings = _ask(path)
-    findings += [*ignored_variables(files, settings_text), *slips_in(files, settings_text)]
+    findings += [*ignored_variables(files, settings_text), *slips_in(files)]
     return msgspec.structs.replace(_parse(answer, path), settings=settings.result(), findings=tuple(findings))
 
 

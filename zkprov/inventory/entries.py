@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import ast
 import contextlib
 import re
 import shlex
+import warnings
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
@@ -20,6 +22,7 @@ class Entry:
     """A key with its value. Entries are equal if they say the same, wherever they are.
 
     `text`: a value without parts. `inner`: the entries of a dictionary, or the items of a list, whose key is `-`.
+    `is_literal`: `text` is exactly the value, as it was in quotes or, in INI, another literal of Python.
     `is_reused`: the value has an anchor that an alias uses.
     """
 
@@ -27,7 +30,7 @@ class Entry:
     line: int = field(compare=False)
     text: str = ""
     inner: list[Entry] = field(default_factory=list)
-    is_quoted: bool = field(default=False, compare=False)
+    is_literal: bool = field(default=False, compare=False)
     is_reused: bool = field(default=False, compare=False)
 
     @property
@@ -68,7 +71,7 @@ def _entry(key: str, line: int, node: yaml.Node, uses: Counter[int]) -> Entry:
     entry = Entry(key, line, is_reused=uses[id(node)] > 1)
     if isinstance(node, yaml.ScalarNode) and not node.tag.endswith(":null"):
         entry.text = node.value
-        entry.is_quoted = bool(node.style)
+        entry.is_literal = bool(node.style)
     entry.inner = [_entry(name, at.start_mark.line + 1, value, uses) for name, at, value in _parts(node)]
     return entry
 
@@ -91,5 +94,10 @@ def ini_sections(lines: Iterable[tuple[int, str]]) -> list[tuple[str, Entry]]:
 
 
 def _assignment(text: str, line: int) -> Entry:
-    name, _, value = text.partition("=")
-    return Entry(name.strip(), line, value.strip())
+    """Like Ansible, this reads a value as a literal of Python if it is one. That drops its quotes and its comment."""
+    name, _, value = (part.strip() for part in text.partition("="))
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            return Entry(name, line, str(ast.literal_eval(value)), is_literal=True)
+    except (ValueError, TypeError, SyntaxError, MemoryError, RecursionError):
+        return Entry(name, line, value)

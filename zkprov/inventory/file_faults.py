@@ -16,7 +16,7 @@ from pathlib import Path
 
 import yaml
 
-from zkprov.inventory.entries import ini_sections, yaml_entries
+from zkprov.inventory.entries import Entry, ini_sections, yaml_entries
 from zkprov.inventory.findings import Finding, looks_like_inventory, misread
 from zkprov.inventory.odd_blanks import OddBlank, odd_blanks_in_ini, odd_blanks_in_yaml
 from zkprov.inventory.slips import Slips
@@ -31,7 +31,6 @@ from zkprov.model.text.shell import shell_command
 _OURS = re.compile(r"\b(zkprov|ansible)_")
 _RANGE = re.compile(r"\[([0-9]{0,100}|[A-Za-z]):([0-9]{1,100}|[A-Za-z])(?::([0-9]{1,100}))?\]")
 _YAML_START = re.compile(r"---(\s|$)|\{|[\w.-]+:(\s|$)")
-_MERGES = re.compile(r"(?im)(^|\0|ANSIBLE_)hash_behaviour *[=:] *merge")
 _YAML_TAGS = ("!", "!vault", "!vault-encrypted", "!unsafe")
 
 
@@ -66,13 +65,13 @@ def ignored_variables(files: Sequence[SourceFile], settings: str) -> Iterator[Fi
             yield misread(BadInput(what, place=str(file.path), remedy=_rename_command(file)), [file.owner])
 
 
-def slips_in(files: Sequence[SourceFile], settings: str) -> list[Finding]:
-    """The slips in files that `check_files` has passed. `settings`: the text of Ansible's settings."""
-    slips = Slips(files, merges_dictionaries=_MERGES.search(settings) is not None)
+def slips_in(files: Sequence[SourceFile]) -> list[Finding]:
+    """The slips in files that `check_files` has passed."""
+    slips = Slips(files)
     hidden = _hidden_variables(files)
     for file in files:
         is_inventory = file.kind is Kind.HOSTS and (file.is_named or looks_like_inventory(file))
-        if file.path in hidden and any(map(is_read, re.findall(r"\w+", file.text))):
+        if file.path in hidden and _loses_variables(file, hidden[file.path], files):
             problem = f"Ansible ignores this file, because it reads {hidden[file.path]} instead"
             slips.found.append(Finding(problem, str(file.path), "join them", (file.owner,), allows_looking=True))
         elif file.is_vaulted or file.is_dynamic or file.path.suffix == ".toml":
@@ -84,6 +83,18 @@ def slips_in(files: Sequence[SourceFile], settings: str) -> list[Finding]:
             with contextlib.suppress(yaml.YAMLError):
                 slips.add_yaml(file, yaml_entries(file.text))
     return list(dict.fromkeys(slips.found))
+
+
+def _loses_variables(hidden: SourceFile, instead: Path, files: Sequence[SourceFile]) -> bool:
+    """Whether a hidden file has a value for zkprov that is missing in the file or folder that Ansible reads instead."""
+    read = [entry for file in files if file.path.is_relative_to(instead) for entry in _our_variables(file)]
+    return any(entry not in read for entry in _our_variables(hidden))
+
+
+def _our_variables(file: SourceFile) -> list[Entry]:
+    with contextlib.suppress(yaml.YAMLError):
+        return [entry for entry in yaml_entries(file.text) if is_read(entry.key)]
+    return []
 
 
 def _hidden_variables(files: Sequence[SourceFile]) -> dict[Path, Path]:
@@ -134,7 +145,7 @@ def _fault_as_yaml(file: SourceFile) -> BadInput | None:
         return fault
     if blanks := _odd_blanks(file):
         return _odd_character_error(file, blanks[0].line, blanks[0].text)
-    return next((slip.error for slip in slips_in([file], "") if not slip.allows_looking), None)
+    return next((slip.error for slip in slips_in([file]) if not slip.allows_looking), None)
 
 
 def is_yaml(file: SourceFile) -> bool:

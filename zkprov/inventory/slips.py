@@ -5,7 +5,6 @@ Ansible warns of only some of them, and mostly without a line. No message quotes
 
 from __future__ import annotations
 
-import ast
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from difflib import get_close_matches
@@ -19,6 +18,7 @@ from zkprov.inventory.odd_blanks import host_owners
 from zkprov.inventory.source_files import SourceFile
 from zkprov.inventory.variable_names import SECRETS, is_read
 from zkprov.model.config.setting_mistakes import is_setting
+from zkprov.model.config.zoo_cfg import why_not_settable
 from zkprov.model.text.printable import printable
 
 SETTINGS = "zkprov_settings"
@@ -35,31 +35,29 @@ Names = Iterable[str]
 
 
 class Slips:
-    """Collects the slips of an inventory's files, which must be added in Ansible's order.
+    """Collects the slips of an inventory's files.
 
     A slip's `owners` are the hosts and groups whose variables it changes. It has `mentioned` the groups whose
     members it changes.
     """
 
-    def __init__(self, files: Sequence[SourceFile], *, merges_dictionaries: bool) -> None:
+    def __init__(self, files: Sequence[SourceFile]) -> None:
         self.found: list[Finding] = []
         self._in_templates = {
             word for file in files for template in _TEMPLATE.findall(file.text) for word in re.findall(r"\w+", template)
         }
-        self._merges_dictionaries = merges_dictionaries
         self._file = Path()
-        self._level = Path()
-        self._earlier: dict[tuple[Path, str, str], tuple[Path, Entry]] = {}
+        self._earlier: dict[tuple[Path, str, str], Entry] = {}
 
     def add_yaml(self, file: SourceFile, entries: Sequence[Entry]) -> None:
-        self._begin(file)
+        self._file = file.path
         if file.owner:
             self._check_variables(entries, (file.owner,))
         else:
             self._check_groups(entries, "all")
 
     def add_ini(self, file: SourceFile, sections: Iterable[tuple[str, Entry]]) -> None:
-        self._begin(file)
+        self._file = file.path
         former = "all"
         for group, section in sections:
             if section.key == "vars":
@@ -67,11 +65,6 @@ class Slips:
             elif section.key == "hosts":
                 self._check_ini_hosts(section.inner, group, former)
             former = group
-
-    def _begin(self, file: SourceFile) -> None:
-        """The files of one folder are one level. Another level overrides on purpose."""
-        self._file = file.path
-        self._level = file.path if file.is_named else file.path.parent
 
     def _report(self, entry: Entry, problem: str, remedy: str, owners: Names = (), *, mentioned: Names = ()) -> None:
         place = f"{self._file}:{entry.line}"
@@ -105,22 +98,23 @@ class Slips:
             elif entry.key == "children":
                 self._check_groups(entry.inner, group.key)
             elif entry.key != _MERGE and not entry.is_reused:
-                self._check_skipped(entry, group.key)
+                self._check_skipped(entry, group)
 
-    def _check_skipped(self, entry: Entry, group: str) -> None:
-        """An entry of a group that is none of its sections. A mere note, such as `description: …`, is harmless."""
-        owners = [group] if is_setting(entry.key) else list(_owners(entry, group))
-        has_only_names = not any(part.text for part in entry.walk())
+    def _check_skipped(self, entry: Entry, group: Entry) -> None:
+        """An entry of a group that is none of its sections. It is a harmless note, unless it has variables or hosts."""
+        owners = [group.key] if is_setting(entry.key) else list(_owners(entry, group.key))
+        hosts = [host for section in group.inner if section.key == "hosts" for host in section.keys]
+        is_like_host = any(_differs_in_number(entry.key, host) for host in hosts)
         has_hosts = any(part.key in ("hosts", *_OF_ONE_HOST) for part in entry.walk())
-        mentioned = [group, entry.key] if has_only_names or has_hosts else []
+        is_misspelled = bool(entry.inner) and _is_like_section(entry.key)
+        mentioned = [group.key, entry.key] if is_like_host or has_hosts or is_misspelled else []
         problem = f"Ansible skips {_name(entry)}, because a group has only hosts, vars and children"
         if owners or mentioned:
             self._report(entry, problem, "correct its name or its indentation", owners, mentioned=mentioned)
 
     def _check_hosts(self, hosts: Sequence[Entry], group: str) -> None:
         for first, second in _pairs(hosts):
-            owners = [] if first == second else _owners(first, group)
-            self._report_twice(first, second, owners, mentioned=[group])
+            self._check_same_name(first, second, group)
         for host in hosts:
             if host.key in _SECTIONS or host.key in VARIABLES or (host.text and is_read(host.key)):
                 problem = f"Ansible reads {_name(host)} as the name of a host"
@@ -130,8 +124,15 @@ class Slips:
             elif host.key != _MERGE:
                 self._check_host(host, group)
 
+    def _check_same_name(self, first: Entry, second: Entry, group: str) -> None:
+        """Two hosts of a group with one name. If they have the same address or id, no server is lost."""
+        if first != second:
+            self._report_twice(first, second, _owners(first, group), mentioned=[group])
+        elif not any(key in _OF_ONE_HOST for key in first.keys):
+            self._report_twice(first, second, [], mentioned=[group])
+
     def _check_host(self, host: Entry, group: str) -> None:
-        self._check_variables(host.inner, host_owners(host.key, group), is_whole=":" not in host.key)
+        self._check_variables(host.inner, host_owners(host.key, group))
         self._check_other_value(host, group)
         for entry in host.inner:
             if not entry.text and _differs_in_number(entry.key, host.key):
@@ -157,15 +158,14 @@ class Slips:
         for entry in host.inner:
             if entry.key in _OF_ONE_HOST:
                 key = (self._file, host.key, entry.key)
-                _, first = self._earlier.setdefault(key, (self._file, entry))
+                first = self._earlier.setdefault(key, entry)
                 if first != entry:
                     problem = f"{_name(host)} has another {entry.key} in line {first.line}, and Ansible keeps only one"
                     self._report(entry, problem, "give each host its own name", host_owners(host.key, group))
 
     # -- variables
 
-    def _check_variables(self, variables: Sequence[Entry], owners: Sequence[str], *, is_whole: bool = True) -> None:
-        """`is_whole`: False for variables that a merge key adds, and for those of a range of hosts."""
+    def _check_variables(self, variables: Sequence[Entry], owners: Sequence[str]) -> None:
         ours = [entry for entry in variables if is_read(entry.key)]
         for entries in (ours, *(part.inner for entry in ours for part in entry.walk())):
             for first, second in _pairs(entries):
@@ -177,40 +177,30 @@ class Slips:
             if name != entry.key and is_read(name):
                 self._report(entry, f"{name} is not set, because no `: ` follows it", f"write `{name}: VALUE`", owners)
             elif entry.key in (_MERGE, "-"):
-                self._check_variables(entry.inner, owners, is_whole=False)
+                self._check_variables(entry.inner, owners)
             elif entry.key == SETTINGS:
-                self._check_settings(entry, owners, is_whole=is_whole)
+                self._check_settings(entry, owners)
             elif not entry.is_reused and entry.key not in self._in_templates:
                 self._check_unused(entry, before, owners)
 
     def _check_unused(self, entry: Entry, before: Entry, owners: Sequence[str]) -> None:
         """A variable that neither zkprov nor a template reads. Usually it belongs to one of Ansible's roles."""
-        # a line that has lost its indentation directly follows the others
-        if before.key == SETTINGS and is_setting(entry.key) and entry.key not in before.keys:
+        if before.key == SETTINGS and _has_slipped_out(entry, before):
             problem = f"the setting {entry.key} is outside {SETTINGS}, so it has no effect"
-            self._report(entry, problem, f"move it into {SETTINGS}", owners)
-        elif entry.key in (*_SECTIONS, "all") and any(_owners(entry, owners[0])):
+            remedy = f"move it into {SETTINGS}; if a role reads it, put an empty line above it"
+            self._report(entry, problem, remedy, owners)
+        elif entry.key in ("vars", "all") and any(_owners(entry, owners[0])):
             problem = f"Ansible reads {entry.key} as one variable, and sets none of those in it"
             self._report(entry, problem, f"remove the line, or {_INDENT}", owners)
 
-    def _check_settings(self, settings: Entry, owners: Sequence[str], *, is_whole: bool) -> None:
+    def _check_settings(self, settings: Entry, owners: Sequence[str]) -> None:
         for entry in settings.inner:
             if is_read(entry.key):
                 problem = f"{_name(entry)} is inside {SETTINGS}, so it would be a line of zoo.cfg"
                 self._report(entry, problem, _INDENT, owners)
-            elif entry.text == _ONLY_WORD.get(entry.key) and not entry.is_quoted:
+            elif entry.text == _ONLY_WORD.get(entry.key) and not entry.is_literal:
                 problem = f"YAML turns the value of {entry.key} into true or false, but ZooKeeper knows only yes and no"
                 self._report(entry, problem, "put the value in quotes", owners)
-        if is_whole:
-            self._check_other_file(settings, owners[0])
-
-    def _check_other_file(self, settings: Entry, owner: str) -> None:
-        """Of two files in one folder, the later one replaces all settings."""
-        file, first = self._earlier.setdefault((self._level, owner, SETTINGS), (self._file, settings))
-        loses_some = not set(first.keys) <= set(settings.keys) and not settings.text and _MERGE not in settings.keys
-        if file != self._file and loses_some and not self._merges_dictionaries:
-            problem = f"this {SETTINGS} replaces all settings of {file}:{first.line}"
-            self._report(settings, problem, "write all settings in one place", [owner])
 
     # -- INI
 
@@ -218,14 +208,13 @@ class Slips:
         # several lines may each add other variables to a host
         for first, second in _pairs(hosts):
             if first.keys == second.keys:
-                owners = [] if first == second else _owners(first, group)
-                self._report_twice(first, second, owners, mentioned=[group])
+                self._check_same_name(first, second, group)
         for host in hosts:
             if "=" in host.key and is_read(_name(host)):
                 problem = f"Ansible reads the line of {_name(host)} as the name of a host"
                 self._report(host, problem, "write it below [GROUP:vars]", [former if "vars" in group else group])
             else:
-                self._check_variables(host.inner, host_owners(host.key, group), is_whole=":" not in host.key)
+                self._check_variables(host.inner, host_owners(host.key, group))
                 self._check_other_value(host, group)
 
     def _check_ini_variables(self, variables: Sequence[Entry], group: str) -> None:
@@ -240,7 +229,7 @@ class Slips:
 
     def _check_ini_value(self, entry: Entry, group: str) -> None:
         # a group may have several sections with variables
-        _, first = self._earlier.setdefault((self._file, f"[{group}:vars]", entry.key), (self._file, entry))
+        first = self._earlier.setdefault((self._file, f"[{group}:vars]", entry.key), entry)
         if first != entry:
             self._report_twice(first, entry, [group])
         if _has_comment(entry):
@@ -255,6 +244,17 @@ def _name(entry: Entry) -> str:
 
 def _differs_in_number(name: str, other: str) -> bool:
     return name != other and re.split(r"\d+", name) == re.split(r"\d+", other)
+
+
+def _is_like_section(key: str) -> bool:
+    return bool(get_close_matches(key.lower(), _SECTIONS, 1, 0.8))
+
+
+def _has_slipped_out(variable: Entry, settings: Entry) -> bool:
+    """Whether the variable is in the line right below the settings, and could be one more of them."""
+    last_line = max(part.line for part in settings.walk())
+    is_allowed = is_setting(variable.key) and not why_not_settable(variable.key)
+    return variable.line == last_line + 1 and is_allowed and variable.key not in settings.keys
 
 
 def _inner_of(section: Entry) -> list[Entry]:
@@ -276,7 +276,7 @@ def _owners(entry: Entry, above: str) -> Iterator[str]:
     if is_read(entry.key):
         yield above
         return
-    is_section = entry.key == _MERGE or bool(get_close_matches(entry.key.lower(), _SECTIONS, 1, 0.8))
+    is_section = entry.key == _MERGE or _is_like_section(entry.key)
     for inner in entry.inner:
         yield from _owners(inner, above if is_section else entry.key)
 
@@ -284,10 +284,7 @@ def _owners(entry: Entry, above: str) -> Iterator[str]:
 def _has_comment(variable: Entry) -> bool:
     """Whether a comment is part of a value in INI. Ansible drops it only after a literal of Python, such as a number."""
     may_be_meant = variable.key in SECRETS or variable.key.endswith("_command") or variable.text.startswith(("[", "{"))
-    if may_be_meant or not re.search(r"\s[#;]", re.sub(r"""'[^']*'|"[^"]*\"""", "x", variable.text)):
+    if may_be_meant or variable.is_literal:
         return False
-    try:
-        ast.literal_eval(variable.text)
-    except (ValueError, SyntaxError, MemoryError, RecursionError):
-        return True
-    return False
+    outside_quotes = re.sub(r"""'[^']*'|"[^"]*\"""", "x", variable.text)
+    return re.search(r"\s[#;]", outside_quotes) is not None

@@ -62,11 +62,11 @@ def _warns_again() -> None:
     findings._warn_once.cache_clear()
 
 
-def slips(write, files: dict[str, str], settings: str = "") -> list[str]:
+def slips(write, files: dict[str, str]) -> list[str]:
     """The slips that concern the ensemble zk, without running Ansible."""
     for name, text in files.items():
         write(text, f"inv/{name}")
-    found = findings.concerning(slips_in(source_files("inv"), settings), "zk", GROUPS, {})
+    found = findings.concerning(slips_in(source_files("inv")), "zk", GROUPS, {})
     return [str(slip.error).replace("inv/", "") for slip in found]
 
 
@@ -89,6 +89,7 @@ def slips(write, files: dict[str, str], settings: str = "") -> list[str]:
         ("zk:\n  hosts:\n    zk1:\n" + at(6, VARS), "4: Ansible reads vars as one variable"),
         (YAML.replace("vars:", "var:"), "8: Ansible skips var"),
         (YAML.replace("hosts:", "host:"), "4: Ansible skips host"),
+        ("zk:\n  host:\n    alpha:\n", "2: Ansible skips host"),
         (YAML + at(6, "zkprov_heap: 1g\n"), "13: Ansible skips zkprov_heap"),
         (HOSTS.replace(ZK3, ZK3[2:]), "7: Ansible skips zk3"),
         (HOSTS.replace(ZK3, "      zk3:\n"), "7: Ansible skips zk3"),
@@ -137,19 +138,15 @@ def test_a_slip_in_ini_is_named_with_its_line(write, text: str, expected: str) -
         ({"host_vars/zk2/a.yml": SETTINGS + "initLimit: 30\n"}, "host_vars/zk2/a.yml:3: the setting initLimit"),
         ({"group_vars/all.yml": VARS}, "group_vars/all.yml:1: Ansible reads vars as one variable"),
         (
-            {"group_vars/zk/a.yml": SETTINGS, "group_vars/zk/b.yml": "zkprov_settings: {initLimit: 30}\n"},
-            "group_vars/zk/b.yml:1: this zkprov_settings replaces all settings of group_vars/zk/a.yml:1",
-        ),
-        (
-            {"a.yml": YAML, "b.yml": "zk:\n  vars:\n" + at(4, SETTINGS)},
-            "b.yml:3: this zkprov_settings replaces all settings of a.yml:10",
+            {"group_vars/all.yml": "ansible_user: a\n", "group_vars/all.yaml": "ansible_user: b\n"},
+            "group_vars/all.yaml: Ansible ignores this file, because it reads group_vars/all.yml instead",
         ),
         (
             {"group_vars/zk/vault.yml": "a: b\n", "group_vars/zk.yml": SETTINGS},
             "group_vars/zk.yml: Ansible ignores this file, because it reads group_vars/zk instead",
         ),
     ],
-    ids=range(6),
+    ids=range(5),
 )
 def test_a_slip_in_a_folder_is_named(write, files: dict[str, str], expected: str) -> None:
     assert slips(write, files)[0].startswith(expected)
@@ -172,7 +169,23 @@ ORDINARY = {
         "more.ini": "[zk]\nzk[1:3]\nzk1 zkprov_id=1\nzk1 zkprov_heap=1g\n",
     },
     "another level": {"hosts.yml": YAML, "group_vars/zk.yml": SETTINGS, "host_vars/zk1.yml": "zkprov_settings: {}\n"},
-    "a later file with all settings": {"group_vars/zk/a.yml": SETTINGS, "group_vars/zk/b.yml": SETTINGS + "  a: 1\n"},
+    "a later file that replaces the settings": {
+        "group_vars/zk/00-usual.yml": SETTINGS,
+        "group_vars/zk/99-local.yml": "zkprov_settings: {initLimit: 30}\n",
+    },
+    "a later inventory that replaces the settings": {"a.yml": YAML, "b.yml": "zk:\n  vars:\n" + at(4, SETTINGS)},
+    "a hidden file with only a comment": {"group_vars/all.yml": "a: b\n", "group_vars/all.yaml": "# ansible_user: a\n"},
+    "a hidden file with the same value": {"group_vars/zk/a.yml": SETTINGS + "a: b\n", "group_vars/zk.yml": SETTINGS},
+    "the same value in other spellings": {
+        "hosts.ini": INI
+        + "zkprov_release=3.9.7\nzkprov_release=\"3.9.7\"\nzkprov_settings={'tickTime':2000}\n"
+        + "zkprov_client_port=2181\nzkprov_client_port=2181 # usual\n"
+    },
+    "the same server twice": {"hosts.yml": HOSTS + ZK3, "more.ini": "[zk]\nzk1 zkprov_id=1\nzk1 zkprov_id=1\n"},
+    "a variable that cannot be a setting": {"group_vars/zk.yml": SETTINGS + "dataDir: /data\n"},
+    "a variable apart from the settings": {"group_vars/zk.yml": SETTINGS + "\nmaxClientCnxns: 60\n"},
+    "a role's list of hosts": {"group_vars/all.yml": "hosts:\n- {name: a, ansible_host: b}\n"},
+    "empty notes in a group": {"hosts.yml": YAML + at(6, "comment:\nlabels: {}\nmeta: {owner: }\n")},
     "the same value twice": {"group_vars/zk.yml": "zkprov_heap: 1g\nzkprov_heap: 1g\n"},
     "variables of roles": {
         "group_vars/all.yml": "initLimit: 5\nntp: a\nntp: b\nansible_managed: a\nansible_managed: b\n"
@@ -211,11 +224,6 @@ ORDINARY = {
 @pytest.mark.parametrize("name", ORDINARY)
 def test_an_ordinary_inventory_has_no_slip(write, name: str) -> None:
     assert slips(write, ORDINARY[name]) == []
-
-
-def test_settings_of_two_files_are_no_slip_if_ansible_merges_them(write) -> None:
-    files = {"group_vars/zk/a.yml": SETTINGS, "group_vars/zk/b.yml": "zkprov_settings: {initLimit: 30}\n"}
-    assert slips(write, files, "ansible.cfg\0[defaults]\nhash_behaviour = merge\n") == []
 
 
 def test_no_message_has_a_value(write) -> None:

@@ -52,7 +52,7 @@ def render(args: RenderArguments) -> None:
             click.echo(preview.difference(name), nl=False)
         else:
             click.echo(f"# ---- {name}\n{text}", nl=not text.endswith("\n"))
-    _show_assumptions(preview)
+    _show_notes(preview)
     for violation in preview.violations:
         click.echo(f"refused by {violation}", err=True)
     exit_with(ExitCode.UNSAFE if preview.violations else ExitCode.DONE)
@@ -73,11 +73,14 @@ def _make_preview(args: RenderArguments) -> Preview:
     return preview_host(inventory, args.host, target.templates, make_ensemble)
 
 
-def _show_assumptions(preview: Preview) -> None:
+def _show_notes(preview: Preview) -> None:
+    from zkprov.plan.release_notes import WARNING
     from zkprov.reports.text import console, labelled
 
     lines = [("assumed", assumption) for assumption in preview.assumptions]
+    warnings = [warning.removeprefix(WARNING) for warning in preview.warnings]
     if preview.why_offline:
         lines.insert(0, ("note", f"rendered from the inventory alone: {preview.why_offline}"))
-        lines.append(("warning", "do not install these files: new servers could elect a second leader"))
+        warnings.append("do not install these files: new servers could elect a second leader")
     labelled(console(err=True), lines)
+    labelled(console(err=True), [("warning", warning) for warning in warnings], repeats=True)

@@ -19,6 +19,7 @@ from zkprov.hosts.templates import render_host
 from zkprov.model.config.jaas import NAME as JAAS
 from zkprov.model.config.line_diff import line_diff
 from zkprov.model.config.secrets import Seal, shown, shown_beside
+from zkprov.model.config.setting_mistakes import setting_warnings
 from zkprov.model.errors import BadInput, NotHealthyError
 from zkprov.model.inventory.hosts import SUPER_PASSWORD, Inventory, InventoryHost
 from zkprov.model.release.release import Release
@@ -26,6 +27,7 @@ from zkprov.model.suggestion import NarrowSuggestion
 from zkprov.operations.configure.assumed import assume, assume_release
 from zkprov.operations.configure.diff import FLAGS
 from zkprov.operations.configure.request import HostFiles, host_of, render_files
+from zkprov.plan.release_notes import parse_releases
 
 _NO_CONFIGURATION = "no server reports the configuration"
 
@@ -35,6 +37,7 @@ class Preview(msgspec.Struct, frozen=True):
 
     `assumptions`: what was assumed in place of facts
     `why_offline`: why the files come from the inventory alone; empty if the ensemble's configuration is known
+    `warnings`: about the settings that ZooKeeper would ignore
     `present`: the files that are there now, if they were compared
     `unread`: file name → why it could not be read
     """
@@ -43,6 +46,7 @@ class Preview(msgspec.Struct, frozen=True):
     violations: tuple[Violation, ...]
     assumptions: tuple[str, ...] = ()
     why_offline: str = ""
+    warnings: tuple[str, ...] = ()
     present: dict[str, str] = {}
     unread: dict[str, str] = {}
 
@@ -63,11 +67,12 @@ class _Rendered(msgspec.Struct, frozen=True):
 
     host_files: HostFiles
     assumptions: tuple[str, ...]
+    warnings: tuple[str, ...]
     why_offline: str = ""
 
     def preview(self) -> Preview:
         files = {name: shown(name, text) for name, text in self.host_files.files.items()}
-        return Preview(files, self.host_files.violations, assumptions=self.assumptions, why_offline=self.why_offline)
+        return Preview(files, self.host_files.violations, self.assumptions, self.why_offline, self.warnings)
 
 
 def preview_offline(inventory: Inventory, name: str, templates: Path | None, why: str) -> Preview:
@@ -129,14 +134,16 @@ def _render(ensemble: Ensemble, host: InventoryHost) -> _Rendered:
 def _render_live(ensemble: Ensemble, health: Health, host: InventoryHost) -> _Rendered:
     """The files for the known configuration. The release and the host's own files may still be unknown."""
     assumptions = []
-    if not release_of(health.topology):
+    release = release_of(health.topology)
+    if not release:
         release, release_assumption = assume_release(host)
         host = msgspec.structs.replace(host, release=release)
         assumptions += ["no member serves, so the last known configuration still counts", release_assumption]
     host_files = render_files(ensemble, health, host)
     if host_files.member is not None and health.topology.survey.disk(host.name) is None:
         assumptions.append(f"{host.name} has no files, because none were read; a member keeps its own configuration")
-    return _Rendered(host_files, tuple(assumptions))
+    warnings = tuple(setting_warnings(host.settings, parse_releases([release])))
+    return _Rendered(host_files, tuple(assumptions), warnings)
 
 
 def _render_offline(inventory: Inventory, host: InventoryHost, templates: Path | None, why: str) -> _Rendered:
@@ -151,4 +158,5 @@ def _render_offline(inventory: Inventory, host: InventoryHost, templates: Path |
     violations = check_rendered_files(
         files, wish=assumed.members, server_id=server_id, host=assumed.host, release=release, joiner=False
     )
-    return _Rendered(HostFiles(files, assumed.server, violations), assumed.assumptions, why)
+    warnings = tuple(setting_warnings(host.settings, [release]))
+    return _Rendered(HostFiles(files, assumed.server, violations), assumed.assumptions, warnings, why)

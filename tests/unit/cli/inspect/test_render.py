@@ -74,6 +74,14 @@ def test_offline_opens_no_connection(site: Site) -> None:
             bound.accept()
 
 
+def test_warns_of_a_mistyped_setting(site: Site) -> None:
+    done = site.render("zk1", "--offline", zkprov_settings={"maxClientCnxn": 200, "tickTime": 2000})
+    assert done.exit_code == 0, done.output
+    assert "ZooKeeper has no setting maxClientCnxn; did you mean maxClientCnxns?" in notes(done)
+    assert notes(done).count("has no setting") == 1
+    assert "did you mean" not in done.stdout
+
+
 def test_needs_no_password_and_no_certificate(site: Site) -> None:
     missing = str(site.folder / "missing")
     done = site.render(

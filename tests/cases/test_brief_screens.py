@@ -6,9 +6,11 @@ import pytest
 
 from tests.cases.test_judge_cases import health_of
 from tests.cases.test_one_verdict import CASES
+from tests.support.surveys import ensemble, server
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Condition
 from zkprov.checks.verdict import Verdict
+from zkprov.model.cluster.members import Members
 from zkprov.reports import text
 from zkprov.reports.status.brief import show_brief_check, show_brief_status
 from zkprov.reports.status.document import status_document
@@ -49,11 +51,14 @@ def test_nothing_that_is_wrong_is_hidden(screens, case):
     if health.incidents:
         assert health.incidents[0].shape in words(status)
         return
+    in_table = {Gate.MEMBERS_ANSWER, Gate.SPARE}
+    if not any(facts.serving for facts in health.topology.survey.servers):
+        in_table.add(Gate.ONE_LEADER)
     for gate in health.gates:
         if gate.verdict is Verdict.FAIL or gate.unanswered:
             assert gate.gate.label in words(check)
             for fact in gate.unanswered or gate.evidence:
-                is_in_table = gate.gate in (Gate.MEMBERS_ANSWER, Gate.SPARE) and not gate.unanswered
+                is_in_table = gate.gate in in_table and not gate.unanswered
                 assert is_in_table or fact.what.split("  ")[0] in words(status), (gate.gate, fact)
     if health.condition is Condition.SAFE:
         assert len(check) <= 10
@@ -102,3 +107,10 @@ def test_checks_that_need_the_hosts_are_named_once(screens):
 def test_the_lag_is_the_number_of_transactions(screens):
     _, status, _ = screens("healthy 3", "behind 2 1100", "look")
     assert " zk2 follower 1100 " in words(status)
+
+
+def test_a_dead_member_whose_line_has_no_client_port_gets_the_command_that_starts_it():
+    """Most ensembles that zkprov did not create have `clientPort` in zoo.cfg instead."""
+    live = Members.of(*(server(number, client=False) for number in (1, 2, 3))).at_version(0x700000012)
+    advice = status_document(ensemble(live, 3).down(1).health()).next
+    assert any(line.startswith("zkprov restart --only zk1") for line in advice), advice

@@ -62,7 +62,7 @@ class SimulatedCommand(Surroundings):
         self.process = process
         self.readers: list[Callable[[Event], object]] = []
         self.stop = process.stop
-        self.on_forced_exit: list[Callable[[], None]] = []
+        self.on_forced_exit: list[Callable[[], str | None]] = []
         self._journal = journal
         self._inventory = inventory
         self._transcript = Transcript()

@@ -7,6 +7,7 @@ import re
 import pytest
 
 from tests.simulation.explore.changes import CHANGES
+from tests.simulation.parts import Parts
 from tests.simulation.scene import Scene
 from zkprov.reports import text
 
@@ -124,3 +125,16 @@ def test_only_a_number_of_voters_that_becomes_even_gets_a_warning(voters, comman
 
 def test_a_host_may_be_a_value_that_is_attached_as_in_a_runbook():
     assert Scene("healthy 3").play("zkprov restart --dry-run --reason=zk1").exit_code == 0
+
+
+def test_a_run_that_cannot_stop_in_time_still_knows_what_it_leaves():
+    scene = Scene("healthy 3")
+    states = []
+
+    def give_up():
+        runner = Parts(scene).runner
+        runner._current_run_id = scene.recorded_runs[0].id
+        states.append(runner.record_forced_exit())
+
+    scene.play("restart zk1", "at after restart zk1: kill", at={"before restart zk1": give_up})
+    assert states == ["members {1,2,3}; zk1 may be stopped"]

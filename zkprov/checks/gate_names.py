@@ -67,11 +67,15 @@ class Gate(StrEnum):
 
     @property
     def label(self) -> str:
-        """Its name on a screen. That differs from its value only where an operator would not understand the value."""
-        return _LABELS.get(self, self.value)
+        return label_of(self.value)
 
 
-_LABELS = {
+def label_of(name: str) -> str:
+    """How a screen names a gate. That differs from its name only where an operator would not understand the name."""
+    return _LABELS.get(name, name)
+
+
+_LABELS: dict[str, str] = {
     Gate.DISK_SPACE: "disk space",
     Gate.LINKS: "quorum ports",
     Gate.NO_ROGUE: "outside servers",

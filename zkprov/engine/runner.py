@@ -35,6 +35,7 @@ from zkprov.engine.journal.store import Journal, Run
 from zkprov.engine.resume.ledger_run import Acceptance, unfinished_run_error
 from zkprov.engine.resume.reconcile import reconcile_with_ledger
 from zkprov.engine.resume.repair import repair_leftovers
+from zkprov.engine.run.ending import state_in_step
 from zkprov.engine.run.signals import early_signal_error
 from zkprov.engine.run.step_admission import check_time
 from zkprov.engine.run.suggestions import suggestions_then
@@ -137,11 +138,17 @@ class Runner:
         if record is not None and record.state is State.RUNNING and record.attempt == killed.number:
             self.journal.finish(record.id, State.STOPPED, self.clock.now())
 
-    def record_forced_exit(self) -> None:
-        """Records that the run stopped, when a second signal ends this process at once. Never raises."""
+    def record_forced_exit(self) -> str:
+        """Records that the run stopped, when this process must end at once. Never raises.
+
+        Returns the state of the ensemble in words; empty if it is unknown.
+        """
         with contextlib.suppress(Exception):
             if self._current_run_id:
                 self.journal.finish(self._current_run_id, State.STOPPED, self.clock.now())
+                if run := self.journal.get_run(self._current_run_id):
+                    return state_in_step(run.plan, run.plan.step_numbered(run.head))
+        return ""
 
     # Apply
 

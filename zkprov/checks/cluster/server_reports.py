@@ -105,10 +105,13 @@ def expected_elsewhere(facts: ServerFacts) -> bool:
 
 
 def is_at_client_port(facts: ServerFacts, server: Server) -> bool:
-    """Whether the server was asked at the client endpoint of this line, or at the port that its container publishes for that."""
+    """Whether the server was asked at the client endpoint of this line, or at the port that its container publishes for that.
+
+    A line without such an endpoint, as with `clientPort` in zoo.cfg, agrees with any port.
+    """
     endpoint = client_of(server)
     if endpoint is None or facts.client is None:
-        return endpoint == facts.client
+        return endpoint is None
     published = (facts.disk.value.published if facts.disk.value else None) or {}
     return facts.client == endpoint or facts.client.port == published.get(endpoint.port)
 

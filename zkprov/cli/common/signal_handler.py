@@ -42,7 +42,8 @@ class SignalHandler:
         self._gives_up = give_up
         self._again = again
         self._first = first
-        self.on_forced_exit: list[Callable[[], None]] = []
+        self.on_forced_exit: list[Callable[[], str | None]] = []
+        """One of them may return the state of the ensemble, in words."""
         on_signal(self._caught)
 
     def _caught(self, _number: int, _frame: object) -> None:
@@ -55,8 +56,8 @@ class SignalHandler:
                 timer.start()
 
     def _give_up(self) -> None:
-        for last_act in self.on_forced_exit:
-            last_act()
+        states = [last_act() for last_act in self.on_forced_exit]
+        now = next(filter(None, states), STATE_UNKNOWN)
         drain_before_exit()
-        AREA.interject(f"interrupted\nnow    {STATE_UNKNOWN}\nnext   {self._again}", last=True)
+        AREA.interject(f"interrupted\nnow    {now}\nnext   {self._again}", last=True)
         os._exit(ExitCode.INTERRUPTED)

@@ -29,7 +29,7 @@ class StopSignal(Protocol):
     """Ctrl-C or SIGTERM during a change. `on_forced_exit` are called if the process ends before the change has stopped."""
 
     stop: threading.Event
-    on_forced_exit: list[Callable[[], None]]
+    on_forced_exit: list[Callable[[], str | None]]
 
 
 class Surroundings:

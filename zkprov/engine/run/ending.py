@@ -175,7 +175,7 @@ def describe_failure(run: PlanRun, error: RunError) -> Outcome:
 
 
 def state_in_step(plan: Plan, step: Step) -> str:
-    """The state of the ensemble if a run stops at any moment of `step`, and has stopped no server in it.
+    """The state of the ensemble if a run stops at any moment of `step`.
 
     It follows from the plan, because a signal leaves no time to ask the servers.
     """
@@ -184,6 +184,8 @@ def state_in_step(plan: Plan, step: Step) -> str:
         return f"members {step.before}; step {step.number} changes no server"
     if step.kind is StepKind.START:
         return f"members {step.before}; {name} may be running, but is no member yet"
+    if step.kind is StepKind.RESTART:
+        return f"members {step.before}; {name} may be stopped"
     if step.kind is StepKind.RETIRE:
         return f"members {step.before}; {name} is no member any more, but may still be running"
     if step.kind in RECONFIGURING and str(step.before) != str(step.after):

@@ -145,9 +145,10 @@ def _what_changes(plan: Plan) -> Iterator[str]:
     if before.observers != after.observers:
         yield _members_change(before.observers, after.observers, "observer")
     releases = [step.release for step in plan.steps if step.kind is StepKind.RESTART and step.release]
-    if releases:
+    has_release = bool(releases) and any(difference.what == "release" for difference in plan.differences)
+    if has_release:
         yield f"release {releases[-1]}"
-    if others := [difference for difference in plan.differences if not _is_counted(difference, plan, bool(releases))]:
+    if others := [difference for difference in plan.differences if not _is_counted(difference, plan, has_release)]:
         count = len(others) + plan.differences_left_out
         yield counted(count, "other change" if len(others) < len(plan.differences) else "change")
 

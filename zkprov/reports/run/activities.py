@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 from msgspec import UNSET
 
-from zkprov.checks.gate_names import Gate
+from zkprov.checks.gate_names import Gate, label_of
 from zkprov.engine.journal.event_body import EventBody
 from zkprov.engine.journal.event_kinds import (
     Acting,
@@ -143,7 +143,7 @@ class RunActivity:
             began = now
         return Activity(
             title=self._step.title,
-            phase=f"waiting for check `{gate.gate}`: {gate.summary}",
+            phase=f"waiting for check `{label_of(gate.gate)}`: {gate.summary}",
             began=began,
             limit_s=None if gate.limit_s is UNSET else gate.limit_s,
         )

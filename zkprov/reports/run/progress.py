@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import UNSET
 
+from zkprov.checks.gate_names import label_of
 from zkprov.engine.journal.event_kinds import (
     ClientWarning,
     Fixing,
@@ -82,9 +83,9 @@ class Progress(LiveLine):
         if failed.host is not UNSET:
             self._host = failed.host
         # the end of the run has the whole reason, but an undo may come first
-        result = (
-            f"check `{failed.gate}`" if failed.gate else textwrap.shorten(failed.why, LONGEST_REASON, placeholder=" …")
-        )
+        result = textwrap.shorten(failed.why, LONGEST_REASON, placeholder=" …")
+        if failed.gate:
+            result = f"check `{label_of(failed.gate)}`"
         self._print_step(number, failed.step, took="FAILED", pause="", result=result)
 
     def _print_step(self, number: int, name: str, *, took: str, pause: str, result: str) -> None:

@@ -52,7 +52,7 @@ def _print_status(out: Console, document: StatusDocument, health: Health) -> Non
         out.print()
         _print_servers(out, document, health)
 
-    gates = [gate for gate in _open_gates(document, health) if not _is_in_table(gate)]
+    gates = [gate for gate in _open_gates(document, health) if not _is_in_table(gate, health)]
     stopping = [gate for gate in gates if gate.stops]
     findings = finding_rows(stopping, health, said=health.headline)
     rows = [*findings, *skipped_rows(gates, health), *_advice_rows(document, health)]
@@ -102,6 +102,8 @@ def _print_verdict(out: Console, document: StatusDocument, health: Health, cause
 
     if _is_emergency(health):
         headline = cause
+        if head.quorum is QuorumState.LOST and health.condition is not Condition.UNSAFE:
+            below.append("no client can write")
     elif health.condition is Condition.SAFE:
         headline = _quorum_text(health, leader=listed(facts.name for facts in health.topology.members if leads(facts)))
     elif down := _down_text(health):
@@ -198,7 +200,7 @@ def _state(server: ServerRow, facts: ServerFacts | None) -> str:
     if server.role in MEMBERS:
         return mode
     if server.role == ServerStanding.JOINER:
-        return "joining"
+        return "no member"
     return f"{server.role} {mode}" if facts.up else server.role
 
 
@@ -227,10 +229,12 @@ def _open_gates(document: StatusDocument, health: Health) -> list[GateResult]:
     return [gate for gate in gates if not is_shown_by_incident(gate.gate, document)]
 
 
-def _is_in_table(gate: GateResult) -> bool:
+def _is_in_table(gate: GateResult, health: Health) -> bool:
     """Whether the table of servers, or the line above it, says what this gate does."""
-    has_silent_members = gate.gate is Gate.MEMBERS_ANSWER and gate.verdict is Verdict.FAIL and not gate.unanswered
-    return gate.gate is Gate.SPARE or has_silent_members
+    has_failed = gate.verdict is Verdict.FAIL and not gate.unanswered
+    if gate.gate is Gate.ONE_LEADER:
+        return has_failed and not any(facts.serving for facts in health.topology.survey.servers)
+    return gate.gate is Gate.SPARE or (gate.gate is Gate.MEMBERS_ANSWER and has_failed)
 
 
 def _advice_rows(document: StatusDocument, health: Health) -> Iterator[Row]:

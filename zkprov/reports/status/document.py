@@ -11,6 +11,7 @@ from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.cluster.releases import table_age_notes
 from zkprov.checks.cluster.shared_addresses import shared_address_notes
 from zkprov.checks.cluster.topology import ServerStanding, Topology
+from zkprov.checks.gate_names import label_of
 from zkprov.checks.health import Condition, Health
 from zkprov.checks.incidents.incident import Incident, Shape
 from zkprov.checks.incidents.sides import Side
@@ -114,6 +115,10 @@ class GateRow(msgspec.Struct, frozen=True):
     sources: list[str]
     remedy: str
     warnings: list[str] = []
+
+    @property
+    def label(self) -> str:
+        return label_of(self.gate)
 
     @property
     def is_problem(self) -> bool:

@@ -25,7 +25,7 @@ def test_the_plan_of_a_fourth_voter():
     lines = Scene("healthy 3", "spare zk4").play("zkprov plan add-node zk4").text.splitlines()
     assert len(lines) <= 15
     assert "warning  4 voters tolerate no more failures than 3; prefer an odd number" in lines
-    assert "risk     if one more voter fails during step 3, writes stop" in lines
+    assert "risk     if any other voter fails during step 3, writes stop" in lines
     assert lines[-1].startswith("Summary for main: 3 → 4 voters, no restart, about ")
 
 
@@ -36,7 +36,7 @@ def test_a_fifth_voter_has_neither_that_warning_nor_that_risk():
 
 def test_a_lasting_weakness_is_not_called_a_passing_one():
     shown = words(Scene("healthy 3").play("zkprov plan remove-node zk1 --override R4 --reason test"))
-    assert "if one more voter fails from step 2 on, writes stop" in shown and "override R4: test" in shown
+    assert "if any other voter fails from step 2 on, writes stop" in shown and "override R4: test" in shown
 
 
 @pytest.mark.parametrize("change", CHANGES, ids=lambda change: change.name)
@@ -90,7 +90,7 @@ def test_status_during_a_change_keeps_a_fault_that_the_step_does_not_cause():
 
 def test_status_names_an_interrupted_run_below_the_verdict():
     scene = Scene("healthy 3", "spare zk4", "add zk4", "after step 2: kill", "wait 60s")
-    assert scene.play("status").text.splitlines()[1].endswith("was interrupted, and blocks other changes")
+    assert scene.play("status").text.splitlines()[1].endswith("(add zk4) was interrupted, and blocks other changes")
 
 
 @pytest.mark.parametrize(

@@ -51,6 +51,8 @@ class Tunnels:
 
     def describe(self, problem: UnreachableError) -> str:
         """Why a tunnel was not opened, as the detail of a fact."""
+        if problem.outcome == FactOutcome.REFUSED:
+            return "its host is up, but the port is closed"
         remedy = f" ({problem.remedy})" if problem.remedy else ""
         return f"over SSH: {problem.problem}{remedy}"
 

@@ -132,7 +132,7 @@ def test_a_long_answer_comes_whole_and_an_endless_one_ends(asked: Callable[..., 
 def test_a_tunnel_to_a_closed_port_is_refused(asked: Callable[..., ServerFacts], stubs: Stubs) -> None:
     closed = stubs.listen(deaf)
     facts = asked(HostPort(HERE, 1), closed, timeout_s=paced(1.5))
-    assert facts.srvr.outcome is FactOutcome.REFUSED and facts.srvr.detail == "over SSH: connection refused"
+    assert facts.srvr.outcome is FactOutcome.REFUSED and facts.srvr.detail == "its host is up, but the port is closed"
     assert facts.zabstate.outcome is FactOutcome.TIMEOUT
 
 

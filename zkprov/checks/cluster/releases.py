@@ -104,7 +104,7 @@ def with_counted_vulnerabilities(text: str) -> str:
         return text
     count = f"{len(known)} known vulnerabilities"
     if fixed := sum(vulnerability.is_fixed_by_debian(release) for vulnerability in known):
-        count += f" (Debian fixes {fixed})"
+        count += f" ({fixed} fixed in Debian's package)"
     return text.replace(vulnerabilities_text(release), count)
 
 

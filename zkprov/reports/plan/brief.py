@@ -118,7 +118,7 @@ def _risks(plan: Plan) -> Iterator[str]:
     when = f"during step {', '.join(earlier)} or {last}" if earlier else f"during step {last}"
     if plan.steps[-1].spare_after <= 0 and plan.final.voters != plan.base.voters:
         when = f"from step {forecast.weakest_steps[0]} on"
-    yield f"if one more voter fails {when}, writes stop"
+    yield f"if any other voter fails {when}, writes stop"
 
 
 def summary_text(plan: Plan) -> str:

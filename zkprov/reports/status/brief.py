@@ -114,7 +114,9 @@ def _print_verdict(out: Console, document: StatusDocument, health: Health, cause
     if change:
         below.append(f"being changed: {change}")
     elif head.unfinished:
-        below.append(f"run {head.unfinished} was interrupted, and blocks other changes")
+        run = document.open_run
+        what = f" ({run.what})" if run and run.steps else ""
+        below.append(f"run {head.unfinished}{what} was interrupted, and blocks other changes")
 
     print_verdict(out, head.name, head.verdict, headline)
     for line in below:
@@ -200,7 +202,7 @@ def _state(server: ServerRow, facts: ServerFacts | None) -> str:
     if server.role in MEMBERS:
         return mode
     if server.role == ServerStanding.JOINER:
-        return "no member"
+        return "not a member"
     return f"{server.role} {mode}" if facts.up else server.role
 
 

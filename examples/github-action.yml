@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@6351bb7a443d50cb71ebf73dbfdd33296e2dd20e'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@cd807417d9142814457a0e9270c58110800e63a6'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

@@ -148,6 +148,8 @@ final class Scratch {
         }
         alone.setProperty("quorumListenOnAllIPs", "false");
         alone.setProperty("standaloneEnabled", "false");
+        // the only server leads, and must open the session that shows that it works
+        alone.setProperty("leaderServes", "yes");
         alone.setProperty("server.1", serverLine());
         if (isBefore35) {
             // there, one server is no ensemble; a second one that never runs has no weight

@@ -175,6 +175,7 @@ def test_a_keytab_without_a_key_for_java_is_named(make_kerberos_lab) -> None:
 def test_older_releases_pass_and_fail(make_lab, release: str) -> None:
     lab = make_lab(3, spares=0, release=release)
     assert tried(lab) == ""
+    assert tried(lab, "leaderServes=no") == ""
     assert "a.Gone" in tried(lab, "serverCnxnFactory=a.Gone")
 
 

@@ -7,13 +7,14 @@ import os
 import random
 import signal
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.drawing import SEED, Matrix, left_out, needs_servers
 from tests.pace import VARIABLE, patient, set_pace
+from tests.server_logs import keep_logs
 
 CI = bool(os.environ.get("CI"))
 LIMIT_S = 120.0
@@ -128,6 +129,14 @@ def own_signal_handlers() -> Iterator[None]:
 def rng(request: pytest.FixtureRequest) -> random.Random:
     """Random numbers that depend only on the seed and the test's name, not on earlier tests."""
     return random.Random(f"{request.config.option.seed}:{request.node.nodeid}")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    if report.failed and hasattr(report.longrepr, "addsection") and (kept := keep_logs(item.nodeid)):
+        report.longrepr.addsection("logs of the servers", str(kept))
+    return report
 
 
 def _is_worker(config: pytest.Config) -> bool:

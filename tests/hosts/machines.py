@@ -14,6 +14,7 @@ import yaml
 from tests.hosts.base import Missing, base
 from tests.hosts.machine import Machine
 from tests.hosts.place import MachineFailed, claimed, kill
+from tests.server_logs import servers_logging_to
 
 __all__ = ["Machine", "MachineFailed", "Machines", "Missing"]
 
@@ -57,6 +58,8 @@ class Machines:
                 console = self.folder / f"{name}.console"
                 self._machines[name] = Machine(place, name, place.address(i), console, self._start)
             self._write_keys_and_disks(root)
+            logs = [(machine.name, machine.root / "var/log/zookeeper") for machine in self]
+            self._ending.enter_context(servers_logging_to(logs))
             self._starter = self._ending.enter_context(ThreadPoolExecutor(1))
             # Ended in the opposite order: first the machines, all at once, then what they stand on.
             self._ending.callback(self._cut_all)

@@ -12,6 +12,7 @@ import pytest
 
 from tests import kerberos
 from tests.debian import Missing
+from tests.server_logs import servers_logging_to
 from zkprov.hosts.local.processes import end, running_servers
 from zkprov.lab.lab import Lab
 from zkprov.lab.provision import DEFAULT_RELEASE, provision
@@ -69,6 +70,7 @@ def make_lab(software: None, lab_home: Path) -> Iterator[MakeLab]:
         made += 1
         lab = Lab.create(name or f"lab{made}", servers, **keywords)
         ending.callback(lab.down)
+        ending.enter_context(servers_logging_to((host.name, Path(host.log_dir)) for host in lab.hosts))
         if start:
             lab.up()
         return lab

@@ -18,6 +18,7 @@ from tests.real.driver import (
     Sampler,
     Touched,
     Zkprov,
+    client,
     edited_inventory,
     epoch,
     events_in,
@@ -249,3 +250,25 @@ def test_a_flag_that_java_rejects_is_rolled_back(make_lab: Any, tmp_path: Path) 
         done.expect(4, "Unrecognized VM option 'NoSuchOption'", "serves again", f"zkprov restart --only {host.name}")
         assert mode(host) == "follower"
     assert LocalReader(host, SharedSockets([host]), running_servers).disk().value.config_writable is True
+
+
+@pytest.mark.timeout(300)
+def test_the_leader_does_not_hand_over_to_a_server_with_a_long_log(make_lab: Any, tmp_path: Path) -> None:
+    lab = make_lab(3, spares=0)
+    hosts = list(lab.founders)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    leader = leader_of(hosts)
+    earlier_plan = str(tmp_path / "plan.json")
+    zkprov("plan", "restart", leader.name, "--out", earlier_plan).expect(0, "hand over leadership")
+    with client(leader) as session:
+        session.create("/long")
+        for _ in range(20):
+            session.set("/long", bytes(range(256)) * 2000)
+
+    zkprov("plan", "restart").expect(0, "hand over leadership")
+    removal = zkprov("plan", "remove-node", leader.name, "--override", "R4", "--reason", "a test")
+    removal.expect(0, "a handover could stall", f"zkprov restart --only {leader.name}")
+    config = live_config(*hosts)
+    zkprov("plan", "restart", leader.name).expect(0, "without a handover", "reads its transaction log of 1")
+    zkprov("apply", earlier_plan, "--yes").expect(0)
+    assert leader_of(hosts) != leader and live_config(*hosts) == config

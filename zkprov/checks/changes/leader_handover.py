@@ -14,6 +14,7 @@ from collections.abc import Set
 from zkprov.checks.changes.data_size import DataSize, sync_s
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.releases import too_old
+from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import our_leaders
 from zkprov.checks.gates.one_quorum import StageProof, prove_step
@@ -21,11 +22,14 @@ from zkprov.checks.health import Health
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Role, Server
 from zkprov.model.text.durations import short_duration
+from zkprov.model.text.sizes import short_size
 
 NEEDED = (Gate.DYNAMIC, Gate.RELEASE)
 """The gates that must pass before a configuration may be changed."""
 LONGEST_SYNC_S = 3.0
 """The longest sync by snapshot that is worth a handover before a restart (`bench/handover.py`)."""
+LONGEST_LOG_BYTES = 8_000_000
+"""A log that a successor reads in far less than half a second. One of 160 MB has stalled a handover for 48 s."""
 
 
 def leader_in(health: Health) -> int | None:
@@ -89,6 +93,25 @@ def why_election_is_better(size: DataSize | None) -> str:
     if size is None or sync_s(size) <= LONGEST_SYNC_S:
         return ""
     return f"with this much data, it would need a sync of about {short_duration(round(sync_s(size)))} afterwards"
+
+
+def why_may_stall(topology: Topology, members: Members, leader: int, restarted: Set[int] = frozenset()) -> str:
+    """Why a handover could stop writes for `initLimit`, in words; empty if it cannot.
+
+    Before a server changes its role, it reads its newest log from the beginning (`fastForwardDataBase`). Only then does
+    the successor open its quorum port, which the others try for half a second (`Learner.LeaderConnector`). They then begin
+    an election, in which the successor takes no part. That matters only if they are no quorum without it.
+
+    `restarted`: the servers that restart first, and so begin a new log
+    """
+    remaining = members.without(leader)
+    for server_id in sorted(remaining.voters - restarted):
+        disk = topology.survey.disk(topology.name_of(server_id))
+        is_needed = len(remaining.voters) > 1 and not remaining.quorums.contains_quorum(remaining.voters - {server_id})
+        if is_needed and disk is not None and disk.history.log_bytes > LONGEST_LOG_BYTES:
+            size = short_size(disk.history.log_bytes)
+            return f"a handover could stall while {topology.name_of(server_id)} reads its transaction log of {size}"
+    return ""
 
 
 def transfer_proofs(health: Health, live: Members, leader: int) -> tuple[StageProof, ...]:

@@ -410,6 +410,7 @@ class _DiskReading:
             oldest_s=facts.oldest,
             newest_s=facts.newest,
             snapshot_bytes=facts.snapshot_bytes,
+            log_bytes=facts.log_bytes,
             started_empty=facts.started_empty,
             was_read=True,
         )

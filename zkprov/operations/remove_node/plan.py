@@ -11,6 +11,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from zkprov.checks.changes.leader_handover import why_may_stall
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import (
     Reason,
@@ -33,6 +34,7 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
+from zkprov.model.text.shell import shell_command
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
 from zkprov.plan.commands import leaver_names
@@ -40,6 +42,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.names import listed, names_in
 from zkprov.plan.plan import Leaver, Plan, Refusal
 from zkprov.plan.provenance import Request
+from zkprov.plan.release_notes import WARNING
 from zkprov.plan.rules.observer_masters import refuse_observers_without_follower
 from zkprov.plan.rules.refusals import AGAIN, refusal_for, refuse_maybe_running, replace_members
 from zkprov.plan.step_kinds import StepKind
@@ -268,6 +271,9 @@ def _append_removal(draft: Draft, named: NamedServer, server: Server) -> None:
 
 def _append_reconfig(draft: Draft, kind: StepKind, leaver: Leaver, line: Server, after: Members) -> None:
     """Appends a step that changes the configuration to `after`. `line`: the leaver's line, for the proof."""
+    if leaver.server.id == draft.leader and (why := why_may_stall(draft.health.topology, draft.members, draft.leader)):
+        restart = shell_command("zkprov restart --only {}", leaver.host)
+        draft.notes.append(f"{WARNING}{why}, which stops writes; to let another server lead first: {restart}")
     proofs = prove_step(draft.health.topology, draft.members, after, line)
     step = draft.next_step(kind, leaver.server.id, leaver.host, after, proofs)
     draft.append(step, undo=f"{leaver.host or leaver.server.id} keeps its role")

@@ -12,7 +12,13 @@ from collections.abc import Iterator, Mapping, Sequence, Set
 import msgspec
 
 from zkprov.checks.changes.data_size import data_size
-from zkprov.checks.changes.leader_handover import NEEDED, transfer_proofs, why_election_is_better, why_no_transfer
+from zkprov.checks.changes.leader_handover import (
+    NEEDED,
+    transfer_proofs,
+    why_election_is_better,
+    why_may_stall,
+    why_no_transfer,
+)
 from zkprov.checks.changes.lost_quorum import not_serving
 from zkprov.checks.changes.stop_or_remove import Leaver, MemberPart, member_named
 from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG, has_static_leader, overwritten
@@ -384,7 +390,12 @@ def _why_no_handover(roll: RollingRestart, leader: Leaver) -> str:
         return too_large
     if leader.id is None:
         return request.no_right or "its id is unknown"
-    return request.no_right or why_no_transfer(health, leader.id, roll.in_sync, roll.draft.members)
+    restarted = {member.id for member in roll.asked if member.id is not None}
+    return (
+        request.no_right
+        or why_no_transfer(health, leader.id, roll.in_sync, roll.draft.members)
+        or why_may_stall(health.topology, roll.draft.members, leader.id, restarted)
+    )
 
 
 def _refuse_not_in_inventory(draft: Draft, asked: Sequence[Leaver], request: RestartRequest) -> Refusal | None:

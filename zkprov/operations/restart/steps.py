@@ -10,7 +10,7 @@ from typing import NamedTuple
 import msgspec
 
 from zkprov.checks.changes.effects import can_prove_restart, why_not_restarted, why_not_written
-from zkprov.checks.changes.leader_handover import leader_in, transfer_proofs, why_no_transfer
+from zkprov.checks.changes.leader_handover import leader_in, transfer_proofs, why_may_stall, why_no_transfer
 from zkprov.checks.changes.stop_or_remove import voters_in_sync
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import topology_of
@@ -401,6 +401,7 @@ def _may_hand_over(run: ActiveRun, health: Health, step: Step) -> bool:
     why_not = "the plan does not include it"
     if run.plan.reconfigures:
         why_not = why_no_transfer(health, step.server, voters_in_sync(health))
+        why_not = why_not or why_may_stall(health.topology, live_of(health), step.server)
     if why_not:
         summary = f"{step.host} is stopped without handing over leadership: {why_not}"
         run.events.emit(GateBlocking(gate=Gate.HAND_OVER, verdict=Verdict.FAIL, summary=summary))

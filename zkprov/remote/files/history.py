@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
 MOST_FILES = 200
 MOST_BYTES = 64 * 1024 * 1024
+BLOCK_BYTES = 512
 LOG_HEADER_BYTES = 16
 """Bytes of a log before its first record."""
 # A record: checksum (8), length (4), then the header: session (8), cxid (4), zxid (8), time (8), type (4); at the end one byte 'B'.
@@ -29,14 +30,18 @@ class DamagedRecord(ValueError):
 
 
 class DatedFile:
-    """A snapshot or a transaction log. `zxid`: the one in its name. `written`: in seconds since 1970."""
+    """A snapshot or a transaction log. `zxid`: the one in its name. `written`: in seconds since 1970.
 
-    __slots__ = ("path", "written", "zxid")
+    `used_bytes`: without the hole by which ZooKeeper extends a log in advance
+    """
 
-    def __init__(self, path: bytes, zxid: int, written: float) -> None:
+    __slots__ = ("path", "used_bytes", "written", "zxid")
+
+    def __init__(self, path: bytes, zxid: int, status: os.stat_result) -> None:
         self.path = path
         self.zxid = zxid
-        self.written = written
+        self.written = status.st_mtime
+        self.used_bytes = min(status.st_size, status.st_blocks * BLOCK_BYTES)
 
 
 def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
@@ -44,7 +49,7 @@ def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
 
     `accepted`, `current`: epochs. `damaged`: the files of epochs that have no number. `snapshots`, `logs`: the zxids in their names,
     rising, at most `MOST_FILES`. `oldest`, `newest`: times of these files, in seconds since 1970. `last`: the zxid of the last transaction,
-    if `read_log`; a log that is in use may be large. `snapshot_bytes`: see `newest_snapshot_bytes`.
+    if `read_log`; a log that is in use may be large. `snapshot_bytes`: see `newest_snapshot_bytes`. `log_bytes`: of the newest log.
     `started_empty`: an epoch is -1, which a server writes if it starts without data and may not vote.
     """
     history = read_epochs(data)
@@ -61,6 +66,8 @@ def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
     size = newest_snapshot_bytes([file.path for file in snapshots])
     if size is not None:
         history["snapshot_bytes"] = size
+    if log_files:
+        history["log_bytes"] = log_files[-1].used_bytes
     if read_log and log_files:
         last = last_zxid(log_files[-1].path)
         if last is not None:
@@ -119,7 +126,7 @@ def list_data_files(folder: str, prefix: bytes) -> "list[DatedFile]":
             is_zxid = 0 < len(zxid) <= 16 and not zxid.strip(b"0123456789abcdefABCDEF")
             if name.startswith(prefix) and is_zxid:
                 path = folder.encode("utf-8", "surrogateescape") + b"/" + name
-                files.append(DatedFile(path, int(zxid, 16), status_of(path, follow=False).st_mtime))
+                files.append(DatedFile(path, int(zxid, 16), status_of(path, follow=False)))
     except (OSError, ValueError):
         pass
     return sorted(files, key=lambda file: (file.zxid, file.path))

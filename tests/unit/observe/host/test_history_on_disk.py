@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import struct
 from pathlib import Path
+from unittest.mock import ANY
 
 import pytest
 
@@ -60,6 +61,7 @@ def test_the_history_has_file_names_epochs_and_times(tmp_path: Path) -> None:
         "current": 8,
         "snapshots": [0, 0x100000003],
         "logs": [0x100000001],
+        "log_bytes": ANY,
         "last": 0x100000002,
         "oldest": 10,
         "newest": 50,
@@ -78,6 +80,14 @@ def test_an_invalid_epoch_is_left_out(tmp_path: Path, text: str) -> None:
     assert "accepted" not in found
     # ZooKeeper reads any number, and does not start with anything else
     assert found.get("damaged", []) == ([] if text == "-1" else ["acceptedEpoch"])
+
+
+def test_the_size_of_a_log_leaves_out_its_hole(tmp_path: Path) -> None:
+    with (tmp_path / "log.1").open("wb") as log:
+        log.write(os.urandom(100_000))
+        log.truncate(64_000_000)
+        os.fsync(log.fileno())
+    assert 100_000 <= history_at(str(tmp_path), str(tmp_path), False)["log_bytes"] < 1_000_000
 
 
 def test_size_of_the_newest_complete_snapshot(tmp_path: Path) -> None:

@@ -19,9 +19,9 @@ import re
 import shutil
 import tempfile
 from collections.abc import Iterator, Sequence
-from importlib.metadata import version
 from pathlib import Path
 
+from ansible.release import __version__ as ansible_version
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
@@ -78,7 +78,7 @@ def _key(sources: Sequence[str], files: Sequence[SourceFile], settings: str) -> 
     The inode and the time of the last change cover the files that zkprov does not read. They also keep a reader of
     the cache from testing guesses of a password against a copy of the inventory.
     """
-    digest = hashlib.sha256(ascii((_FORMAT, version("ansible-core"), sources, settings)).encode())
+    digest = hashlib.sha256(ascii((_FORMAT, ansible_version, sources, settings)).encode())
     for file in files:
         # the path as it was given, because the remedies in the answer have it
         identity = (str(file.path), file.status.st_ino, file.status.st_ctime_ns, len(file.content))

@@ -39,7 +39,7 @@ def is_host_name(text: object) -> bool:
 
 def checked_name(text: str) -> str:
     """`text` if it can be printed on one line and used in a path, otherwise an empty string."""
-    unsafe = any(not c.isprintable() for c in text) or "{{" in text or "{%" in text
+    unsafe = not text.isprintable() or "{{" in text or "{%" in text
     return "" if unsafe else text
 
 

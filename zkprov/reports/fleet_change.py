@@ -22,7 +22,7 @@ from zkprov.plan.plan import Plan, Refusal
 from zkprov.reports.ci.account import MEANINGS
 from zkprov.reports.plan.summary import about, difference_line
 from zkprov.reports.run.activities import RunActivity
-from zkprov.reports.text import console, labelled, table
+from zkprov.reports.text import console, labelled, show_refusal, table
 from zkprov.reports.words import counted, next_line, step_label, tolerated, wrapped
 from zkprov.terminal.line import LiveLine
 
@@ -150,8 +150,6 @@ def show_planned(  # noqa: PLR0913 - the screen of a plan is no part of the over
     `left`: hosts that are in no ensemble. `not_begun`: ensembles that will not be begun,
     because another one has no plan.
     """
-    from zkprov.reports.text import show_refusal
-
     out = console()
     for one in planned:
         if one.plan is not None:

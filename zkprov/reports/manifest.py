@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 import msgspec
 
-from zkprov.checks.manifest.advice import SequenceStep
 from zkprov.checks.manifest.judge import ManifestVerdict
 from zkprov.checks.manifest.rollout import Basis
+from zkprov.checks.manifest.sequence import SequenceStep
 from zkprov.checks.overall import Condition
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import parse_suggestion

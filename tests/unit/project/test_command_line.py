@@ -1,9 +1,11 @@
-"""`--help` starts fast, every command has a help text, and a misspelt command gets a suggestion."""
+"""Commands import only what they need, every command has a help text, and a misspelt command gets a suggestion."""
 
 from __future__ import annotations
 
 import re
+import socket
 from collections.abc import Iterator
+from pathlib import Path
 
 import click
 import pytest
@@ -13,13 +15,58 @@ from tests.unit.project.repository import run_python
 from zkprov.cli import COMMANDS, zkprov
 
 
+def run_and_list_modules(*words: str, **environment: str) -> tuple[str, set[str]]:
+    """The output of the command, and the modules that it has imported."""
+    code = "import sys; from zkprov.cli import main\ntry: main()\nfinally: print(*sys.modules)"
+    done = run_python("-c", code, *words, **environment)
+    output, _, modules = done.stdout.rstrip().rpartition("\n")
+    return output + done.stderr, set(modules.split())
+
+
 def test_help_imports_nothing_heavy() -> None:
-    code = "import sys; sys.argv = ['zkprov', '--help']; from zkprov.cli import main\ntry: main()\nfinally: print(*sys.modules)"
-    done = run_python("-c", code)
-    assert "Usage: zkprov" in done.stdout, done.stderr
-    loaded = {name.partition(".")[0] for name in done.stdout.splitlines()[-1].split()}
+    output, loaded = run_and_list_modules("--help")
+    assert "Usage: zkprov" in output
     assert "click" in loaded
     assert not loaded & {"kazoo", "ansible", "rich", "msgspec", "jinja2", "yaml", "asyncio", "sqlite3", "jgo"}
+
+
+@pytest.fixture
+def server_that_is_down(tmp_path: Path) -> Iterator[dict[str, str]]:
+    """The environment for an ensemble of one server on this machine, whose ports refuse connections."""
+    with socket.socket() as client, socket.socket() as admin:
+        client.bind(("127.0.0.1", 0))
+        admin.bind(("127.0.0.1", 0))
+        values = {
+            "ansible_connection": "local",
+            "zkprov_id": 1,
+            "zkprov_address": "127.0.0.1",
+            "zkprov_client_port": client.getsockname()[1],
+            "zkprov_admin_port": admin.getsockname()[1],
+            "zkprov_config_dir": tmp_path / "conf",
+            "zkprov_data_dir": tmp_path / "data",
+        }
+        inventory = tmp_path / "hosts.ini"
+        inventory.write_text("[zookeeper]\nzk1 " + " ".join(f"{name}={value}" for name, value in values.items()))
+        yield {"ZKPROV_INVENTORY": str(inventory), "XDG_CACHE_HOME": str(tmp_path), "XDG_STATE_HOME": str(tmp_path)}
+
+
+def test_status_imports_nothing_that_only_a_change_needs(server_that_is_down: dict[str, str]) -> None:
+    """For an ensemble that is not safe, `status` also looks into the journal."""
+    output, loaded = run_and_list_modules("status", **server_that_is_down)
+    assert "zkprov.engine.journal.store" in loaded, output
+    assert not loaded & {"zkprov.operations.registry", "zkprov.engine.runner", "zkprov.containers.script"}
+    assert not loaded & {"ansible.constants", "ansible_runner", "jinja2", "kazoo.client", "paramiko"}
+    assert not loaded & {"importlib.metadata", "kafka", "kubernetes", "prometheus_client", "requests"}
+
+
+def test_a_change_imports_nothing_of_manifests_and_recoveries(server_that_is_down: dict[str, str]) -> None:
+    output, loaded = run_and_list_modules("restart", "--dry-run", **server_that_is_down)
+    assert "zkprov.operations.registry" in loaded, output
+    assert not loaded & {
+        "zkprov.checks.manifest.rollout",
+        "zkprov.containers.script",
+        "zkprov.operations.recover.steps",
+    }
 
 
 def commands(of: click.Command, name: tuple[str, ...]) -> Iterator[tuple[str, ...]]:

@@ -4,47 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-import msgspec
-
 from zkprov.checks.cluster.newcomers import SEASON_S
+from zkprov.checks.manifest.sequence import SMALLEST_ENSEMBLE, SequenceStep, steps_between
 from zkprov.checks.manifest.servers import Outlook
 from zkprov.checks.manifest.starts import USE_ON_DELETE
 from zkprov.model.kubernetes.statefulset import UpdateStrategy
 from zkprov.model.suggestion import Suggestion, manual_step
 
-SMALLEST_ENSEMBLE = 3
-"""With fewer voters, an ensemble tolerates no failure."""
-
-
-class SequenceStep(msgspec.Struct, frozen=True):
-    """One manifest of the safe sequence: its `replicas`, and the number of `servers` in its member list."""
-
-    replicas: int
-    servers: int
-
-    def __str__(self) -> str:
-        if self.replicas == self.servers:
-            return f"replicas {self.replicas}"
-        return f"replicas {self.replicas}, but only {self.servers} servers in the member list"
-
 
 def safe_sequence(outlook: Outlook) -> tuple[SequenceStep, ...]:
     """The manifests that lead to the wanted size, one server at a time; empty if there are none."""
     return steps_between(_present_size(outlook), _wanted_size(outlook))
-
-
-def steps_between(present: int, wanted: int) -> tuple[SequenceStep, ...]:
-    """Like `safe_sequence`, for two numbers of servers."""
-    if min(present, wanted) < SMALLEST_ENSEMBLE:
-        return ()
-    steps = [SequenceStep(size, size) for size in range(present + 1, wanted + 1)]
-    for size in range(present - 1, wanted - 1, -1):
-        # One pod is gone and one restarts, while the others still count the former members.
-        keeps_quorum = 2 * (size - 1) > size + 1
-        if not keeps_quorum:
-            steps.append(SequenceStep(replicas=size + 1, servers=size))
-        steps.append(SequenceStep(size, size))
-    return tuple(steps)
 
 
 def _is_half_done(outlook: Outlook) -> bool:

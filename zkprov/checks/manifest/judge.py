@@ -6,7 +6,7 @@ import msgspec
 
 from zkprov.checks.health import Health
 from zkprov.checks.manifest.acceptance import check_acceptance
-from zkprov.checks.manifest.advice import SequenceStep, advice_on_members, advice_on_safe, safe_sequence
+from zkprov.checks.manifest.advice import advice_on_members, advice_on_safe, safe_sequence
 from zkprov.checks.manifest.availability import check_availability
 from zkprov.checks.manifest.connections import check_connections
 from zkprov.checks.manifest.data import check_claims, check_data, check_releases
@@ -15,6 +15,7 @@ from zkprov.checks.manifest.members import check_members, check_votes, prove_rol
 from zkprov.checks.manifest.notes import changes_of, notes_on
 from zkprov.checks.manifest.present import check_present
 from zkprov.checks.manifest.rollout import Basis, Rollout
+from zkprov.checks.manifest.sequence import SequenceStep
 from zkprov.checks.manifest.servers import outlook_of
 from zkprov.checks.manifest.starts import check_starts
 from zkprov.checks.overall import Condition

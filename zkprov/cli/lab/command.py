@@ -19,12 +19,12 @@ from zkprov.cli.lab.simulate import break_, status_words
 from zkprov.cli.options.duration_types import Milliseconds
 from zkprov.cli.options.general import duration_option, output_option
 from zkprov.cli.running.journal import open_journal
+from zkprov.lab.lab import Lab
 from zkprov.model.errors import ZkprovError
 from zkprov.model.inventory.sources import sources_of
 
 if TYPE_CHECKING:
     from zkprov.lab.busy.sizes import Load
-    from zkprov.lab.lab import Lab
 
 
 class _LabGroup(click.Group):
@@ -161,8 +161,6 @@ def status(name: str, output: str) -> None:
 
     For the health of the ensemble, use `zkprov status`.
     """
-    from zkprov.lab.lab import Lab
-
     document = Lab.open(name).status()
     if output == "json":
         print_json(document)
@@ -205,8 +203,6 @@ def _end_runs(removed: Lab) -> None:
 @click.option("--all", "everything", is_flag=True, help="Remove all your labs.")
 def down(name: str, everything: bool) -> None:
     """Stop the servers and the load of a lab, and delete its data."""
-    from zkprov.lab.lab import Lab
-
     all_labs = Lab.list()
     if not all_labs:
         click.echo("there is no lab")

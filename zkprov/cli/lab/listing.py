@@ -30,8 +30,6 @@ def list_(output: str) -> None:
     For each lab, it shows the release, how many servers are up, the load, the connect string and the inventory.
     The exit code is 0, also if there is no lab or a lab is damaged.
     """
-    from zkprov.lab.lab import Lab
-
     print_document(list_of(Lab.list()), output, _show)
 
 

@@ -9,6 +9,7 @@ from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.overall import Condition
 from zkprov.cli.running.journal import open_journal
 from zkprov.model.errors import ZkprovError
+from zkprov.model.repair.recovery import UNFINISHED
 from zkprov.model.suggestion import remedy_text
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.plan.kinds import PlanKind
@@ -30,11 +31,13 @@ def runs_here(health: Health) -> RunsHere:
     """
     survey = health.topology.survey
     ledger = ledger_of(survey)
-    has_open_run = ledger is not None and ledger.open_run is not None
+    shows_run = (ledger is not None and ledger.open_run is not None) or bool(fence_holders(survey))
     may_hide_fence = any(facts.disk.outcome is FactOutcome.TIMEOUT for facts in survey.servers)
-    if has_open_run or fence_holders(survey) or may_hide_fence or health.condition is not Condition.SAFE:
+    if shows_run or may_hide_fence or health.condition is not Condition.SAFE:
         with contextlib.suppress(ZkprovError), open_journal() as journal:
-            return _read(journal, survey)
+            # `_read` imports the engine and all operations
+            if shows_run or journal.unfinished(survey.ensemble) or journal.documents(UNFINISHED, survey.ensemble):
+                return _read(journal, survey)
     return RunsHere()
 
 

@@ -11,10 +11,10 @@ from zkprov.model.suggestion import Suggestion, parse_suggestion
 from zkprov.reports.terminal import say
 
 if TYPE_CHECKING:
+    from zkprov.engine.journal.store import Journal
     from zkprov.ensemble.ensemble import Ensemble
     from zkprov.model.survey.facts import Survey
     from zkprov.model.survey.ledger_entries import OpenRun
-    from zkprov.operations.recover.unfinished import UnfinishedRecovery
     from zkprov.plan.plan import Plan, Refusal
 
 
@@ -51,28 +51,28 @@ def check_journal(ensemble: Ensemble, *, own_runs: bool = True) -> None:
     """Raises `BusyError` if this machine has an unfinished recovery, restore, or (`own_runs`) run without a quorum."""
     from zkprov.engine.admission.open_run import find_open_run, find_quorumless_run, open_run_error
     from zkprov.model.repair.recovery import UNFINISHED
-    from zkprov.operations.recover.steps import unfinished_recovery
     from zkprov.operations.registry import HANDLERS
 
     name = ensemble.inventory.ensemble
-    is_recovering = False
-    recovery = None
-    own_run = None
+    busy = None
     # a journal that cannot be used is reported when a run needs it
     with contextlib.suppress(ZkprovError), open_journal() as journal:
-        is_recovering = bool(journal.documents(UNFINISHED, name))
-        if own_runs and find_quorumless_run(journal, name, HANDLERS):
+        if journal.documents(UNFINISHED, name):
+            busy = _busy_recovering(journal, name)
+        elif own_runs and find_quorumless_run(journal, name, HANDLERS):
             own_run = find_open_run(None, journal, name, HANDLERS)
-        recovery = unfinished_recovery(journal, name)
-
-    if is_recovering:
-        raise _busy_recovering(name, recovery)
-    if own_run is not None:
-        raise open_run_error(own_run)
+            busy = open_run_error(own_run) if own_run else None
+    if busy is not None:
+        raise busy
 
 
-def _busy_recovering(ensemble_name: str, begun: UnfinishedRecovery | None) -> BusyError:
-    """`begun`: None if the journal's entry cannot be read."""
+def _busy_recovering(journal: Journal, ensemble_name: str) -> BusyError:
+    from zkprov.operations.recover.steps import unfinished_recovery
+
+    begun = None
+    # an entry that cannot be read forbids a change too
+    with contextlib.suppress(ZkprovError):
+        begun = unfinished_recovery(journal, ensemble_name)
     noun = begun.recovery.noun if begun else "recovery"
     command = begun.recovery.command if begun else "zkprov recover"
     remedies = (

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from zkprov.connect.dial import MORE_S
 from zkprov.ensemble.servers.protocol import MARGIN_S, SESSION_S, Questions, RunCanary
+from zkprov.observe.dependents import Found, find_dependents
 from zkprov.observe.sessions import Sessions, opens_session
 from zkprov.observe.survey import take_survey
 
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
     from zkprov.model.inventory.kafka import BrokerAccess, KafkaCluster
     from zkprov.model.survey.client_look import ClientSurvey
     from zkprov.model.survey.facts import Fact, Survey
-    from zkprov.observe.dependents import Found
     from zkprov.observe.session import Session
 
 T = TypeVar("T")
@@ -133,8 +133,6 @@ class NetworkServers:
         return Canary(connect, acl, NumberedWrites(ensemble, acl, folder), borrowed)
 
     def find_dependents(self, at: HostPort, timeout_s: float) -> Fact[Found]:
-        from zkprov.observe.dependents import find_dependents
-
         return self._ask(at, "dependents", find_dependents, timeout_s)
 
     def look_at_clients(

@@ -17,7 +17,7 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.manifest.advice import steps_between
+from zkprov.checks.manifest.sequence import steps_between
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures

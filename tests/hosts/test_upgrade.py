@@ -68,14 +68,14 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     hosts = old.hosts
     before = old.pids()
 
-    # not to be had for one of them: those before it have it by then, and no server was stopped
+    # not to be had for one of them: the others get it all the same, and no server was stopped
     first, second = (h for h in hosts if mode(h) == "follower")
     missing = old.with_another(second.name, {"archive": f"{tmp_path}/none.tar.gz", "sha512": "0" * 128})
     done = missing(*UPGRADE, timeout_s=200)
     done.expect(4, "Stopped at step", f"{tmp_path}/none.tar.gz is not on this machine", "zkprov_releases")
     assert old.pids() == before and old.running() == ["3.8.6"] * 3
     there = old.on_each(f"test -e {NINE} && echo there || true")
-    assert [n for n in there if there[n]] == [first.name]
+    assert [n for n in there if there[n]] == [h.name for h in hosts if h.name != second.name]
     old.on_each(f"rm -rf {NINE}")
 
     # without a server in it: the check before the first stop finds that

@@ -181,3 +181,14 @@ def test_the_row_of_a_step_that_fails_before_it_begins_names_its_own_server(scen
     outcome = scene.play(f"zkprov upgrade --to {NEW} --soak 1s", f"after step {SOAK}: crash zk1")
     (row,) = (line for line in outcome.text.splitlines() if "FAILED" in line)
     assert row.startswith(f"{SOAK + 1}  restart zk2 ")
+
+
+@pytest.mark.parametrize("fault", ["kill", "interrupt"])
+def test_resume_installs_the_release_only_where_it_is_missing(scene: Scene, fault: str) -> None:
+    scene.play(UPGRADE, f"at after install-release zk1: {fault}", "wait 15s")
+    missing = [name for name, machine in scene.world.machines.items() if NEW not in machine.releases]
+    assert scene.acts == [] and "zk1" not in missing
+    assert scene.play("resume").exit_code == 0
+    installs = [point for point in scene.stage.points if point.startswith("after install-release")]
+    assert sorted(installs) == [f"after install-release {name}" for name in missing]
+    assert scene.releases == [NEW] * 3

@@ -84,6 +84,10 @@ class HostReleases(Protocol):
     def installed(self) -> tuple[str, ...]:
         """The installed releases, oldest first."""
 
+    def has_own_playbook(self) -> bool:
+        """Whether the operator's playbook, roles or modules may change what `install` does."""
+        return False
+
     def install(self, release: str, holder: FenceHolder, *, any_unit: bool = False) -> None:
         """Install `release` next to the current one, which stays in use. `any_unit`: also if the unit does not start `current` yet.
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import threading
 from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, datetime
 
@@ -32,7 +33,7 @@ class Event(msgspec.Struct, frozen=True):
 
 
 class Events:
-    """Sends each event to every reader, in order.
+    """Sends each event to every reader, in order, also if several threads emit.
 
     The journal raises `NotRecorded`, because nothing may be done that is not recorded. Another reader that fails, such as a closed pipe,
     is removed and reported by an event.
@@ -42,6 +43,7 @@ class Events:
         self.run = run
         self.now = now
         self._readers = list(readers)
+        self._one_event = threading.RLock()
         self.step = 0
         self._waived: set[Callable[[Event], None]] | None = None
         """The readers that have failed within `ignoring_lost_events`; None outside of it."""
@@ -60,10 +62,11 @@ class Events:
         """Raises the `ZkprovError` of a reader, except in `ignoring_lost_events`."""
         kind = body.kind()
         evidence = body.to_evidence()
-        event = Event(time=rfc3339(self.now()), run=self.run, step=self.step, kind=kind, evidence=evidence)
-        log_event(self.step, kind, evidence)
-        for why in self._send_to_readers(event):
-            self.emit(ReaderLost(why=why))
+        with self._one_event:
+            event = Event(time=rfc3339(self.now()), run=self.run, step=self.step, kind=kind, evidence=evidence)
+            log_event(self.step, kind, evidence)
+            for why in self._send_to_readers(event):
+                self.emit(ReaderLost(why=why))
 
     def try_emit(self, body: EventBody) -> None:
         """Like `emit`, but never raises `ZkprovError`. If the journal has failed, the next `emit` ends the run."""

@@ -29,6 +29,9 @@ class LinkedReleases(HostReleases):
                 releases.append(release)
         return tuple(str(release) for release in sorted(releases))
 
+    def has_own_playbook(self) -> bool:
+        return self._transport.plays.is_changed("release")
+
     def install(self, release: str, holder: FenceHolder, *, any_unit: bool = False) -> None:
         self._check_switchable()
         if any_unit:

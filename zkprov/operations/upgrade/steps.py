@@ -13,11 +13,13 @@ from zkprov.engine.handler import StepHandler, Summary, nothing_to_undo
 from zkprov.engine.journal.event_kinds import Acting
 from zkprov.engine.journal.result import Outcome
 from zkprov.engine.run.active_run import ActiveRun
+from zkprov.engine.run.suggestions import each_once, suggestions_for
 from zkprov.engine.run.texts import server_names
 from zkprov.engine.steps.intent import take_fence
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.host_answers import ask_host
-from zkprov.model.errors import NotSwitchable, ZkprovError
+from zkprov.hosts.host import Host
+from zkprov.model.errors import InterruptedRun, NotSwitchable, ZkprovError
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.release.release import DefinedRelease, Release
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
@@ -30,6 +32,10 @@ from zkprov.plan.restarts import owning_step, releases_before, target_release
 from zkprov.plan.rules.start_checks import OTHER_RELEASE
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
+from zkprov.system.tasks import at_once
+
+INSTALLS_AT_ONCE = 8
+"""Each is an Ansible process on this machine, which mostly waits for its host. By default, a jump host admits 10 logins at once."""
 
 
 class InstalledReleases(NamedTuple):
@@ -69,14 +75,57 @@ def install_releases(run: ActiveRun, step: Step, *, any_unit: bool = False) -> s
     `any_unit`: also if the unit does not start `current` yet
     """
     run.gates.wait_until_passed()
-    for name in step.hosts:
-        run.raise_if_interrupted()
-        host = run.ensemble.host(name)
-        take_fence(run, host, step)
-        run.events.emit(Acting(what=f"{name}: install {step.release}"))
-        run.meters.start("installing", name)
-        host.releases.install(step.release, run.holder, any_unit=any_unit)
+    hosts = [run.ensemble.host(name) for name in step.hosts]
+    most = _installs_at_once(run.ensemble, hosts)
+    for first in range(0, len(hosts), most):
+        _install_at_once(run, step, hosts[first : first + most], any_unit=any_unit)
     return f"{step.release} installed on {len(step.hosts)} hosts"
+
+
+def _installs_at_once(ensemble: Ensemble, hosts: Sequence[Host]) -> int:
+    """How many of these hosts may install a release at the same time."""
+    has_hook = ensemble.hosts.has_hook("before-release") or ensemble.hosts.has_hook("after-release")
+    if has_hook or any(host.releases.has_own_playbook() for host in hosts):
+        return 1  # the operator's files may expect one host after another
+    if len({host.host.address for host in hosts}) < len(hosts):
+        return 1  # servers on one machine may share the folder of the releases
+    return INSTALLS_AT_ONCE
+
+
+def _install_at_once(run: ActiveRun, step: Step, hosts: Sequence[Host], *, any_unit: bool) -> None:
+    """Returns or raises when all hosts have ended. Only the calling thread uses the ledger."""
+    for host in hosts:
+        run.raise_if_interrupted()
+        take_fence(run, host, step)
+        run.events.emit(Acting(what=f"{host.name}: install {step.release}"))
+    run.meters.start("installing", hosts[0].name if len(hosts) == 1 else "")
+
+    def error_of_install(host: Host) -> ZkprovError | None:
+        try:
+            host.releases.install(step.release, run.holder, any_unit=any_unit)
+        except ZkprovError as error:
+            return error
+        return None
+
+    errors = [error for error in at_once(run.ensemble.tasks, error_of_install, hosts) if error]
+    if errors:
+        raise _joined_error(errors)
+
+
+def _joined_error(errors: Sequence[ZkprovError]) -> ZkprovError:
+    """The first error, with the places, problems and remedies of the others.
+
+    An interruption is returned instead, because a run that may have been taken over must not be undone.
+    """
+    for error in errors:
+        if isinstance(error, InterruptedRun):
+            return error
+    first, *others = errors
+    problem = first.problem
+    for other in others:
+        first.also(f"the same on {other.place}" if other.problem == problem else str(other))
+    first.remedy = each_once(*(suggestion for error in errors for suggestion in suggestions_for(error)))
+    return first
 
 
 STEPS = {StepKind.LAY_OUT: StepHandler(install_releases, nothing_to_undo)}

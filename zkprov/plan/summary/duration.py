@@ -34,7 +34,7 @@ USUAL = {
     StepKind.RESTART: Usual(5, 15),
     StepKind.REVIVE: Usual(4, 10),
     StepKind.REUNITE: Usual(10, 30),
-    StepKind.LAY_OUT: Usual(1, 45),
+    StepKind.LAY_OUT: Usual(1, 20),
     StepKind.BACKUP: _CHANGES_A_HOST,
     StepKind.FREEZE: _CHANGES_A_HOST,
     StepKind.RETIRE: _CHANGES_A_HOST,

@@ -6,7 +6,7 @@ import contextlib
 import threading
 from pathlib import Path
 
-from zkprov.engine.journal.event_kinds import RunBegun
+from zkprov.engine.journal.event_kinds import Acting, RunBegun
 from zkprov.engine.journal.events import Event, Events
 from zkprov.engine.journal.progress import ProgressMeter
 from zkprov.engine.journal.store import Journal, NotRecorded
@@ -95,3 +95,19 @@ def test_failing_journal_does_not_end_a_wait() -> None:
     clock = ManualClock()
     ProgressMeter(Events("4f1c00", clock.now, [failing]), clock).report("starting")
     assert tried == ["progress"]
+
+
+def test_an_event_of_another_thread_waits_until_all_readers_have_the_present_one() -> None:
+    """The playbooks of several hosts report their tasks at the same time."""
+    read: list[object] = []
+    other = threading.Thread(target=lambda: events.emit(Acting(what="second")))
+
+    def slow_reader(event: Event) -> None:
+        if event.evidence["what"] == "first":
+            other.start()
+            other.join(0.2)
+
+    events = Events("4f1c", ManualClock().now, [slow_reader, lambda event: read.append(event.evidence["what"])])
+    events.emit(Acting(what="first"))
+    other.join()
+    assert read == ["first", "second"]

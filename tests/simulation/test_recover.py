@@ -32,6 +32,13 @@ def ends_as_stale(scene: Scene, why: str) -> str:
     return error.remedy
 
 
+def test_status_names_a_recovery_that_has_left_no_fence() -> None:
+    scene = killed_at(FENCED)
+    for name in scene.fenced:
+        scene[name].fence = None
+    assert "continues the recovery, which is unfinished" in scene.play("status").text
+
+
 def test_a_recovery_ends_if_the_ensemble_serves_again() -> None:
     scene = killed_at(FENCED)
     scene.play("repair", "wait 15s")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import gc
 import sys
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
 
 
 EventReader: TypeAlias = "Callable[[Event], None]"
+GC_THRESHOLD_IN_RUN = 10_000
+"""Surveys leave cycles of objects. With the threshold for imports, 20 MB of them would wait for a collection."""
 
 
 def run_with_journal(
@@ -41,6 +44,7 @@ def run_with_journal(
 
     `plan`: the plan that `work` runs, for the JSON document.
     """
+    gc.set_threshold(GC_THRESHOLD_IN_RUN)
     with (
         open_journal(create=True) as journal,
         _event_readers(options.events) as readers,

@@ -113,7 +113,9 @@ def test_new_files_are_written_and_rolled_back_if_the_server_does_not_start(thre
     texts = [(Path(h.config_dir) / "zoo.cfg").read_text() for h in hosts]
     bad = settings(lab, maxClientCnxns="77", snapCount="2000", serverCnxnFactory="no.such.Factory")
     broken = three.with_inventory(edited_inventory(lab, tmp_path / "bad.yml", everywhere={"zkprov_settings": bad}))
-    done = broken("restart", "--config", *QUICK, "--no-handover").expect(
+    broken("restart", "--config", *QUICK).expect(4, "Refused", "fails in a trial start")
+    anyway = ("--accept", "next-start")
+    done = broken("restart", "--config", *QUICK, "--no-handover", *anyway).expect(
         4, "undone", "has its former files and serves again"
     )
     first = re.search(r"(zk\d) has its former files and serves again", done.said)
@@ -132,7 +134,9 @@ def test_new_files_are_written_and_rolled_back_if_the_server_does_not_start(thre
         zkprov_settings=bad,
     )
     half = three.with_inventory(one)
-    said = half("restart", "--config", *QUICK).expect(7, "restarted: ", "not yet: ", "zkprov resume", "zkprov abort")
+    said = half("restart", "--config", *QUICK, *anyway).expect(
+        7, "restarted: ", "not yet: ", "zkprov resume", "zkprov abort"
+    )
     assert f"{follower.id} has its former files and serves again" in said.said
     half("check").expect(0)
     half("resume").expect(7, "has its former files")

@@ -5,13 +5,14 @@ from __future__ import annotations
 import subprocess
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import AbstractContextManager, ExitStack, nullcontext
 from pathlib import Path
 from typing import Any, Self
 
 import yaml
 
 from tests.hosts.base import Missing, base
+from tests.hosts.distance import at_distance
 from tests.hosts.machine import Machine
 from tests.hosts.place import MachineFailed, claimed, kill
 from tests.server_logs import servers_logging_to
@@ -53,6 +54,7 @@ class Machines:
         self.folder.mkdir(parents=True, exist_ok=True)
         with self._ending:
             place = self._ending.enter_context(claimed(self._names))
+            self._place = place
             self.gateway = place.gateway
             for i, name in enumerate(self._names):
                 console = self.folder / f"{name}.console"
@@ -79,6 +81,10 @@ class Machines:
         if not self._starter:
             raise MachineFailed("the set is not up")
         return self._starter.submit(start).result()
+
+    def at_distance(self, round_trip_s: float) -> AbstractContextManager[None]:
+        """Within `with`, a round trip from this machine to theirs takes this long. They stay near each other."""
+        return at_distance(self._place, round_trip_s) if round_trip_s else nullcontext()
 
     def hosts(self) -> str:
         """Their /etc/hosts: all names, and this machine as `control`."""

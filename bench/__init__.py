@@ -2,7 +2,7 @@
 one of them is beyond its limit.
 
 If there is something to compare with, a figure is a ratio of medians within one run, because
-ratios differ less between machines.
+ratios differ less between machines. Other limits of time are scaled by the speed of the machine (`_figures.on_this_machine`).
 """
 
 import logging

@@ -9,10 +9,11 @@ import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from typing import Any
 
 import msgspec
 
-from bench.add_node import word
+from bench._clients import word
 from tests.real.busy import PRODUCTION, busy_lab, fresh_record
 from zkprov.lab import traffic
 from zkprov.lab.busy.sizes import DEFAULT_ZNODE_BYTES, Data
@@ -38,8 +39,8 @@ def parser_of(name: str, description: str | None, sizes: Sequence[int]) -> argpa
 
 
 @contextmanager
-def lab_for(options: argparse.Namespace, znodes: int) -> Iterator[Lab]:
-    """A busy lab of three servers, in a state folder of its own."""
+def lab_for(options: argparse.Namespace, znodes: int, **choices: Any) -> Iterator[Lab]:
+    """A busy lab of three servers, in a state folder of its own. `choices`: other fields of `LabSpec`."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     data = Data(znodes, options.znode_size)
     load = msgspec.structs.replace(PRODUCTION, writes_per_s=options.rate, sessions=options.sessions)
@@ -50,7 +51,7 @@ def lab_for(options: argparse.Namespace, znodes: int) -> Iterator[Lab]:
     )
     with tempfile.TemporaryDirectory() as state:
         os.environ["XDG_STATE_HOME"] = state
-        with busy_lab("bench", data, load, release=options.release) as lab:
+        with busy_lab("bench", data, load, release=options.release, **choices) as lab:
             yield lab
 
 
@@ -66,7 +67,7 @@ def await_answer(host: InventoryHost, question: bytes, part: bytes) -> None:
     while part not in word(host.client_port, question).replace(b".0\n", b"\n"):
         if time.monotonic() > deadline:
             raise SystemExit(f"{host.name} does not answer {question!r} with {part!r} within {SERVES_S:.0f} s")
-        time.sleep(0.02)
+        time.sleep(0.01)
 
 
 def await_serving(*hosts: InventoryHost) -> None:

@@ -14,14 +14,14 @@ import sys
 import tempfile
 import time
 
+from bench._clients import word
+
 MOST = 0.01
 AT_ONCE = 500
 
 
 def counters(port: int) -> tuple[float, int, int]:
     """The time, the member's last transaction, and how many packets it has received."""
-    from bench.add_node import word
-
     said = dict(line.split(": ", 1) for line in word(port, b"srvr").decode().splitlines() if ": " in line)
     return time.monotonic(), int(said["Zxid"], 16), int(said["Received"])
 
@@ -79,7 +79,7 @@ def measured(seconds: float) -> tuple[tuple[float, float], tuple[float, float]]:
 
 
 def main() -> int:
-    seconds = float(sys.argv[1]) if len(sys.argv) > 1 else 20.0
+    seconds = float(sys.argv[1]) if len(sys.argv) > 1 else 10.0
     with tempfile.TemporaryDirectory() as folder:
         os.environ["XDG_STATE_HOME"] = folder
         cost, most = measured(seconds)

@@ -18,8 +18,8 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 
 from bench._busy import REST_S, SERVES_S, STOP_S, await_answer, await_serving, lab_for, parser_of, pauses_since
-from bench.add_node import over, spread
-from bench.leaving import AT_ONCE
+from bench._clients import AT_ONCE
+from bench._figures import over, spread
 from tests.real.busy import SnapshotSyncs, leader_among
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import traffic

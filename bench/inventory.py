@@ -1,14 +1,16 @@
 """Measures how long it takes to read and check an inventory, and to survey its hosts,
 with stubs that answer at once.
 
-`python -m bench.inventory [COUNT]`: the limit for 50 hosts is 2 s in a fresh
-process, with `ansible-inventory`.
+`python -m bench.inventory [COUNT]`: the reading, in a fresh process and without the cache, is compared with a bare
+`ansible-inventory --list`, which it includes.
 """
 
 from __future__ import annotations
 
 import asyncio
 import json
+import os
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -16,7 +18,8 @@ import threading
 import time
 from pathlib import Path
 
-LIMIT_S = 2.0
+LIMIT = 3.0
+ROUNDS = 3
 SRVR = b"Zookeeper version: 3.9.5-1, built on x\nConnections: 1\nZxid: 0x100000002\nMode: follower\nNode count: 7\n"
 
 
@@ -62,17 +65,36 @@ def look(path: str) -> None:
     print(json.dumps([len(inventory.hosts), read, sum(s.srvr.value is not None for s in survey.servers), whole]))
 
 
+def by_ansible(path: Path) -> float:
+    command = [str(Path(sys.executable).with_name("ansible-inventory")), "-i", str(path), "--list"]
+    environment = {**os.environ, "LC_ALL": "C.UTF-8"}
+    began = time.perf_counter()
+    subprocess.run(command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, check=True)
+    return time.perf_counter() - began
+
+
+def by_zkprov(path: Path, count: int) -> tuple[float, float]:
+    """Seconds until the inventory is read, and until its hosts are surveyed."""
+    command = [sys.executable, "-m", "bench.inventory", "--look", str(path)]
+    with tempfile.TemporaryDirectory() as cache:
+        done = subprocess.run(command, env={**os.environ, "XDG_CACHE_HOME": cache}, stdout=subprocess.PIPE, check=True)
+    hosts, read, answered, whole = json.loads(done.stdout)
+    if hosts != count or answered != count:
+        raise SystemExit(f"of {count} hosts, {hosts} were read and {answered} have answered")
+    return read, whole
+
+
 def main() -> int:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 50
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "hosts.ini"
         path.write_text(text(stubs(count), Path(folder)))
-        command = [sys.executable, "-m", "bench.inventory", "--look", str(path)]
-        done = subprocess.run(command, capture_output=True, text=True, check=True)
-    hosts, read, answered, whole = json.loads(done.stdout)
-    print(f"{hosts} hosts read and checked: {read:.2f} s   (goal {LIMIT_S:g} for 50)")
-    print(f"read, and each looked at:  {whole:.2f} s   ({answered} answered)")
-    return int(hosts != count or answered != count or (count <= 50 and read > LIMIT_S))
+        rounds = [(by_ansible(path), *by_zkprov(path, count)) for _ in range(ROUNDS)]
+    bare, read, whole = map(statistics.median, zip(*rounds, strict=True))
+    print(f"ansible-inventory:        {bare:.2f} s")
+    print(f"{count} hosts read, checked:   {read:.2f} s; ratio {read / bare:.2f}   (limit {LIMIT:g})")
+    print(f"read, and each surveyed:  {whole:.2f} s")
+    return int(read / bare > LIMIT)
 
 
 if __name__ == "__main__":

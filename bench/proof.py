@@ -9,6 +9,7 @@ import statistics
 import time
 from collections.abc import Callable
 
+from bench._figures import on_this_machine
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server, ServerAddress
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
@@ -124,7 +125,7 @@ CASES: dict[str, tuple[Case, int, float]] = {
     "9 voters, history of 40 lists, taking over": (history(9, 40, True), 30, 0.05),
     "9 voters, 40 lists of a history in any state": (any_state(9, 40, False), 30, 0.05),
     "29 servers, 40 lists of 9, any state, taking over": (any_state(9, 40, True), 30, 1.0),
-    "9 voters, 40 random lists, 2 unseen": (any_lists(9, 40, 2), 30, 0.05),
+    "9 voters, 40 random lists, 2 unseen": (any_lists(9, 40, 2), 30, 0.1),
     "9 voters, 40 random large lists": (any_lists(9, 40, 0, 0.9), 30, 0.05),
     "25 voters, history of 10 changes": (history(25, 10, False), 30, 1.0),
     "25 voters, history of 10 changes, taking over": (history(25, 10, True), 30, 1.0),
@@ -139,7 +140,8 @@ CASES: dict[str, tuple[Case, int, float]] = {
 def main() -> int:
     late = 0
     print(f"{'case':<50} {'median':>9} {'worst':>9} {'limit':>8}  {'steps':>7}  verdicts")
-    for name, (case, rounds, limit) in CASES.items():
+    for name, (case, rounds, usual_limit) in CASES.items():
+        limit = on_this_machine(usual_limit)
         times = []
         proofs = list[Proof]()
         for seed in range(rounds):

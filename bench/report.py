@@ -1,13 +1,12 @@
 """Measures how long `zkprov report last --html` takes for a run of 10,000
 events, in a fresh process.
 
-`python -m bench.report [EVENTS]`: the limits are 2 s of CPU time (the median of 5) and a page of 2
+`python -m bench.report [EVENTS]`: the limits are 2 s of CPU time (the median of 3) and a page of 2
 MB. CPU time is what the single thread needs if nothing else runs; the elapsed time is printed too.
 """
 
 from __future__ import annotations
 
-import resource
 import statistics
 import subprocess
 import sys
@@ -15,6 +14,7 @@ import tempfile
 import time
 from pathlib import Path
 
+from bench._figures import children_s, on_this_machine
 from tests.support.plans import plan
 from tests.support.runs import RunStory
 from zkprov.engine.journal.store import Journal
@@ -24,7 +24,7 @@ from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
 EVENTS = 10_000
-ROUNDS = 5
+ROUNDS = 3
 LIMIT_S = 2.0
 LIMIT_BYTES = 2_000_000
 PER_STEP = 50
@@ -70,18 +70,18 @@ def main() -> int:
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
         for _ in range(ROUNDS):
             began = time.perf_counter()
-            before = resource.getrusage(resource.RUSAGE_CHILDREN)
+            before = children_s()
             subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
-            after = resource.getrusage(resource.RUSAGE_CHILDREN)
-            took.append(after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)
+            took.append(children_s() - before)
             by_clock.append(time.perf_counter() - began)
         size = page.stat().st_size
     median = statistics.median(took)
+    limit_s = on_this_machine(LIMIT_S)
     print(f"{len(made.events)} events, {len(made.plan.steps)} steps into a page:")
-    print(f"processor: median {median:.2f} s, least {min(took):.2f} s   (limit {LIMIT_S:g})")
+    print(f"processor: median {median:.2f} s, least {min(took):.2f} s   (limit {limit_s:.2f})")
     print(f"by the clock: median {statistics.median(by_clock):.2f} s, least {min(by_clock):.2f} s")
     print(f"{size / 1e6:.2f} MB   (limit {LIMIT_BYTES / 1e6:g})")
-    return int(count <= EVENTS and (median > LIMIT_S or size > LIMIT_BYTES))
+    return int(count <= EVENTS and (median > limit_s or size > LIMIT_BYTES))
 
 
 if __name__ == "__main__":

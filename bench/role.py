@@ -25,16 +25,15 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from datetime import datetime
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from kazoo.client import KazooClient
 
-from bench.add_node import Load, spread, word
-from bench.leaving import AT_ONCE
+from bench._clients import AT_ONCE, Load, word
+from bench._figures import beyond, in_turn, spread
 from tests.hosts.archive import archive
 from tests.hosts.machine import Machine
 from tests.hosts.machines import Machines
@@ -138,21 +137,6 @@ class Bench:
             yield load
 
 
-def beyond(events: list[dict[str, Any]]) -> float:
-    """The seconds in which zkprov repeats healthy surveys, after the first of them, or waits until the ensemble is stable."""
-    seconds = 0.0
-    first = 0.0
-    for event in events:
-        now = datetime.fromisoformat(event["time"]).timestamp()
-        found = event["evidence"]
-        if event["kind"] == "step.done" and found["step"].startswith("settle"):
-            seconds += found["took_s"]
-        elif event["kind"] == "sample":
-            first = now if found["good"] == 1 else first
-            seconds += now - first if found["good"] == found["of"] else 0.0
-    return seconds
-
-
 def serves(machine: Machine) -> bool:
     return b"Mode: " in word(2181, b"srvr", machine.address)
 
@@ -224,10 +208,6 @@ def bare_handover(bench: Bench) -> float:
     client.close()
     time.sleep(HANDOVER_S)
     return load.longest
-
-
-def in_turn(ways: Iterable[str], number: int) -> list[str]:
-    return list(ways)[:: 1 if number % 2 == 0 else -1]
 
 
 def compare(what: str, found: dict[str, list[Figures]], goals: dict[str, float]) -> bool:

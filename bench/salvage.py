@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import os
 import random
-import resource
 import subprocess
 import sys
 import tempfile
@@ -18,6 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+from bench._figures import children_s, on_this_machine
 from tests.support import zookeeper_files as zk
 
 MEGABYTES = 1000
@@ -104,11 +104,10 @@ def measured(*arguments: str, codes: tuple[int, ...] = (0,)) -> Found:
         "finally: print(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss, file=sys.stderr)"
     )
     began = time.perf_counter()
-    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    before = children_s()
     done = subprocess.run([sys.executable, "-c", code, *arguments], capture_output=True, text=True, check=False)
     clock = time.perf_counter() - began
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    took = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+    took = children_s() - before
     assert done.returncode in codes, done.stderr
     return Found(took, clock, int(done.stderr.split()[-1]) / 1024, done.stdout.splitlines()[0])
 
@@ -131,13 +130,15 @@ def main() -> int:
         out = folder / "letters"
         found = measured("salvage", str(folder / "lost"), "--kept", str(folder / "kept"), "-o", str(out))
         said = f"{found.said.split()[0]} letters, a file of {out.stat().st_size / 1e6:.0f} MB"
-        late |= told(f"{megabytes} MB of log", found, SALVAGE_S, SALVAGE_MB, said)
+        late |= told(f"{megabytes} MB of log", found, on_this_machine(SALVAGE_S), SALVAGE_MB, said)
         for path in (out, *(folder / "lost/version-2").iterdir()):
             path.unlink()
         for n in (1, 2):
             in_a_process(lambda n=n: side(folder / f"side{n}", znodes, n))  # type: ignore[misc]
         found = measured("salvage", "compare", str(folder / "side1"), str(folder / "side2"), "--limit", "1", codes=(4,))
-        late |= told(f"{znodes} znodes twice", found, COMPARE_S, COMPARE_MB, found.said.rpartition(": ")[2])
+        late |= told(
+            f"{znodes} znodes twice", found, on_this_machine(COMPARE_S), COMPARE_MB, found.said.rpartition(": ")[2]
+        )
     return int(late)
 
 

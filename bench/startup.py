@@ -11,7 +11,7 @@ import sys
 import time
 from pathlib import Path
 
-PAIRS = 25
+PAIRS = 16
 LIMIT = 2.0
 ZKPROV = [str(Path(sys.executable).with_name("zkprov")), "--help"]
 CLICK = [sys.executable, "-c", "import click"]

@@ -1,7 +1,7 @@
 """Measures how soon `zkprov status --watch --interval 1` shows a second leader.
 
 `python -m bench.watch [ROUNDS]`: each round starts a server whose configuration names only itself,
-on a host of the inventory. The watch must show it within 2.0 s of its first answer.
+on a host of the inventory. The watch must show it within two intervals of its first answer.
 """
 
 from __future__ import annotations
@@ -15,19 +15,10 @@ import threading
 import time
 from pathlib import Path
 
+from bench._busy import await_answer
 from zkprov.hosts.transport import FenceHolder
 
 SEEN_S = 2.0
-
-
-def mode(port: int) -> str:
-    from bench.add_node import word
-
-    try:
-        said = word(port, b"srvr").decode(errors="replace")
-    except OSError:
-        return ""
-    return said.partition("Mode: ")[2].split("\n")[0]
 
 
 class Watched:
@@ -64,6 +55,7 @@ def measured(rounds: int, folder: Path) -> tuple[list[float], list[float], int]:
     lab = Lab.create("watch", 3)
     seen = []
     told = folder / "told"
+    watch = None
     try:
         lab.up()
         watch = Watched(lab.inventory_path, told)
@@ -76,8 +68,7 @@ def measured(rounds: int, folder: Path) -> tuple[list[float], list[float], int]:
             local.fence.release(FenceHolder("bench"))
             before = len(watch.looks)
             local.service.start()
-            while mode(host.client_port) != "leader":
-                time.sleep(0.005)
+            await_answer(host, b"srvr", b"Mode: leader")
             served = time.monotonic()
             seen.append(max(0.0, watch.first("unsafe", before) - served))
             local.service.stop(0)
@@ -88,6 +79,8 @@ def measured(rounds: int, folder: Path) -> tuple[list[float], list[float], int]:
         took = [look["ensemble"]["took_s"] for _, look in watch.looks]
         return seen, took, told.read_text().count('"verdict":"unsafe"') if told.exists() else 0
     finally:
+        if watch is not None:
+            watch.process.kill()
         lab.down()
 
 

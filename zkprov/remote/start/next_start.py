@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from .access import Account
 
 
-OF_PORTS = re.compile(r".*(Port|Address|jmxremote(\.rmi)?\.port)|metricsProvider\.(className|httpHost)")
+OF_PORTS = re.compile(r"^.*(Port|Address|jmxremote(\.rmi)?\.port)|metricsProvider\.(className|httpHost)")
 JAVA_TMPDIR = "/tmp"  # noqa: S108 - only its mount is read
 OF_TRIAL = ("zoo.cfg.dynamic", "myid", "jaas.conf")
 """The planned files that a trial gets besides zoo.cfg."""

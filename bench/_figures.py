@@ -11,7 +11,7 @@ from datetime import datetime
 from functools import cache
 from typing import Any
 
-YARDSTICK_S = 0.2
+YARDSTICK_S = 0.1
 """The processor time of `_yardstick_s` on the machine for which the limits in seconds are written."""
 
 

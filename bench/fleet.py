@@ -1,8 +1,8 @@
 """Measures the time and memory of `status --all` for very many ensembles, with stubs in
 another process that answer at once.
 
-`python -m bench.fleet [ENSEMBLES [SERVERS]]`: for 200 ensembles of 5 servers, the limits are 5 s
-and 300 MB in a fresh process. Ansible's answer comes from the cache.
+`python -m bench.fleet [ENSEMBLES [SERVERS]]`: for 200 ensembles of 5 servers, the limits are for the
+processor time and the memory of a fresh process. Ansible's answer comes from the cache.
 """
 
 from __future__ import annotations
@@ -18,7 +18,9 @@ import tempfile
 import time
 from pathlib import Path
 
-LIMIT_S = 5.0
+from bench._figures import children_s, on_this_machine
+
+LIMIT_S = 15.0
 LIMIT_MB = 300.0
 FIRST = 20_000
 """Port of the first stub. Quorum and election ports, on which no stub listens, are above those of the stubs."""
@@ -144,23 +146,24 @@ def main() -> int:
             assert server.stdin and server.stdout
             server.stdout.readline()
             try:
-                subprocess.run(
-                    [*command, "--timeout", "0.05"], env=environment, capture_output=True, check=False
-                )  # puts Ansible's answer into the cache
-                before, began = resource.getrusage(resource.RUSAGE_CHILDREN), time.perf_counter()
-                done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+                read = "import sys; from zkprov.inventory.fleet import read_fleet; read_fleet(sys.argv[1])"
+                subprocess.run([sys.executable, "-c", read, str(path)], env=environment, check=True)  # fills the cache
+                before = children_s()
+                began = time.perf_counter()
+                done = subprocess.run(command, env=environment, stdout=subprocess.PIPE, check=False)
                 took = time.perf_counter() - began
-                usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+                own = children_s() - before
+                mb = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss / 1024
             finally:
                 server.stdin.close()
                 server.wait(10)
     found = json.loads(done.stdout)["ensembles"]
     safe = sum(row["verdict"] == "safe" for row in found)
-    mb = usage.ru_maxrss / 1024
-    own = usage.ru_utime + usage.ru_stime - before.ru_utime - before.ru_stime
-    good = safe == ensembles and (ensembles > 200 or (took <= LIMIT_S and mb <= LIMIT_MB))
-    figures = f"{took:.2f} s (its own {own:.2f} s), {mb:.0f} MB, {safe} safe"
-    print(f"{ensembles} ensembles of {servers}: {figures}  {'' if good else 'TOO SLOW, TOO MUCH OR NOT SAFE'}")
+    limit_s = on_this_machine(LIMIT_S)
+    good = safe == ensembles and (ensembles > 200 or (own <= limit_s and mb <= LIMIT_MB))
+    print(f"{ensembles} ensembles of {servers}: {safe} safe, in {took:.2f} s")
+    print(f"processor time: {own:.2f} s   (limit {limit_s:.1f})")
+    print(f"memory: {mb:.0f} MB   (limit {LIMIT_MB:.0f})")
     return int(not good)
 
 

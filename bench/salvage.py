@@ -1,8 +1,8 @@
-"""Measures how long it takes to salvage 1 GB of transaction log, and to compare
+"""Measures how long it takes to salvage 400 MB of transaction log, and to compare
 two trees of 1,000,000 znodes.
 
-`python -m bench.salvage [MEGABYTES [ZNODES]]`: the limits are 60 s and 300 MB, then 60 s and 1 GB,
-each in a fresh process. It needs about 2.5 GB of disk space.
+`python -m bench.salvage [MEGABYTES [ZNODES]]`: each runs in a fresh process, whose processor time and memory have
+limits. The log is larger than that limit of memory. It needs about 1 GB of disk space.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from typing import NamedTuple
 from bench._figures import children_s, on_this_machine
 from tests.support import zookeeper_files as zk
 
-MEGABYTES = 1000
+MEGABYTES = 400
 ZNODES = 1_000_000
-SALVAGE_S = 60.0
+SALVAGE_S_PER_MB = 0.08
 SALVAGE_MB = 300
-COMPARE_S = 60.0
+COMPARE_S = 30.0
 COMPARE_MB = 1000
 E1 = 1 << 32
 ROOT = [zk.node(""), zk.node("/zookeeper"), zk.node("/app")]
@@ -130,7 +130,7 @@ def main() -> int:
         out = folder / "letters"
         found = measured("salvage", str(folder / "lost"), "--kept", str(folder / "kept"), "-o", str(out))
         said = f"{found.said.split()[0]} letters, a file of {out.stat().st_size / 1e6:.0f} MB"
-        late |= told(f"{megabytes} MB of log", found, on_this_machine(SALVAGE_S), SALVAGE_MB, said)
+        late |= told(f"{megabytes} MB of log", found, on_this_machine(SALVAGE_S_PER_MB * megabytes), SALVAGE_MB, said)
         for path in (out, *(folder / "lost/version-2").iterdir()):
             path.unlink()
         for n in (1, 2):

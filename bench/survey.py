@@ -1,6 +1,7 @@
 """How long a survey of very many servers takes, and how much memory: stubs in another process answer each word after one second.
 
-`python -m bench.survey [COUNT …]`: by default 200 (≤ 2.5 s, ≤ 200 MB) and 1000 (≤ 20 s). Each figure comes from a fresh process.
+`python -m bench.survey [COUNT …]`: by default 200 and 1000. Each figure comes from a fresh process. The limits are for
+its processor time, for its memory, and for the time in which it only waits, counted in answers in a row.
 `session` stubs open sessions and hold an ensemble's list too; `words` stubs answer four letter words and close on the rest.
 """
 
@@ -9,13 +10,19 @@ from __future__ import annotations
 import argparse
 import asyncio
 import json
+import math
 import resource
 import struct
 import subprocess
 import sys
 import time
 
-LIMITS = {200: (2.5, 200.0), 1000: (20.0, None)}
+from bench._figures import on_this_machine
+
+PROCESSOR_S_PER_SERVER = 0.007
+MEMORY_MB = 200
+ANSWERS_IN_A_ROW = {200: 3.0, 1000: 15.0}
+"""Servers → the limit. The time of the stubs' own work counts as waiting too."""
 DELAY_S = 1.0
 SRVR = b"Zookeeper version: 3.9.5-1, built on x\nConnections: 1\nZxid: 0x100000002\nMode: follower\nNode count: 7\n"
 CONFIG = b"server.1=127.0.0.1:1:2:participant;127.0.0.1:1\nversion=100000000"
@@ -73,13 +80,16 @@ def survey(ports: list[int], timeout_s: float) -> None:
 
     targets = [Target(f"s{p}", HostPort("127.0.0.1", p)) for p in ports]
     began = time.perf_counter()
+    before = time.process_time()
     seen = take_survey(targets, ensemble="bench", timeout_s=timeout_s, discover=False)
     took = time.perf_counter() - began
+    processor = time.process_time() - before
     facts = [f for s in seen.servers for f in (s.srvr, s.mntr, s.conf, s.cons, s.config)]
     print(
         json.dumps(
             {
                 "took": took,
+                "processor": processor,
                 "mb": resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024,
                 "srvr": sum(s.srvr.value is not None for s in seen.servers),
                 "session": sum(s.config.value is not None for s in seen.servers),
@@ -109,12 +119,15 @@ def measure(count: int, kind: str, timeout_s: float) -> bool:
             server.stdin.close()
             server.wait(10)
     got = json.loads(done.stdout)
-    most_s, most_mb = LIMITS.get(count, (None, None))
-    within = (most_s is None or got["took"] <= most_s) and (most_mb is None or got["mb"] <= most_mb)
+    limit_s = on_this_machine(PROCESSOR_S_PER_SERVER * count)
+    in_a_row = max(0.0, got["took"] - got["processor"]) / DELAY_S
+    most_in_a_row = ANSWERS_IN_A_ROW.get(count, math.inf)
+    within = got["processor"] <= limit_s and got["mb"] <= MEMORY_MB and in_a_row <= most_in_a_row
     good = bool(within and got["srvr"] == count)
     print(
-        f"{count:5} {kind:8} --timeout {timeout_s:<4g} {got['took']:6.2f} s  {got['mb']:6.1f} MB  srvr {got['srvr']}, "
-        f"sessions {got['session']}, {got['late']} of {got['facts']} facts late  {'' if good else 'TOO SLOW OR TOO MUCH'}"
+        f"{count:5} {kind:8} {got['took']:5.2f} s: processor {got['processor']:.2f} (limit {limit_s:.1f}), "
+        f"waiting {in_a_row:.1f} (limit {most_in_a_row:g}); {got['mb']:.0f} MB; srvr {got['srvr']}, "
+        f"sessions {got['session']}, {got['late']} of {got['facts']} facts late  {'' if good else 'BEYOND A LIMIT'}"
     )
     return good
 

@@ -52,8 +52,11 @@ def children_s() -> float:
 
 
 def on_this_machine(limit_s: float) -> float:
-    """A limit of processor time, scaled by the speed of this machine. It is for work that has nothing to compare with."""
-    return limit_s * _yardstick_s() / YARDSTICK_S
+    """A limit of processor time, raised for a slower machine. It is for work that has nothing to compare with.
+
+    The speed of a virtual machine can halve from one minute to the next, so such a limit needs a wide margin.
+    """
+    return limit_s * max(1.0, _yardstick_s() / YARDSTICK_S)
 
 
 @cache

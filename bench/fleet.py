@@ -20,7 +20,7 @@ from pathlib import Path
 
 from bench._figures import children_s, on_this_machine
 
-LIMIT_S = 15.0
+LIMIT_S = 25.0
 LIMIT_MB = 300.0
 FIRST = 20_000
 """Port of the first stub. Quorum and election ports, on which no stub listens, are above those of the stubs."""

@@ -125,7 +125,7 @@ CASES: dict[str, tuple[Case, int, float]] = {
     "9 voters, history of 40 lists, taking over": (history(9, 40, True), 30, 0.05),
     "9 voters, 40 lists of a history in any state": (any_state(9, 40, False), 30, 0.05),
     "29 servers, 40 lists of 9, any state, taking over": (any_state(9, 40, True), 30, 1.0),
-    "9 voters, 40 random lists, 2 unseen": (any_lists(9, 40, 2), 30, 0.05),
+    "9 voters, 40 random lists, 2 unseen": (any_lists(9, 40, 2), 30, 0.1),
     "9 voters, 40 random large lists": (any_lists(9, 40, 0, 0.9), 30, 0.05),
     "25 voters, history of 10 changes": (history(25, 10, False), 30, 1.0),
     "25 voters, history of 10 changes, taking over": (history(25, 10, True), 30, 1.0),

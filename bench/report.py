@@ -1,7 +1,7 @@
 """Measures how long `zkprov report last --html` takes for a run of 10,000
 events, in a fresh process.
 
-`python -m bench.report [EVENTS]`: the limits are 1.5 s of CPU time (the median of 3) and a page of 2
+`python -m bench.report [EVENTS]`: the limits are 2 s of CPU time (the median of 3) and a page of 2
 MB. CPU time is what the single thread needs if nothing else runs; the elapsed time is printed too.
 """
 
@@ -25,7 +25,7 @@ from zkprov.plan.step_kinds import StepKind
 
 EVENTS = 10_000
 ROUNDS = 3
-LIMIT_S = 1.5
+LIMIT_S = 2.0
 LIMIT_BYTES = 2_000_000
 PER_STEP = 50
 

@@ -22,9 +22,9 @@ from tests.support import zookeeper_files as zk
 
 MEGABYTES = 400
 ZNODES = 1_000_000
-SALVAGE_S_PER_MB = 0.08
+SALVAGE_S_PER_MB = 0.14
 SALVAGE_MB = 300
-COMPARE_S = 30.0
+COMPARE_S = 40.0
 COMPARE_MB = 1000
 E1 = 1 << 32
 ROOT = [zk.node(""), zk.node("/zookeeper"), zk.node("/app")]

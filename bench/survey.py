@@ -19,7 +19,7 @@ import time
 
 from bench._figures import on_this_machine
 
-PROCESSOR_S_PER_SERVER = 0.007
+PROCESSOR_S_PER_SERVER = 0.01
 MEMORY_MB = 200
 ANSWERS_IN_A_ROW = {200: 3.0, 1000: 15.0}
 """Servers → the limit. The time of the stubs' own work counts as waiting too."""

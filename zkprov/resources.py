@@ -20,6 +20,7 @@ PROGRAMS = {
     "disk_files": "backup.disk_files",
     "host_actions": "server.host_actions",
     "host_facts": "read.host_facts",
+    "in_a_row": "server.in_a_row",
     "installed": "read.installed",
     "interpreter": "read.interpreter",
     "jvm": "read.jvm",

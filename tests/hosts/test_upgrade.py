@@ -102,6 +102,10 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
         done.expect(0, "all run 3.9.7", "set zkprov_release: 3.9.7")
     turns = [e["evidence"]["step"] for e in events_in(events) if e["kind"] == "step.done"]
     assert "lay-out 3.9.7" in turns and turns[-1] == f"restart {leader.name[2:]}"
+    # no member has waited for zkprov between the switch and its start
+    acts = [e["evidence"]["what"] for e in events_in(events) if e["kind"] == "act"]
+    in_one_call = {f"{h.name}: stop; switch to 3.9.7; start" for h in hosts if h.name != leader.name}
+    assert {what for what in acts if "switch" in what} == {*in_one_call, f"{leader.name}: switch to 3.9.7; start"}
     # a leader more by the hand-over, and no election besides
     assert [epoch(h) for h in hosts] == [was + 1] * 3
     sampler.one_leader()

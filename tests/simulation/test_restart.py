@@ -10,6 +10,7 @@ from tests.simulation.test_client import Operator
 from zkprov.checks.health import check_health
 from zkprov.operations.restart.restarted import STOPPED, process_of, was_restarted
 from zkprov.plan.run_state import State
+from zkprov.remote.files.zoo_cfg import properties
 
 UPGRADE = "zkprov upgrade --to 3.9.5 --soak 1s"
 CONFIG = "restart --config"
@@ -91,6 +92,28 @@ def test_an_interrupted_run_says_that_the_server_may_run_soon(
     """Its unit may start it within seconds."""
     scene = Scene("healthy 3", before, "break start zk1", command, f"at {point}: interrupt")
     assert f"zk1 may be restarting with {changed}: see zkprov status" in scene.last.result.stands, scene.last
+
+
+def test_files_are_rendered_again_if_the_server_wrote_zoo_cfg_just_before_its_stop() -> None:
+    scene = Scene("healthy 3", "new setting")
+    files = scene["zk1"].files
+    zoo_cfg = scene["zk1"].host.zoo_cfg
+    former = properties(files[zoo_cfg])["dynamicConfigFile"]
+    other = former.replace(".dynamic.", ".dynamic.0")
+
+    def name_another_dynamic_file() -> None:
+        files[other] = files.pop(former)
+        files[zoo_cfg] = files[zoo_cfg].replace(former, other)
+
+    assert scene.play(f"{CONFIG} --only zk1", at={"before stop zk1": name_another_dynamic_file}).exit_code == 0
+    assert properties(files[zoo_cfg])["dynamicConfigFile"] == other
+    assert scene["zk1"].server.settings["maxClientCnxns"] == "500"
+    assert scene.acts.count("stop zk1") == 1
+
+
+def test_a_host_that_is_lost_between_stop_and_start_may_have_done_either() -> None:
+    scene = Scene("healthy 3", "release 3.8.6", UPGRADE, "at after stop zk1: power off zk1")
+    assert "zk1 may be down or restarting with 3.9.5" in scene.last.result.stands, scene.last
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from typing import Any, ClassVar, Generic, NamedTuple, TypeVar, cast, get_args
 
 import msgspec
 
-from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, NotSwitchable, ZkprovError
+from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, NotSwitchable, ZkprovError, ZooCfgChanged
 from zkprov.model.inventory.hosts import InventoryHost
 
 Result = TypeVar("Result")
@@ -124,7 +124,12 @@ class _ProgramAnswer(msgspec.Struct):
 
 # Created at import, because msgspec crashes if two threads use a type for the first time at once.
 _ANSWER = msgspec.json.Decoder(_ProgramAnswer)
-_ERRORS: dict[str, type[ZkprovError]] = {"busy": BusyError, "interrupted": InterruptedRun, "fixed": NotSwitchable}
+_ERRORS: dict[str, type[ZkprovError]] = {
+    "busy": BusyError,
+    "interrupted": InterruptedRun,
+    "fixed": NotSwitchable,
+    "outdated": ZooCfgChanged,
+}
 
 
 def problem_of(kind: str, text: str, remedy: str, place: str) -> ZkprovError:

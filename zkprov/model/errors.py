@@ -126,6 +126,10 @@ class NotSwitchable(NotHealthyError):
     """zkprov cannot choose the release of a host's server, because a custom unit or command starts it."""
 
 
+class ZooCfgChanged(NotHealthyError):
+    """A zoo.cfg was not written, because it has changed since zkprov read it."""
+
+
 class BusyError(ZkprovError):
     """Another run holds the lock or the host, or the ensemble is paused."""
 

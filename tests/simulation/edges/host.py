@@ -5,7 +5,7 @@ The parts that all hosts share are zkprov's real ones, over a simulated transpor
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from tests.simulation.edges import host_files, host_releases, host_state
 from tests.simulation.edges.host_connection import PLAYBOOK_S, HostConnection
@@ -16,10 +16,10 @@ from zkprov.hosts.acts.backup import CopyBackup
 from zkprov.hosts.acts.server import Reboot
 from zkprov.hosts.host import Host, HostReleases, NewServer
 from zkprov.hosts.parts.files import MemberFiles
-from zkprov.hosts.parts.service import Service
+from zkprov.hosts.parts.service import FailedBeforeStart, Service
 from zkprov.hosts.paths import place_of
 from zkprov.hosts.transport import Act, FenceHolder, Result, Transport
-from zkprov.model.errors import BadInput
+from zkprov.model.errors import BadInput, UnreachableError, ZkprovError
 from zkprov.model.inventory.hosts import InventoryHost
 
 
@@ -98,6 +98,22 @@ class SimulatedService(_SimulatedPart, Service):
 
     def restart(self, timeout_s: float) -> None:
         self._act("restart", host_state.restart, self._world, self._transport.holder)
+
+    def can_start_with_changes(self) -> bool:
+        return "before-stop" not in self._world.hooks
+
+    def start_with(self, changes: Sequence[Act[None]], *, stop_s: float | None) -> None:
+        """Each act keeps its points, because the program on a host may end with its connection."""
+        try:
+            if stop_s is not None:
+                self.stop(stop_s)
+            for act in changes:
+                self._transport.perform(act)
+        except UnreachableError:
+            raise
+        except ZkprovError as error:
+            raise FailedBeforeStart(error) from None
+        self.start()
 
     def disable(self, *, for_repair: bool = False) -> None:
         self._act("disable", host_state.disable, for_repair)

@@ -33,7 +33,7 @@ def answering_machine(world: World, name: str) -> Machine | None:
 class HostConnection:
     """Runs programs on a machine. A program is a function of the machine that raises `Problem`, as the real ones do.
 
-    Both methods raise that problem as zkprov's error, and `UnreachableError` if the machine does not answer.
+    The methods raise that problem as zkprov's error, and `UnreachableError` if the machine does not answer.
     """
 
     def __init__(self, process: Process, name: str) -> None:
@@ -44,9 +44,10 @@ class HostConnection:
         """Runs a program that changes nothing. Its answer may be withheld."""
         if error := program_error(self._process, "program", self._name):
             raise error
-        return self._run(program, *arguments)
+        return self.run(program, *arguments)
 
-    def _run(self, program: Callable[..., T], *arguments: object) -> T:
+    def run(self, program: Callable[..., T], *arguments: object) -> T:
+        """Runs a part of a larger program, which has no answer and no points of its own."""
         self._process.check_alive()
         machine = answering_machine(self._process.world, self._name)
         if machine is None:
@@ -63,7 +64,7 @@ class HostConnection:
         self._process.spend(takes_s)
         machine = self._process.world.machines.get(self._name)
         is_ignored = machine is not None and what in machine.ignored_acts
-        result = self._run((lambda *_: None) if is_ignored else program, *arguments)
+        result = self.run((lambda *_: None) if is_ignored else program, *arguments)
         self._process.world.react()
         self._process.point(f"after {what} {self._name}")
         return result

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import hashlib
 import json
 import os
 from collections.abc import Iterable, Mapping
@@ -15,6 +16,7 @@ from tests.simulation.world.unit import control_dir
 from tests.simulation.world.world import World
 from zkprov.hosts.transport import FenceHolder
 from zkprov.hosts.zoo_cfg_edit import CHARSET, with_settings
+from zkprov.remote.files.zoo_cfg import properties
 from zkprov.remote.problem import Problem, disk_problem
 from zkprov.remote.server.repair_files import DYNAMIC_FILE
 from zkprov.remote.server.server_files import POINTER
@@ -62,6 +64,18 @@ def edit_zoo_cfg(machine: Machine, world: World, holder: FenceHolder, settings: 
     if after != before:
         keep_and_write(machine, world, holder, {path: after})
     return after != before
+
+
+def put_edited(machine: Machine, world: World, holder: FenceHolder, text: str, was: str) -> None:
+    check_fence(machine, holder)
+    if hashlib.sha256(read_zoo_cfg(machine).encode(CHARSET)).hexdigest() != was:
+        raise Problem("outdated", "zoo.cfg was changed by another program at the same time")
+    keep_and_write(machine, world, holder, {machine.host.zoo_cfg: text})
+
+
+def check_dynamic_file(machine: Machine, text: str) -> None:
+    if properties(read_zoo_cfg(machine)).get("dynamicConfigFile") != properties(text).get("dynamicConfigFile"):
+        raise Problem("outdated", "zoo.cfg names another dynamic file now")
 
 
 def put_back(machine: Machine, world: World, holder: FenceHolder, running: bool) -> bool:

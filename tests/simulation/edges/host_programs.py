@@ -30,6 +30,7 @@ class ProgramCall:
         self._world = world
         self._change = connection.act
         self._read = connection.read
+        self._run = connection.run
         self._given = arguments
         self._holder = FenceHolder(arguments.get("run", ""), arguments.get("attempt", 0))
 
@@ -50,6 +51,10 @@ class ProgramCall:
             "check_files": lambda: read(host_files.check_files, holder, given["files"]),
             "lay_files": lambda: change("replace-files", host_files.replace_files, world, holder, given["files"]),
             "read_zoo_cfg": lambda: read(host_files.read_zoo_cfg),
+            "check_dynamic_file": lambda: self._run(host_files.check_dynamic_file, given["text"]),
+            "edit_zoo_cfg": lambda: change(
+                "edit-zoo-cfg", host_files.put_edited, world, holder, given["text"], given["was"]
+            ),
             "newest_dynamic_file": lambda: read(host_files.newest_dynamic_file),
             "write_dynamic_file": lambda: change(
                 "write-dynamic-file", host_files.write_dynamic_file, holder, given["version"], given["text"]
@@ -64,6 +69,9 @@ class ProgramCall:
             "mark_disk": lambda: change("mark-disk", host_data.mark_disk, world),
             "set_aside": lambda: change("set-aside", host_data.set_aside, given["label"]) or [],
         }
+
+    def release_actions(self) -> Acts:
+        return {"switch": lambda: self._change("switch", host_releases.switch, self._holder, self._given["release"])}
 
     def private_files(self) -> Acts:
         """Simulated files have no permissions, so there are none to close or to reopen."""

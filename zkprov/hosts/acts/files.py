@@ -67,6 +67,12 @@ class ReadZooCfg(HostAct[str], tag="read_zoo_cfg", frozen=True):
 class FindDynamicFile(HostAct[dict[str, str]], tag="newest_dynamic_file", frozen=True): ...
 
 
+class CheckDynamicFile(HostAct[None], tag="check_dynamic_file", frozen=True):
+    """Raises `ZooCfgChanged` unless zoo.cfg names the same dynamic file as `text`, which shall replace it."""
+
+    text: str
+
+
 class HasReplaced(HostAct[bool], tag="has_former", frozen=True):
     run: str
 

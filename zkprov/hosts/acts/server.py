@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import msgspec
 
 from zkprov.hosts.acts.files import HostAct
@@ -70,6 +72,14 @@ class Restart(ServiceChange[None], tag="restart", frozen=True):
     program = "stop_server"
     patience: float
     recreates: bool = False
+
+
+class InARow(Act[list[Any]], tag="in_a_row", frozen=True):
+    """`acts`: the program and the arguments of each. Returns their replies, up to the first one with a problem."""
+
+    program = "in_a_row"
+    holder: FenceHolder
+    acts: list[tuple[str, dict[str, Any]]]
 
 
 class IsDisabled(HostAct[bool], tag="disabled", frozen=True): ...

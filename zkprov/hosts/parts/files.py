@@ -9,7 +9,7 @@ from typing import NamedTuple
 from zkprov.hosts.acts import files as acts
 from zkprov.hosts.parts.service import Service
 from zkprov.hosts.paths import dynamic_file, places_of
-from zkprov.hosts.transport import FenceHolder, Transport
+from zkprov.hosts.transport import Act, FenceHolder, Transport
 from zkprov.hosts.zoo_cfg_edit import CHARSET, dynamic_file_text, with_settings
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.secrets import holds_secret
@@ -41,8 +41,25 @@ class MemberFiles:
         """
         places = places_of(self._host, files)
         self._service.check_stopped(holder)
-        self._close_secrets(files, holder)
-        self._transport.perform(acts.ReplaceFiles(holder, places))
+        for act in (*self._acts_to_close(files, holder), acts.ReplaceFiles(holder, places)):
+            self._transport.perform(act)
+
+    def acts_to_write(
+        self, files: Mapping[str, str], settings: Mapping[str, str], holder: FenceHolder
+    ) -> list[Act[None]]:
+        """The acts of `replace` and then `edit_zoo_cfg`, for `Service.start_with`. Changes nothing, and a server may run.
+
+        The server writes zoo.cfg with each new configuration. If it does so before its stop, an act raises `ZooCfgChanged`.
+        """
+        changes: list[Act[None]] = []
+        if ZOO_CFG in files:
+            changes.append(acts.CheckDynamicFile(files[ZOO_CFG]))
+        if files:
+            changes += [*self._acts_to_close(files, holder), acts.ReplaceFiles(holder, places_of(self._host, files))]
+        if settings:
+            before = files[ZOO_CFG].encode() if ZOO_CFG in files else self._read_for_edit(holder)
+            changes += self._acts_to_edit(before, settings, holder)
+        return changes
 
     def check_replaceable(self, files: Mapping[str, str], holder: FenceHolder) -> None:
         """Raises like `replace`, but writes nothing, and a server may run."""
@@ -60,15 +77,21 @@ class MemberFiles:
         A server may run, because it reads the file only when it starts. Raises `BadInput` for an invalid file, `NotHealthyError` if
         there is none or another program writes it at the same time.
         """
-        before = self._transport.perform(acts.ReadZooCfg(holder)).encode(CHARSET)
+        changes = self._acts_to_edit(self._read_for_edit(holder), settings, holder)
+        for act in changes:
+            self._transport.perform(act)
+        return any(isinstance(act, acts.EditZooCfg) for act in changes)
+
+    def _read_for_edit(self, holder: FenceHolder) -> bytes:
+        return self._transport.perform(acts.ReadZooCfg(holder)).encode(CHARSET)
+
+    def _acts_to_edit(self, before: bytes, settings: Mapping[str, str], holder: FenceHolder) -> list[Act[None]]:
         after = with_settings(before, settings, self._host.zoo_cfg)
         text = after.decode(CHARSET)
-        self._close_secrets({ZOO_CFG: text}, holder)
-        if after == before:
-            return False
-
-        self._transport.perform(acts.EditZooCfg(holder, text, was=hashlib.sha256(before).hexdigest()))
-        return True
+        changes = self._acts_to_close({ZOO_CFG: text}, holder)
+        if after != before:
+            changes.append(acts.EditZooCfg(holder, text, was=hashlib.sha256(before).hexdigest()))
+        return changes
 
     # -- the dynamic configuration
 
@@ -116,16 +139,16 @@ class MemberFiles:
 
     # -- files with a secret
 
-    def _close_secrets(self, files: Mapping[str, str], holder: FenceHolder) -> None:
-        """Called before `files` (name in the config folder → text) are written. Closes those with a secret to other users."""
+    def _acts_to_close(self, files: Mapping[str, str], holder: FenceHolder) -> list[Act[None]]:
+        """They come before `files` (name in the config folder → text) are written, and close those with a secret to other users."""
         secret_files = [name for name, text in files.items() if holds_secret(name, text)]
         if not secret_files:
-            return
+            return []
 
         settings = scan_zoo_cfg(files[ZOO_CFG], ZOO_CFG).settings if ZOO_CFG in files else {}
         keys = [key for key in settings if names_password(key)]
         places = self._places_with_copies(secret_files)
-        self._transport.perform(acts.CloseFiles(holder, places, keys, self._data_folders(settings)))
+        return [acts.CloseFiles(holder, places, keys, self._data_folders(settings))]
 
     def _places_with_copies(self, names: list[str]) -> list[str]:
         config_dir = self._host.config_dir

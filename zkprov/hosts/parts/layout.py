@@ -41,6 +41,10 @@ class UnitLayout:
 
     def leave(self, live: Members, holder: FenceHolder) -> None:
         """Undo `take`. A server that has not taken over the dynamic configuration `live` yet gets it."""
-        lines = live.lines if live.version else ()
-        members = "".join(f"{line}\n" for line in lines)
-        self._transport.perform(acts.LeaveLayout(holder, members, live.version_hex))
+        self._transport.perform(act_to_leave(live, holder))
+
+
+def act_to_leave(live: Members, holder: FenceHolder) -> acts.LeaveLayout:
+    lines = live.lines if live.version else ()
+    members = "".join(f"{line}\n" for line in lines)
+    return acts.LeaveLayout(holder, members, live.version_hex)

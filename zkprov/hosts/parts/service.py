@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from threading import Event
 from typing import NamedTuple, Protocol
 
 from zkprov.hosts.acts.server import ObserverWatch
-from zkprov.hosts.transport import FenceHolder
-from zkprov.model.errors import NotHealthyError
+from zkprov.hosts.transport import Act, FenceHolder
+from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.suggestion import Suggestions
 
 STOP_S = 0.02
@@ -25,6 +26,14 @@ NO_INSTANCE = "none"
 
 class StopPostponed(NotHealthyError):
     """The host does not allow a stop at this moment, and nothing was stopped. It may allow it later."""
+
+
+class FailedBeforeStart(Exception):
+    """The host has reported `error` for the stop or for a change, and has not tried to start the server."""
+
+    def __init__(self, error: ZkprovError) -> None:
+        super().__init__(error)
+        self.error = error
 
 
 class OtherManager(NamedTuple):
@@ -84,6 +93,17 @@ class Service(Protocol):
 
     def restart(self, timeout_s: float) -> None:
         """`stop` and `start`. Raises like both."""
+
+    def can_start_with_changes(self) -> bool:
+        """Whether the host has `start_with`. It does not if the operator's hooks, playbooks or commands take part."""
+        return False
+
+    def start_with(self, changes: Sequence[Act[None]], *, stop_s: float | None) -> None:
+        """`stop`, the changes and `start` in one call to the host. `stop_s`: the time limit of `stop`; None for a stopped server.
+
+        Raises `FailedBeforeStart`, or like `start`. After an `UnreachableError`, the host may still do all of it.
+        """
+        raise TypeError(f"{type(self).__name__} takes each change in a call of its own")
 
     def recreate(self, instance: str, timeout_s: float) -> None:
         """`restart`, for a server that gets a new container by that (`Recreation.is_on_restart`).

@@ -6,16 +6,16 @@ has changed that playbook or has a command of their own.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from threading import Event
 
 from zkprov.hosts.acts import server as acts
 from zkprov.hosts.host import NewServer
-from zkprov.hosts.parts.service import Service
+from zkprov.hosts.parts.service import FailedBeforeStart, Service
 from zkprov.hosts.paths import place_of
 from zkprov.hosts.ssh.transport import SshTransport
-from zkprov.hosts.transport import FenceHolder
-from zkprov.model.errors import NotHealthyError
+from zkprov.hosts.transport import Act, FenceHolder
+from zkprov.model.errors import NotHealthyError, ZkprovError
 
 
 class SshService(Service):
@@ -117,6 +117,24 @@ class SystemdService(SshService):
         # each act looks for the unit and the process itself, but does not know the operator's command
         if self._host.is_active_command and self.is_active():
             raise NotHealthyError("a server is running here", place=self._host.name, remedy="stop it first")
+
+    def can_start_with_changes(self) -> bool:
+        return not (self._has_own("stop") or self._has_own("start") or self._host.is_active_command)
+
+    def start_with(self, changes: Sequence[Act[None]], *, stop_s: float | None) -> None:
+        transport = self._transport
+        before_start = list(changes) if stop_s is None else [acts.Stop(transport.holder, stop_s), *changes]
+        start = acts.Start(transport.holder)
+        in_a_row = acts.InARow(
+            transport.holder, [(act.program, transport.arguments(act)) for act in (*before_start, start)]
+        )
+        replies = transport.perform(in_a_row, limit_s=(stop_s or 0) + self.stop_more_s + self.start_s)
+        try:
+            for act, reply in zip(before_start, replies, strict=False):
+                act.result_in(reply, self._host.name)
+        except ZkprovError as error:
+            raise FailedBeforeStart(error) from None
+        start.result_in(replies[-1], self._host.name)
 
     def _start_server(self, recreates: bool) -> None:
         if not self._needs_playbook("start"):

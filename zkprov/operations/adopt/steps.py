@@ -28,6 +28,7 @@ from zkprov.engine.steps.server_start import log_advice
 from zkprov.ensemble.write.reconfig import Reconfigurer
 from zkprov.ensemble.write.reconfig_rights import remedy_for_blocker
 from zkprov.hosts.host import Host
+from zkprov.hosts.transport import Act
 from zkprov.inventory.super_user import super_settings
 from zkprov.model.cluster.members import Members
 from zkprov.model.config.zoo_cfg import POINTER
@@ -40,7 +41,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.findings import known_settings, member_disks, members_behind
 from zkprov.operations.adopt.plan import ZOO_CFG, stuck_first
 from zkprov.operations.adopt.undo import undo_adoption, unfinished_adoption
-from zkprov.operations.restart.config_files import RenderedFiles
+from zkprov.operations.restart.config_files import RenderedFiles, settings_in
 from zkprov.operations.restart.handler import RollingHandler
 from zkprov.operations.restart.releases import allowed_releases
 from zkprov.operations.restart.steps import restart
@@ -141,6 +142,10 @@ class ZooCfgLines(RenderedFiles):
     def write(self, run: ActiveRun, host: Host, step: Step, unit: str) -> None:
         # an earlier attempt may have restored the former file
         host.files.edit_zoo_cfg(settings_of(run, step.server), run.holder)
+
+    def acts_to_write(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> list[Act[None]]:
+        missing = settings_of(run, step.server) if step.files else {}
+        return host.files.acts_to_write({}, missing | settings_in(step), run.holder)
 
     def prove_written(self, run: ActiveRun, health: Health, step: Step) -> None:
         """The last step proves these lines by what the servers do."""

@@ -14,6 +14,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.steps.effects import prove
 from zkprov.ensemble.surveys.host_files import read_installed
 from zkprov.hosts.host import Host
+from zkprov.hosts.transport import Act
 from zkprov.model.config.secrets import Seal
 from zkprov.model.suggestion import STATUS
 from zkprov.operations.configure.diff import UNIT, ZOO_CFG, WantedFiles, drift_of
@@ -47,6 +48,10 @@ def checked_files(run: ActiveRun, health: Health, step: Step, unit: str) -> Mapp
     return files
 
 
+def settings_in(step: Step) -> dict[str, str]:
+    return dict(line.split("=", 1) for line in step.settings)
+
+
 class RenderedFiles:
     """Writes files from templates and variables while the server is down. An adoption has a subclass for other files."""
 
@@ -61,6 +66,11 @@ class RenderedFiles:
         """Write the files. The server is down, because it writes zoo.cfg itself with each new configuration."""
         health = check_health(run.gates.take_survey())
         host.files.replace(checked_files(run, health, step, unit), run.holder)
+
+    def acts_to_write(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> list[Act[None]]:
+        """What `write` would do now, and then the settings of the step. Called before the server is stopped."""
+        files = checked_files(run, health, step, unit) if step.files else {}
+        return host.files.acts_to_write(files, settings_in(step), run.holder)
 
     def prove_written(self, run: ActiveRun, health: Health, step: Step) -> None:
         """Raises `GateFailed` unless the files are as rendered after the start. A hook or a start script may replace them."""

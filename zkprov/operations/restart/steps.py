@@ -30,9 +30,12 @@ from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import await_reconfig, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import ExitWatch, await_serving, start_server
 from zkprov.engine.steps.undo import planned_server_in_config
-from zkprov.hosts.parts.service import STOP_S, StopPostponed
+from zkprov.hosts.acts.server import SwitchRelease, TakeLayout
+from zkprov.hosts.parts.layout import act_to_leave
+from zkprov.hosts.parts.service import STOP_S, FailedBeforeStart, StopPostponed
+from zkprov.hosts.transport import Act
 from zkprov.model.cluster.server import Role, Server
-from zkprov.model.errors import NotHealthyError
+from zkprov.model.errors import NotHealthyError, ZooCfgChanged
 from zkprov.model.host.start_facts import StartFacts
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
@@ -42,13 +45,13 @@ from zkprov.operations.configure.diff import UNIT
 from zkprov.operations.configure.request import unit_of
 from zkprov.operations.restart import reboot as reboot_steps
 from zkprov.operations.restart import recreation_steps
-from zkprov.operations.restart.config_files import RENDERED, RenderedFiles
+from zkprov.operations.restart.config_files import RENDERED, RenderedFiles, settings_in
 from zkprov.operations.restart.handover import check_may_stop, hand_over_and_stop
 from zkprov.operations.restart.plan import restart_steps
 from zkprov.operations.restart.releases import allowed_releases
 from zkprov.operations.restart.restarted import STOPPED, process_of, was_restarted
 from zkprov.operations.restart.static_change import blocker_during_change
-from zkprov.operations.restart.texts import change_text, result_text
+from zkprov.operations.restart.texts import acts_text, change_text, result_text
 from zkprov.operations.restart.turns import prepare_gates, reordered_plan
 from zkprov.operations.start_checks import check_start, read_planned_start
 from zkprov.plan.excused import excused_ids, restarts_from
@@ -82,6 +85,8 @@ class _Restart:
         """The container that the step replaces, if its host tells containers apart."""
         self._started_at: float | None = None
         """When this attempt started the server, if that was later than the beginning of its stop."""
+        self._changes: list[Act[None]] = []
+        """What the host changes in the same call as the start. Empty if each change is a call of its own."""
         # reading the unit takes longer than a survey may be old, so it comes first
         self._unit = unit_of(run.ensemble, run.ensemble.inventory_host(step.host)) if UNIT in step.files else ""
 
@@ -167,23 +172,31 @@ class _Restart:
 
         if hands_over:
             hand_over_and_stop(run, host, step, health)
-        elif changes_host:
-            run.events.emit(Acting(what=f"{step.host}: stop"))
-            run.server_state = f"{step.host} was stopped"
-            host.service.stop(STOP_S)
-        else:
+        elif not changes_host:
             run.events.emit(Acting(what=f"{step.host}: stop and start"))
             run.server_state = f"{step.host} was stopped"
             start_server(run, step, partial(host.service.restart, STOP_S))
             return outage
+        elif not self._changes:
+            run.events.emit(Acting(what=f"{step.host}: stop"))
+            run.server_state = f"{step.host} was stopped"
+            host.service.stop(STOP_S)
 
         # until the server runs again, nothing is asked of the ensemble, which may be waiting for this server
-        self._switch_release()
-        self._write_files()
-        if step.reboots:
-            reboot_steps.reboot(run, host, step, others_are_quorum=others_are_quorum)
-        else:
-            self._start(others_are_quorum=others_are_quorum)
+        has_started = bool(self._changes) and self._start_with_changes(is_stopped=hands_over)
+        if not has_started:
+            self._switch_release()
+            self._write_files()
+            if step.reboots:
+                reboot_steps.reboot(run, host, step, others_are_quorum=others_are_quorum)
+                return outage
+            run.events.emit(Acting(what=f"{step.host}: start"))
+            self._started_at = start_server(run, step, host.service.start)
+
+        if others_are_quorum and (step.files or step.settings):
+            # `resume` must know that it runs with its new files, also if zkprov is killed while it loads its data
+            with contextlib.suppress(NotHealthyError):
+                run.record_intent(step)
         return outage
 
     def _await_permission_to_stop(self) -> tuple[Health, bool]:
@@ -209,6 +222,7 @@ class _Restart:
             _check_will_start(health, step, run.plan.server(step.server))
             check_start(run, health.topology, start, start_facts)
             self._prepare_host(health)
+            self._changes = self._changes_for_one_call(health, hands_over=hands_over)
             if hands_over:
                 check_proofs(transfer_proofs(health, live, step.server))
 
@@ -255,6 +269,45 @@ class _Restart:
         if step.files:
             self._files.check(run, health, self._host, step, self._unit)
 
+    def _changes_for_one_call(self, health: Health, *, hands_over: bool) -> list[Act[None]]:
+        """The acts of `_switch_release` and `_write_files`; empty if the host cannot get them in one call with the start."""
+        run = self._run
+        step = self._step
+        host = self._host
+        if step.reboots or not host.service.can_start_with_changes() or (step.release and host.host.why_no_switch):
+            return []
+        if hands_over and (step.files or step.settings):
+            return []  # the handover changes zoo.cfg
+
+        changes: list[Act[None]] = []
+        if step.release:
+            if step.writes_drop_in:
+                changes.append(TakeLayout(run.holder, step.release))
+            elif step.layout:
+                changes.append(act_to_leave(run.plan.base, run.holder))
+            else:
+                changes.append(SwitchRelease(run.holder, step.release))
+        return changes + self._files.acts_to_write(run, health, host, step, self._unit)
+
+    def _start_with_changes(self, *, is_stopped: bool) -> bool:
+        """Returns False if the server was stopped and not started, because its new zoo.cfg was outdated by then."""
+        run = self._run
+        step = self._step
+        state_when_stopped = run.server_state if is_stopped else f"{step.host} was stopped"
+        run.events.emit(Acting(what=f"{step.host}: {acts_text(step, is_stopped=is_stopped)}"))
+        run.server_state = f"{step.host} may be down or restarting{change_text(step)}: see zkprov status"
+        start = partial(self._host.service.start_with, self._changes, stop_s=None if is_stopped else STOP_S)
+        try:
+            self._started_at = start_server(run, step, start)
+        except FailedBeforeStart as failure:
+            run.server_state = state_when_stopped
+            if isinstance(failure.error, ZooCfgChanged):
+                return False
+            raise failure.error from None
+        run.server_state = f"{step.host} may be restarting{change_text(step)}: see zkprov status"
+        self._note_files_written()
+        return True
+
     def _switch_release(self) -> None:
         run = self._run
         step = self._step
@@ -279,20 +332,15 @@ class _Restart:
             run.server_state = f"{step.host} may be restarting with the new {names}: see zkprov status"
         if step.settings:
             run.events.emit(Acting(what=f"{step.host}: write {', '.join(step.settings)} into zoo.cfg"))
-            self._host.files.edit_zoo_cfg(dict(line.split("=", 1) for line in step.settings), run.holder)
+            self._host.files.edit_zoo_cfg(settings_in(step), run.holder)
+        self._note_files_written()
+
+    def _note_files_written(self) -> None:
+        run = self._run
+        step = self._step
         if step.files or step.settings:
             recorded = run.plan.step_numbered(step.number)
             run.plan = run.plan.with_step(msgspec.structs.replace(recorded, files_written=True))
-
-    def _start(self, *, others_are_quorum: bool) -> None:
-        run = self._run
-        step = self._step
-        run.events.emit(Acting(what=f"{step.host}: start"))
-        self._started_at = start_server(run, step, self._host.service.start)
-        if others_are_quorum and (step.files or step.settings):
-            # `resume` must know that it runs with its new files, also if zkprov is killed while it loads its data
-            with contextlib.suppress(NotHealthyError):
-                run.record_intent(step)
 
     def _await_serving(self, outage: _Outage) -> str:
         """Returns for how long the server was down, in words."""

@@ -38,6 +38,18 @@ def _new_release(run: ActiveRun, step: Step, health: Health) -> str:
     return f"runs {now} instead of {before}" if before and now and now != before else ""
 
 
+def acts_text(step: Step, *, is_stopped: bool) -> str:
+    """What one call to the host does, such as `stop; switch to 3.9.5; start`."""
+    acts = [] if is_stopped else ["stop"]
+    if step.release:
+        acts.append(f"switch to {step.release}")
+    if step.files:
+        acts.append(f"write {', '.join(step.files)}")
+    if step.settings:
+        acts.append(f"write {', '.join(step.settings)} into zoo.cfg")
+    return "; ".join([*acts, "start"])
+
+
 def change_text(step: Step) -> str:
     """` with 3.9.5`, or ` with the new zoo.cfg`: what a restart changes; empty if it changes nothing."""
     if step.release:

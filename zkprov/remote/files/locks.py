@@ -8,6 +8,11 @@ def lock(descriptor: int) -> None:
     fcntl.flock(descriptor, fcntl.LOCK_EX)
 
 
+def await_unlock(descriptor: int) -> None:
+    """Waits until no other process has the lock. The file may be open only for reading."""
+    fcntl.flock(descriptor, fcntl.LOCK_SH)
+
+
 def try_lock(descriptor: int) -> bool:
     """Takes the lock if it is free. Returns whether it was."""
     try:

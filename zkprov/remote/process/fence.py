@@ -8,8 +8,9 @@ import contextlib
 import os
 
 from ..files.file_changes import make_folders, open_to_append, remove_file, sync_folder
-from ..files.locks import lock
+from ..files.locks import await_unlock, lock
 from ..files.records import text_in, write
+from ..files.safe_files import open_file
 from ..problem import Problem
 
 TYPE_CHECKING = False
@@ -51,10 +52,25 @@ def control_locked(control: str) -> "Iterator[None]":
         yield
 
 
+@contextlib.contextmanager
+def fence_in_use(control: str, run: str, attempt: int) -> "Iterator[None]":
+    """For a program that continues if its connection is lost. If its attempt takes the fence again, `fence` waits for its end.
+
+    So a rollback sees all that the program has done. A later attempt does not wait, because the program then loses the fence.
+    """
+    check_fence(control, run, attempt)
+    with open_to_append(os.path.join(control, "run")) as file:
+        lock(file.fileno())
+        yield
+
+
 def fence(control: str, run: str, attempt: int) -> bool:
     """Takes the fence for an attempt at a run. Returns whether an attempt at that run had it before."""
     if holder(control) == (run, attempt):
-        return True  # this works even if the disk is read-only now
+        # this works even if the disk is read-only now
+        with open_file(os.path.join(control, "run")) as file:
+            await_unlock(file.fileno())
+        return True
     with control_locked(control):
         holding_run, holding_attempt = holder(control)
         check_free(control, run)

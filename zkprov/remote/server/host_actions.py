@@ -24,6 +24,7 @@ from .operator_commands import OperatorCommands
 from .repair_files import logged_transaction, newest_dynamic_file, write_dynamic_file
 from .server_files import (
     check_files,
+    check_same_dynamic_file,
     drop_former,
     edit_zoo_cfg,
     kept_files,
@@ -155,6 +156,7 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
         "set_aside": lambda: set_aside(folders, arguments["label"]),
         # the files
         "check_files": lambda: check_files(arguments["files"]),
+        "check_dynamic_file": lambda: check_same_dynamic_file(zoo_cfg, arguments["text"]),
         "lay_files": lambda: replace_files(kept, arguments["files"], unit),
         "read_zoo_cfg": lambda: read_zoo_cfg(zoo_cfg),
         "edit_zoo_cfg": lambda: edit_zoo_cfg(kept, zoo_cfg, arguments["text"], arguments["was"]),

@@ -22,6 +22,7 @@ from ..files.start_paths import (
     plain_folder,
     start_folder,
 )
+from ..files.zoo_cfg import properties
 from ..problem import Problem
 from ..process.systemd import systemctl
 from .data_folders import COPY, holds_data
@@ -111,9 +112,17 @@ def edit_zoo_cfg(kept: str, zoo_cfg: str, text: str, was: str) -> None:
     present = read_zoo_cfg(zoo_cfg).encode("latin-1")
     if hashlib.sha256(present).hexdigest() != was:
         raise Problem(
-            "unhealthy", f"{zoo_cfg} was changed by another program at the same time", "find out what writes it"
+            "outdated", f"{zoo_cfg} was changed by another program at the same time", "find out what writes it"
         )
     replace_files(kept, {zoo_cfg: text}, unit="", charset="latin-1")
+
+
+def check_same_dynamic_file(zoo_cfg: str, new_text: str) -> None:
+    """Raises `Problem` if the file names another dynamic file than the text that shall replace it (R10)."""
+    present = properties(read_zoo_cfg(zoo_cfg))
+    new = properties(new_text.encode().decode("latin-1"))
+    if present.get("dynamicConfigFile") != new.get("dynamicConfigFile"):
+        raise Problem("outdated", f"{zoo_cfg} names another dynamic file now")
 
 
 def replace_files(kept: str, files: "Dict[str, str]", unit: str, charset: str = "utf-8") -> None:

@@ -125,9 +125,9 @@ def load_s(size: DataSize) -> float:
     return max(_seconds(size, LOADING), size.loaded_in_s or 0.0)
 
 
-def sync_s(size: DataSize) -> float:
-    """Seconds for a whole sync by snapshot. The receiver loads while the leader sends, and then writes."""
-    return max(send_s(size), load_s(size)) + write_s(size)
+def sync_s(size: DataSize, receivers: int = 1) -> float:
+    """Seconds for a whole sync by snapshot. A receiver loads while the leader sends, and then writes. Several share the leader."""
+    return max(receivers * send_s(size), load_s(size)) + write_s(size)
 
 
 def time_for_data_s(size: DataSize | None) -> int:

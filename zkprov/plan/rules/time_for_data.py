@@ -93,15 +93,26 @@ class Timing:
         if len(limits) < 2:
             return
 
+        at_once_s = sync_s(self._size, self._receivers)
         if short := shorter_than(needed_s, limits):
-            shortest = _shortest(short)
-            problem = f"{self._names(short)}: {shortest}, but a sync by snapshot takes about {short_duration(needed_s)}"
-            yield f"{problem}; {self._set_limit(shortest)}, then run zkprov restart --config"
+            yield self._too_short(short, f"a sync by snapshot takes about {short_duration(needed_s)}")
+        elif short := shorter_than(at_once_s, limits):
+            syncs = f"{self._receivers} syncs by snapshot at once, as a new leader may need them,"
+            yield self._too_short(short, f"{syncs} take about {short_duration(at_once_s)}")
 
         unknown = [server_id for server_id, limit in limits.items() if limit is None]
         if unknown and needed_s >= SHORTEST_S:
             wanted = short_duration(self._ample_s)
             yield f"initLimit × tickTime of {self._names(unknown)} is unknown: it should be at least {wanted}"
+
+    def _too_short(self, short: Mapping[int, InitLimit], need: str) -> str:
+        shortest = _shortest(short)
+        return f"{self._names(short)}: {shortest}, but {need}; {self._set_limit(shortest)}, then run zkprov restart --config"
+
+    @property
+    def _receivers(self) -> int:
+        """How many servers may sync at once: all but the new leader, if the plan changes the leader."""
+        return max((len(step.after.ids) - 1 for step in self._plan.steps if self._electorate(step)), default=1)
 
     def _limits_after(self, step: Step) -> dict[int, InitLimit | None]:
         limits = dict(self._present)
@@ -135,7 +146,7 @@ class Timing:
 
     @property
     def _ample_s(self) -> float:
-        return max(USUAL_S, AMPLE * sync_s(self._size))
+        return max(USUAL_S, AMPLE * sync_s(self._size), sync_s(self._size, self._receivers))
 
     def _set_limit(self, limit: InitLimit) -> str:
         exact_ticks = self._ample_s * 1000 / limit.tick_ms

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 import pytest
 
 from tests.hosts.operator import BRIEF, QUICK, Operator
-from tests.pace import patient
 from tests.real.busy import FORCE_SNAPSHOTS, SnapshotSyncs, assert_nothing_lost, leader_among, synced_under_writes
 from tests.real.driver import mode
 from zkprov.lab.busy.background import BackgroundLoad
@@ -20,9 +18,6 @@ from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = pytest.mark.real
 LOAD = Load(writes_per_s=200, sessions=100)
-TICK_S = 2
-OPTIONS = (*QUICK, "--step-timeout", "180")
-"""A step outlasts initLimit, because a successor that its followers have missed waits that long for them."""
 
 
 @pytest.mark.always
@@ -30,13 +25,11 @@ OPTIONS = (*QUICK, "--step-timeout", "180")
 @pytest.mark.timeout(600)
 def test_add_restart_and_remove(operator: Callable[[int], Operator], request: pytest.FixtureRequest) -> None:
     data = Data(200_000 if request.config.getoption("--whole") else 50_000)
-    # After a change of leader, all servers sync at once on the same cores. If that exceeds initLimit, they begin again.
-    limits = {"tickTime": str(TICK_S * 1000), "initLimit": str(math.ceil(patient(data.sync_s) / TICK_S))}
     made = operator(4)
     made.variables |= {
         "zkprov_heap": f"{data.heap_mb}m",
         "zkprov_jvm_flags": BRIEF,
-        "zkprov_settings": {**FORCE_SNAPSHOTS, **limits, "maxClientCnxns": "0"},
+        "zkprov_settings": {**FORCE_SNAPSHOTS, "maxClientCnxns": "0"},
     }
     made.of(3)("bootstrap", *QUICK, timeout_s=300).expect(0)
     zkprov = made.of(4)
@@ -59,12 +52,12 @@ def test_add_restart_and_remove(operator: Callable[[int], Operator], request: py
     request.addfinalizer(load.stop)
     load.start(access, LOAD)
     with busy_change():
-        zkprov("add-node", "zk4", *OPTIONS, timeout_s=300).expect(0, "has the members {1,2,3,4}")
+        zkprov("add-node", "zk4", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3,4}")
     with busy_change():
-        zkprov("restart", *OPTIONS, timeout_s=300).expect(0)
+        zkprov("restart", *QUICK, timeout_s=300).expect(0)
     leader = leader_among(hosts)
     with busy_change():
-        zkprov("remove-node", leader.name, *OPTIONS, timeout_s=300).expect(0)
+        zkprov("remove-node", leader.name, *QUICK, timeout_s=300).expect(0)
     assert not mode(leader)
     load.stop()
     report = load.report(access)

@@ -270,9 +270,35 @@ def test_the_leader_does_not_hand_over_to_a_server_with_a_long_log(make_lab: Any
             session.set("/long", bytes(range(256)) * 2000)
 
     zkprov("plan", "restart").expect(0, "hand over leadership")
-    removal = zkprov("plan", "remove-node", leader.name, "--override", "R4", "--reason", "a test")
-    removal.expect(0, "a handover could stall", f"zkprov restart --only {leader.name}")
     config = live_config(*hosts)
     zkprov("plan", "restart", leader.name).expect(0, "without a handover", "reads its transaction log of 1")
     zkprov("apply", earlier_plan, "--yes").expect(0)
     assert leader_of(hosts) != leader and live_config(*hosts) == config
+
+
+@pytest.mark.timeout(300)
+def test_a_leader_loses_its_vote_by_an_election_if_a_log_is_long(make_lab: Any, tmp_path: Path) -> None:
+    lab = make_lab(3, spares=0)
+    hosts = list(lab.founders)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    options = (*QUICK, "--override", "R4", "--reason", "a test")
+    first = leader_of(hosts)
+    with client(first) as session:
+        session.create("/long")
+        for _ in range(20):
+            session.set("/long", bytes(range(256)) * 2000)
+
+    def acts_of(*command: str) -> list[str]:
+        events = tmp_path / f"{command[0]}.jsonl"
+        zkprov(*command, *options, "--events", str(events)).expect(0, "so the others elect")
+        acts = [event["evidence"]["what"] for event in events_in(events) if event["kind"] == "act"]
+        return ["reconfig" if act.startswith("reconfig") else act for act in acts]
+
+    assert acts_of("set-role", first.name, "observer") == [f"{first.name}: stop", "reconfig", f"{first.name}: start"]
+    assert mode(first) == "observer"
+    zkprov("set-role", first.name, "participant", *QUICK).expect(0)
+    second = leader_of(hosts)
+    assert acts_of("remove-node", second.name, "--no-backup")[:2] == [f"{second.name}: stop", "reconfig"]
+    assert not mode(second)
+    with client(first) as session:
+        assert session.get("/long")[1].version == 20

@@ -97,9 +97,10 @@ def with_missing_members(run: ActiveRun, outcome: Outcome, *, start_options: str
 def _may_have_fence(run: ActiveRun, live: Members, unreached: Sequence[str]) -> list[str]:
     """The unreached hosts that the run may have fenced.
 
-    A run fences the host of a leaving server only once that server is no longer a member.
+    A run fences the host of a leaving server only once that server is no longer a member, or to stop a leader.
     """
-    staying = {leaver.host for leaver in run.whole_plan.leavers if leaver.server.id in live.ids}
+    untouched = live.ids - run.whole_plan.stopped_leaders
+    staying = {leaver.host for leaver in run.whole_plan.leavers if leaver.server.id in untouched}
     return [name for name in unreached if name not in staying]
 
 

@@ -18,7 +18,7 @@ from zkprov.plan.difference import Difference
 from zkprov.plan.forecast import Forecast
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import RECONFIGURING, StepKind
+from zkprov.plan.step_kinds import RECONFIGURING, TAKING_VOTE, StepKind
 
 FORMAT = 11
 """The highest format of plan documents.
@@ -263,6 +263,15 @@ class Plan(msgspec.Struct, frozen=True):
     def leaving(self) -> frozenset[int]:
         """The ids of the servers that leave. They need not answer (R8)."""
         return frozenset(leaver.server.id for leaver in self.leavers)
+
+    @property
+    def stopped_leaders(self) -> frozenset[int]:
+        """The ids of the leavers that the run may have stopped for an election, before they lost their votes."""
+        return frozenset(step.server for step in self.steps if step.begun and step.kind in TAKING_VOTE)
+
+    def stops_leader_in(self, step: Step) -> bool:
+        """Whether the step removes the leader without a handover before it, so that it begins with a stop and an election."""
+        return step.kind is StepKind.REMOVE and step.server == self.leader and step.server in step.before.voters
 
     def server(self, server_id: int) -> Server:
         """The line in `servers` with this id. It must exist, as for `joiner`, `leaver` and `moved_server`."""

@@ -127,7 +127,9 @@ def _with_process(disk: Disk, server: Server, host: InventoryHost) -> Disk:
     return replace(
         disk,
         active=True,
-        history=replace(disk.history, began_in_process=server.data.created_at >= server.started_at),
+        history=replace(
+            disk.history, began_in_process=server.data.created_at >= server.started_at, log_bytes=machine.log_bytes
+        ),
         unit=f"{machine.host.unit}.service",
         unit_differs=machine.host.unit != host.unit,
         process=ProcessFacts(f"{server.pid}@{machine.boots}", 0, _sockets(server)),

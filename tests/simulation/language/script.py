@@ -96,6 +96,7 @@ FAULTS = {
     "slow answers": "DURATION",
     "clock ahead": "SERVERS DURATION",
     "no digests": "SERVERS",
+    "long log": "SERVERS",
     "foreign fence": "SERVERS",
     "mend": "",
     "clients write": "",

@@ -45,6 +45,7 @@ ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "outdate config": faults.outdate_config,
     "open quorum port": faults.open_quorum_port,
     "no digests": faults.no_digests,
+    "long log": faults.long_log,
     "foreign fence": faults.foreign_fence,
     "manually add": faults.manually_add,
     "manually remove": faults.manually_remove,

@@ -152,6 +152,12 @@ def slow_sync(world: World, machine: Machine, seconds: float) -> None:
     world.react()
 
 
+def long_log(world: World, machine: Machine) -> None:
+    """zkprov sees a log with which a handover could stall. The simulated handover does not."""
+    machine.log_bytes = 160_000_000
+    world.react()
+
+
 def slow_disk(world: World, machine: Machine, seconds: float) -> None:
     """Its metrics say that it takes so long to log a write. The writes of clients are not delayed."""
     world.logging_s[machine.name] = seconds

@@ -66,6 +66,7 @@ class Machine:
     `data_aside`: folder → the data that was moved there
     `backups`: by their names. `backup_given_up`: the name of the last one that was aborted.
     `sync_s`: how long its server needs to receive a snapshot
+    `log_bytes`: the length of its newest log, as zkprov reads it
     `quorum_port_closed`: whether a firewall drops new connections to its quorum port
     `firewall_rejects`: whether that firewall rejects them instead. Only a test of the links sees the difference.
     `has_java`: False if its Java was removed, which a running server does not notice
@@ -96,6 +97,7 @@ class Machine:
     backups: dict[str, StoredBackup] = field(default_factory=dict)
     backup_given_up: str = ""
     sync_s: float = SYNC_S
+    log_bytes: int = 0
     quorum_port_closed: bool = False
     firewall_rejects: bool = False
     has_java: bool = True

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Set
 
-from zkprov.checks.changes.data_size import DataSize, sync_s
+from zkprov.checks.changes.data_size import DataSize, data_size, sync_s, write_s
 from zkprov.checks.cluster.newcomers import newcomers_rule
 from zkprov.checks.cluster.releases import too_old
 from zkprov.checks.cluster.topology import Topology
@@ -30,6 +30,8 @@ LONGEST_SYNC_S = 3.0
 """The longest sync by snapshot that is worth a handover before a restart (`bench/handover.py`)."""
 LONGEST_LOG_BYTES = 8_000_000
 """A log that a successor reads in far less than half a second. One of 160 MB has stalled a handover for 48 s."""
+PATIENCE_S = 0.5
+"""For so long, the others try the quorum port of a successor (`Learner.LeaderConnector`)."""
 
 
 def leader_in(health: Health) -> int | None:
@@ -84,7 +86,7 @@ def _why_unproved(health: Health, live: Members, leader: int) -> str:
 
 
 def why_election_is_better(size: DataSize | None) -> str:
-    """Why a leader with this much data is restarted without a handover, in words; empty if a handover is better.
+    """Why a leader with this much data is stopped without a handover, in words; empty if a handover is better.
 
     A handover saves the election, which takes about 0.6 s at any size. But under writes, the former
     leader then has transactions that were never committed, and needs a whole snapshot. With large
@@ -98,20 +100,34 @@ def why_election_is_better(size: DataSize | None) -> str:
 def why_may_stall(topology: Topology, members: Members, leader: int, restarted: Set[int] = frozenset()) -> str:
     """Why a handover could stop writes for `initLimit`, in words; empty if it cannot.
 
-    Before a server changes its role, it reads its newest log from the beginning (`fastForwardDataBase`). Only then does
-    the successor open its quorum port, which the others try for half a second (`Learner.LeaderConnector`). They then begin
-    an election, in which the successor takes no part. That matters only if they are no quorum without it.
+    If the successor opens its quorum port too late, the others begin an election in which it takes no part. That matters only
+    if they are no quorum without it. Before it opens that port, it reads its newest log from the beginning (`fastForwardDataBase`).
+    A large tree delays it too: by pauses of Java, and from 3.9.0 to 3.9.3 by a snapshot in progress (`takeSnapshot` is synchronized).
 
     `restarted`: the servers that restart first, and so begin a new log
     """
     remaining = members.without(leader)
-    for server_id in sorted(remaining.voters - restarted):
-        disk = topology.survey.disk(topology.name_of(server_id))
-        is_needed = len(remaining.voters) > 1 and not remaining.quorums.contains_quorum(remaining.voters - {server_id})
-        if is_needed and disk is not None and disk.history.log_bytes > LONGEST_LOG_BYTES:
-            size = short_size(disk.history.log_bytes)
-            return f"a handover could stall while {topology.name_of(server_id)} reads its transaction log of {size}"
-    return ""
+    needed = {voter for voter in remaining.voters if not remaining.quorums.contains_quorum(remaining.voters - {voter})}
+    if not needed or len(remaining.voters) == 1:
+        return ""
+    for name in map(topology.name_of, sorted(needed & topology.live_voters - restarted)):
+        disk = topology.survey.disk(name)
+        log_bytes = disk.history.log_bytes if disk else None
+        if log_bytes is None:
+            return f"a handover could stall, because the size of the transaction log of {name} is unknown"
+        if log_bytes > LONGEST_LOG_BYTES:
+            return f"a handover could stall while {name} reads its transaction log of {short_size(log_bytes)}"
+    size = data_size(topology.survey)
+    return "a handover could stall with this much data" if size and write_s(size) > PATIENCE_S else ""
+
+
+def why_stop_first(topology: Topology, members: Members, leader: int, *, is_planned_removal: bool) -> str:
+    """Why a leader that gives up its vote is stopped instead of handing over, in words; empty if it hands over.
+
+    `is_planned_removal`: whether the plan removes it as the leader, and so can show that a voter is down meanwhile
+    """
+    too_large = why_election_is_better(data_size(topology.survey)) if is_planned_removal else ""
+    return why_may_stall(topology, members, leader) or too_large
 
 
 def transfer_proofs(health: Health, live: Members, leader: int) -> tuple[StageProof, ...]:

@@ -57,7 +57,13 @@ def can_repair(plan: Plan, step: Step, survey: Survey) -> bool:
     if adds_second_voter(step):
         vote = awaited_vote(topology_of(survey), step.before, step.after, step.host)
         return isinstance(vote, AwaitedVote)
-    return step.kind is StepKind.RESTART and can_start(part_at(plan, step.number), step, survey)
+    return (step.kind is StepKind.RESTART or _has_stopped_leader(plan, step)) and can_start(
+        part_at(plan, step.number), step, survey
+    )
+
+
+def _has_stopped_leader(plan: Plan, step: Step) -> bool:
+    return step.kind in TAKING_VOTE and step.server in plan.stopped_leaders
 
 
 def unneeded_members(plan: Plan, step: Step) -> frozenset[int]:
@@ -110,7 +116,7 @@ def _restore_quorum(run: PlanRun, step: Step, survey: Survey, *, aborts: bool) -
             "no member of the ensemble could be read; one voter may be waiting for a second one, which cannot be undone"
         )
         raise NotHealthyError(problem, place=run.ensemble.inventory.path, remedy=RESUME)
-    if run.traits.rolls and step.kind is StepKind.RESTART:
+    if (run.traits.rolls and step.kind is StepKind.RESTART) or _has_stopped_leader(run.plan, step):
         run.ensure_alone()
         return start_stopped(run, step, survey)
     if step.kind in _MAY_CHANGE_LEADER and any(facts.up for facts in topology_of(survey).members):

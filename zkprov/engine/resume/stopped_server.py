@@ -25,7 +25,7 @@ from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan, Restarted
 from zkprov.plan.restarts import former_release_of, releases_before
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import StepKind
+from zkprov.plan.step_kinds import TAKING_VOTE, StepKind
 
 
 def member_serves(survey: Survey) -> bool:
@@ -34,6 +34,8 @@ def member_serves(survey: Survey) -> bool:
 
 def _maybe_stopped(plan: Plan, step: Step) -> list[Restarted]:
     """The members that the run may have stopped, if their hosts have its fence."""
+    if step.kind in TAKING_VOTE:
+        return [Restarted(step.host, plan.server(step.server), up=True)]
     fences_all_hosts = any(planned.kind in (StepKind.LAY_OUT, StepKind.FLAG) for planned in plan.steps)
     if not fences_all_hosts:
         return list(plan.restarted)

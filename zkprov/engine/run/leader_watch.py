@@ -27,7 +27,7 @@ from zkprov.model.errors import InterruptedRun, ZkprovError
 from zkprov.model.suggestion import STATUS
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.step import Step
-from zkprov.plan.step_kinds import StepKind
+from zkprov.plan.step_kinds import TAKING_VOTE, StepKind
 
 if TYPE_CHECKING:
     from zkprov.checks.changes.data_size import DataSize
@@ -106,7 +106,10 @@ class LeaderWatch:
         names = [facts.name for facts in serving or others if self._run.ensemble.inventory.host(facts.name)]
         now = self._run.clock.monotonic()
         size = self._run.ensemble.surveys.data_size() or self._run.whole_plan.data
-        self._watched = _Watched(step, names, size, set(map(topology.member_id, serving)), now, now + PROBE_EVERY_S)
+        may_start = set(map(topology.member_id, serving))
+        if step.begun and step.kind in TAKING_VOTE:
+            may_start.add(step.server)  # it is stopped for an election
+        self._watched = _Watched(step, names, size, may_start, now, now + PROBE_EVERY_S)
 
     @contextlib.contextmanager
     def suspended(self) -> Iterator[None]:

@@ -64,7 +64,7 @@ class History(msgspec.Struct, frozen=True):
     `oldest_s`, `newest_s`: when the oldest and newest of these files were written, in seconds since
         1970 by the host's clock
     `snapshot_bytes`: size of the newest complete snapshot, unless it is compressed
-    `log_bytes`: how much the newest log takes on the disk; 0 without a log, and in a pod
+    `log_bytes`: the length of the newest log, without its padding; None without a readable log, and in a pod
     `started_empty`: whether a server has started here without data and without a vote, and has not joined since
     `was_read`: whether the folders were listed, even if nothing was found in them
     `began_in_process`: whether the server that runs now found no data here at its start
@@ -81,7 +81,7 @@ class History(msgspec.Struct, frozen=True):
     started_empty: bool = False
     was_read: bool = False
     began_in_process: bool = False
-    log_bytes: int = 0
+    log_bytes: int | None = 0
 
     @property
     def end(self) -> int | None:

@@ -63,7 +63,7 @@ class DataDirFacts(msgspec.Struct, frozen=True):
     newest: float | None = None
     damaged: tuple[str, ...] = ()
     snapshot_bytes: int | None = None
-    log_bytes: int = 0
+    log_bytes: int | None = None
     started_empty: bool = False
 
 

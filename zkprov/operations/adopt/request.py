@@ -25,7 +25,7 @@ from zkprov.operations.adopt.layout_request import read_layouts
 from zkprov.operations.adopt.plan import AdoptRequest, plan_adopt
 from zkprov.operations.adopt.repair.request import request_repair
 from zkprov.operations.adopt.revert_plan import RevertRequest, plan_revert
-from zkprov.operations.remove_node.request import live_members
+from zkprov.operations.member_arguments import live_members
 from zkprov.operations.restart.releases import accept_running, judge_with_any_release
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance

@@ -30,7 +30,7 @@ from zkprov.model.survey.facts import Fact, FactOutcome, ServerFacts
 from zkprov.operations.configure.assumed import listed_release
 from zkprov.operations.configure.diff import OF_START, UNIT, ZOO_CFG, WantedFiles
 from zkprov.operations.configure.plan import ComparedHost, Drift, configure_plan, member_on
-from zkprov.operations.remove_node.request import live_members
+from zkprov.operations.member_arguments import live_members
 from zkprov.plan.rules.admission import free_id, ids_seen
 
 

@@ -11,19 +11,21 @@ from collections.abc import Sequence
 
 import msgspec
 
-from zkprov.checks.changes.leader_handover import why_may_stall
+from zkprov.checks.changes.leader_handover import why_may_stall, why_stop_first
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import (
     Reason,
     in_removal_order,
     last_voter,
     member_named,
+    ok_to_stop,
     why_may_be_up,
     why_vote_must_stay,
 )
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.gates.one_quorum import prove_step
 from zkprov.checks.gates.own_disk import how_to_find_server, why_not_its_disk
 from zkprov.checks.health import Health
@@ -34,7 +36,6 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, Retired
-from zkprov.model.text.shell import shell_command
 from zkprov.operations.draft import Draft
 from zkprov.operations.proved_steps import refuse_two_quorums
 from zkprov.plan.commands import leaver_names
@@ -106,6 +107,8 @@ def append_demotion(draft: Draft, named: NamedServer, server: Server) -> Refusal
 
     leaver = Leaver(_host_of(draft, named), server, up=True)
     draft.leavers.append(leaver)
+    if server.id == draft.leader:
+        _plan_election(draft, leaver, is_removed=False)
     _append_reconfig(draft, StepKind.DEMOTE, leaver, observer, after)
     draft.settle()
     return _refuse_stranded_observers(draft) or refuse_two_quorums(draft.steps)
@@ -261,7 +264,7 @@ def _host_of(draft: Draft, named: NamedServer) -> str:
 def _append_removal(draft: Draft, named: NamedServer, server: Server) -> None:
     leaver = Leaver(_host_of(draft, named), server, up=named.up)
     without_it = draft.members.without(server.id)
-    if named.part == "leader":
+    if named.part == "leader" and not _plan_election(draft, leaver, is_removed=True):
         observer = server.with_role(Role.OBSERVER)
         _append_reconfig(draft, StepKind.HAND_OVER, leaver, observer, draft.members.with_server(observer))
     _append_reconfig(draft, StepKind.REMOVE, leaver, server, without_it)
@@ -269,11 +272,36 @@ def _append_removal(draft: Draft, named: NamedServer, server: Server) -> None:
     draft.settle()
 
 
+def _plan_election(draft: Draft, leader: Leaver, *, is_removed: bool) -> bool:
+    """Returns whether the leader is stopped instead of handing over, and notes that. The run decides again before it acts."""
+    topology = draft.health.topology
+    why = why_stop_first(topology, draft.members, leader.server.id, is_planned_removal=is_removed)
+    if not why:
+        return False
+    if obstacle := why_must_keep_running(draft.health, draft.inventory, leader.host):
+        if why_may_stall(topology, draft.members, leader.server.id):
+            draft.notes.append(f"{WARNING}{why}, which stops writes; an election is not possible: {obstacle}")
+        return False
+    act = "stops first" if is_removed else "restarts"
+    draft.notes.append(f"{leader.host} {act}, so the others elect ({why}); writes pause meanwhile")
+    return True
+
+
+def why_must_keep_running(health: Health, inventory: Inventory, name: str) -> str:
+    """Why zkprov cannot stop this leader for an election, and start it again as it was; empty if it can."""
+    host = inventory.host(name)
+    if host is None or health.topology.survey.disk(name) is None:
+        return "the leader's host was not read"
+    if member_named(health.topology, name).part != "leader":
+        return f"{name} does not lead"
+    recreation = recreation_of(health.topology, name)
+    if host.is_pod or (recreation is not None and recreation.is_on_restart):
+        return f"a stop would replace the container of {name}"
+    return next(map(str, ok_to_stop(health, [name]).reasons), "")
+
+
 def _append_reconfig(draft: Draft, kind: StepKind, leaver: Leaver, line: Server, after: Members) -> None:
     """Appends a step that changes the configuration to `after`. `line`: the leaver's line, for the proof."""
-    if leaver.server.id == draft.leader and (why := why_may_stall(draft.health.topology, draft.members, draft.leader)):
-        restart = shell_command("zkprov restart --only {}", leaver.host)
-        draft.notes.append(f"{WARNING}{why}, which stops writes; to let another server lead first: {restart}")
     proofs = prove_step(draft.health.topology, draft.members, after, line)
     step = draft.next_step(kind, leaver.server.id, leaver.host, after, proofs)
     draft.append(step, undo=f"{leaver.host or leaver.server.id} keeps its role")

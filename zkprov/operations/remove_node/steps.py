@@ -17,7 +17,7 @@ from zkprov.checks.gates.own_disk import why_not_its_disk
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
 from zkprov.engine.abort import ServerState
-from zkprov.engine.handler import Handler, StepHandler, Summary
+from zkprov.engine.handler import Handler, StepHandler, Summary, UndoCause
 from zkprov.engine.journal.event_kinds import Acting, Draining
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
@@ -52,8 +52,9 @@ from zkprov.model.survey.ledger_entries import GONE, LEFT_BEHIND, SET_ASIDE, Led
 from zkprov.model.text.durations import short_duration
 from zkprov.model.text.printable import printable
 from zkprov.model.text.shell import plain_name
+from zkprov.operations.remove_node.election import Election, start_observer
 from zkprov.operations.remove_node.plan import describe_sessions
-from zkprov.operations.remove_node.undo import undo_leaver
+from zkprov.operations.remove_node.undo import start_again, undo_leaver
 from zkprov.plan.plan import Leaver, Plan
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import LEAVING, StepKind
@@ -66,13 +67,16 @@ DISK_POLL_S = 1.0
 
 
 def hand_over(run: ActiveRun, step: Step) -> str:
-    """Make the server an observer. If it leads, another voter takes over without an election."""
+    """Make the server an observer. If it leads, another voter takes over, if possible without an election."""
     _reconfigure(run, step)
     if step.server not in run.ledger.live().ids:
         return "is not a member any more"
     health = _await_removal(run, step)
     if step.kind is StepKind.DEMOTE:
         _forget_newcomer(run, health, step.server)
+        if run.plan.begun_step(step.number):
+            start_observer(run, step, health)
+    run.forget_server_state()
     leaders = [leader.name for leader in health.leaders if leader.id is not None and not leader.stranger]
     leader = leaders[0] if leaders else "another server"
     return f"{leader} leads; {server_name(run.plan, step.server)} is an observer"
@@ -92,13 +96,15 @@ def remove(run: ActiveRun, step: Step) -> str:
     """Remove the server from the configuration. Returns once all members have the new one in memory and on disk."""
     _reconfigure(run, step)
     health = _await_removal(run, step)
+    run.forget_server_state()
     return agreement_text(live_of(health))
 
 
 def _reconfigure(run: ActiveRun, step: Step) -> None:
-    """Reconfigure until the step is done. A leader becomes an observer first, also if it leads only since now."""
+    """Reconfigure until the step is done. A leader becomes an observer first, or is stopped, also if it leads only since now."""
     deadline = time_limit(run).deadline
     samples = run.plan.options.samples
+    election = Election(run, step)
     tries = 0
     while True:
         health = run.gates.wait_until_passed(samples=samples, also=ReadinessGate(run, step))
@@ -112,7 +118,13 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
         becomes_observer = present.votes and (_leads(health, step) or step.server in step.after.ids)
         after = live.with_server(observer) if becomes_observer else live.without(step.server)
         _check_rules(run, health, live, after, present)
+        elects = election.is_needed(health)
+        if elects:
+            election.prepare(health)
         if not record_intent_and_confirm_survey(run, step, deadline, health):
+            continue
+        if elects and election.run_hook_before_stop():
+            deadline = time_limit(run).deadline
             continue
 
         tries += 1
@@ -120,8 +132,10 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
             role = "a voter" if present.votes else "an observer"
             summary = f"{server_name(run.plan, step.server)} is still {role} after {TRIES} tries"
             raise GateFailed(failed_gate(Gate.RECONFIG, summary, remedy=STATUS))
-        run.leader_watch.begin(step, health.topology)
-        if becomes_observer:
+        run.leader_watch.begin(run.plan.step_numbered(step.number), health.topology)
+        if elects:
+            election.stop_leader()
+        elif becomes_observer:
             send_reconfig(run, step, observer, live)
         else:
             _send_removal(run, step, live)
@@ -408,11 +422,20 @@ class RemoveHandler(Handler):
         clean_up = manual_step(f"remove {names} from {inventory.path}, or add-node --all-missing adds it again")
         return Summary(next=(clean_up,))
 
+    def restart_stopped_server(self, run: ActiveRun, step: Step) -> str:
+        with contextlib.suppress(ZkprovError, GateFailed):
+            if step.server in run.plan.stopped_leaders and step.server in run.ledger.live().ids:
+                return start_again(run, step, UndoCause.FAILURE) or ""
+        return ""
+
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
         name = server_name(run.plan, step.server)
         if step.kind in LEAVING:
             with contextlib.suppress(ZkprovError):
-                if step.server in run.ledger.live().ids:
+                live = run.ledger.live()
+                if step.server in live.voters & run.plan.stopped_leaders:
+                    return f"{name} was stopped, and is still a voter"
+                if step.server in live.ids:
                     return f"{name} is an observer now, not a voter"
         if step.kind is StepKind.SETTLE:
             return f"{name} is no longer a member"
@@ -435,12 +458,15 @@ class RemoveHandler(Handler):
         return run.ledger.live()
 
     def state_after_abort(self, run: ActiveRun, step: Step, live: Members) -> ServerState:
+        was_stopped = step.server in run.plan.stopped_leaders
         if step.server in live.ids:
+            if was_stopped and not run.ensemble.probes.ask(step.host).serving:
+                return ServerState("does not serve", needs=(STATUS,))
             return ServerState("remains an observer")
         is_running = run.ensemble.inventory.host(step.host) is not None and run.ensemble.probes.ask(step.host).up
         stop = NarrowSuggestion(f"zkprov remove-node {step.host}", "stops it and moves its data aside")
         text = "is no longer a member; its disk is recorded (zkprov retired list)"
-        return ServerState(text, more=(stop,) if is_running else ())
+        return ServerState(text, more=(stop,) if is_running or was_stopped else ())
 
 
 def names_still_to_remove(plan: Plan, live: Members) -> list[str]:

@@ -14,7 +14,7 @@ from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves, find_host_to_add
-from zkprov.operations.remove_node.request import members_leaving, named_members, present_members
+from zkprov.operations.member_arguments import members_leaving, named_members, present_members
 from zkprov.operations.replace_node.plan import NewDiskRequest, ReplaceRequest, plan_new_disk, plan_replace
 from zkprov.plan.plan import Options, Plan, Refusal
 

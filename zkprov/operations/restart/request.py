@@ -31,7 +31,7 @@ from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.configure.differences import differences_in
 from zkprov.operations.configure.plan import files_to_write, remaining_differences
-from zkprov.operations.remove_node.request import live_members, present_members
+from zkprov.operations.member_arguments import live_members, present_members
 from zkprov.operations.restart.cut_off import refuse_cut_off
 from zkprov.operations.restart.member_change import member_changes
 from zkprov.operations.restart.new_member import host_to_create

@@ -17,7 +17,7 @@ from zkprov.model.suggestion import NarrowSuggestion
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.operations.add_node.new_places import check_new_places
 from zkprov.operations.add_node.request import check_resolves, find_named_host
-from zkprov.operations.remove_node.request import live_members
+from zkprov.operations.member_arguments import live_members
 from zkprov.operations.set_address.plan import SetAddressRequest, member_on_disk, plan_address, wanted_line
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.rules.refusals import SHOW_MEMBERS

@@ -1,4 +1,4 @@
-"""Plans to give a member a vote or to take it. Its process, disk and address stay the same."""
+"""Plans to give a member a vote or to take it. Its disk and its address stay the same."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.observation import Decision, observe
 from zkprov.model.cluster.server import Role
-from zkprov.operations.remove_node.request import present_members
+from zkprov.operations.member_arguments import present_members
 from zkprov.operations.set_role.plan import SetRoleRequest, plan_role
 from zkprov.plan.plan import Options, Plan, Refusal
 

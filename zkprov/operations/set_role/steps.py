@@ -44,6 +44,8 @@ class RoleHandler(ComposedHandler):
     part_types = (RemoveHandler, AddHandler)
 
     def state_after_failure(self, run: ActiveRun, step: Step) -> str:
+        if step.server in run.plan.stopped_leaders and step.kind is StepKind.DEMOTE:
+            return super().state_after_failure(run, step)
         role = "an observer" if step.server in run.plan.leaving else "a voter"
         return f"{server_name(run.plan, step.server)} is {role} now"
 

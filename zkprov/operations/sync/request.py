@@ -30,8 +30,8 @@ from zkprov.operations.bootstrap.plan import BootstrapPlan
 from zkprov.operations.bootstrap.request import request_bootstrap
 from zkprov.operations.configure.request import compare_hosts, wanted_release
 from zkprov.operations.local_archives import check_new_hosts
+from zkprov.operations.member_arguments import live_members
 from zkprov.operations.remove_node.plan import excused_leavers
-from zkprov.operations.remove_node.request import live_members
 from zkprov.operations.restart.plan import RestartRequest
 from zkprov.operations.restart.releases import accept_running
 from zkprov.operations.restart.request import with_missing_rights

@@ -9,7 +9,7 @@ from zkprov.ensemble.operator import new_provenance
 from zkprov.ensemble.surveys.observation import Decision, observe
 from zkprov.model.errors import BadInput
 from zkprov.model.release.release import Release
-from zkprov.operations.remove_node.request import live_members, members_leaving
+from zkprov.operations.member_arguments import live_members, members_leaving
 from zkprov.operations.restart.plan import RestartRequest
 from zkprov.operations.restart.releases import judge_with_any_release
 from zkprov.operations.restart.request import with_missing_rights

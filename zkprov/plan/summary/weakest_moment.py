@@ -51,6 +51,8 @@ def weakest_moment(plan: Plan, serving: Set[int] = frozenset()) -> WeakestMoment
         # the planner may know of more voters that are not in sync
         unaccounted = max(0, _tolerated(step.after, in_sync_after) - step.spare_after)
         tolerates = max(NO_QUORUM, _tolerated_during(step, in_sync) - unaccounted)
+        if plan.stops_leader_in(step):
+            tolerates = min(tolerates, _tolerated(step.before, in_sync - {step.server}))
         if other is not None and step.after != other and step.kind is StepKind.RESTART:
             # In a change by one, the leader commits by its own configuration. An election needs a quorum of both.
             tolerates = min(tolerates, max(0, _tolerated(other, in_sync - {step.server})))

@@ -30,18 +30,14 @@ class DamagedRecord(ValueError):
 
 
 class DatedFile:
-    """A snapshot or a transaction log. `zxid`: the one in its name. `written`: in seconds since 1970.
+    """A snapshot or a transaction log. `zxid`: the one in its name. `written`: in seconds since 1970."""
 
-    `used_bytes`: without the hole by which ZooKeeper extends a log in advance
-    """
+    __slots__ = ("path", "written", "zxid")
 
-    __slots__ = ("path", "used_bytes", "written", "zxid")
-
-    def __init__(self, path: bytes, zxid: int, status: os.stat_result) -> None:
+    def __init__(self, path: bytes, zxid: int, written: float) -> None:
         self.path = path
         self.zxid = zxid
-        self.written = status.st_mtime
-        self.used_bytes = min(status.st_size, status.st_blocks * BLOCK_BYTES)
+        self.written = written
 
 
 def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
@@ -67,7 +63,7 @@ def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
     if size is not None:
         history["snapshot_bytes"] = size
     if log_files:
-        history["log_bytes"] = log_files[-1].used_bytes
+        history["log_bytes"] = written_bytes(log_files[-1].path)
     if read_log and log_files:
         last = last_zxid(log_files[-1].path)
         if last is not None:
@@ -107,6 +103,27 @@ def newest_snapshot_bytes(paths: "list[bytes]") -> "int | None":
     return None
 
 
+def written_bytes(path: bytes) -> "int | None":
+    """About how much of a log is written, without the zeros by which ZooKeeper extends it in advance. None if it cannot be read.
+
+    Its blocks on the disk are too few if the file system compresses, so this also searches for the beginning of the zeros.
+    """
+    try:
+        with open_file(path) as file:
+            status = os.fstat(file.fileno())
+            low = min(status.st_size, status.st_blocks * BLOCK_BYTES)
+            high = status.st_size
+            while high - low > BLOCK_BYTES:
+                middle = file.seek((low + high) // 2)
+                if any(file.read(BLOCK_BYTES)):
+                    low = middle
+                else:
+                    high = middle
+            return low
+    except (OSError, ValueError):
+        return None
+
+
 def epoch_in(path: str) -> "bytes | None":
     """The first line of the file, which is all that ZooKeeper reads; None if it is missing or cannot be read."""
     try:
@@ -126,7 +143,7 @@ def list_data_files(folder: str, prefix: bytes) -> "list[DatedFile]":
             is_zxid = 0 < len(zxid) <= 16 and not zxid.strip(b"0123456789abcdefABCDEF")
             if name.startswith(prefix) and is_zxid:
                 path = folder.encode("utf-8", "surrogateescape") + b"/" + name
-                files.append(DatedFile(path, int(zxid, 16), status_of(path, follow=False)))
+                files.append(DatedFile(path, int(zxid, 16), status_of(path, follow=False).st_mtime))
     except (OSError, ValueError):
         pass
     return sorted(files, key=lambda file: (file.zxid, file.path))

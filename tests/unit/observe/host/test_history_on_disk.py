@@ -90,6 +90,20 @@ def test_the_size_of_a_log_leaves_out_its_hole(tmp_path: Path) -> None:
     assert 100_000 <= history_at(str(tmp_path), str(tmp_path), False)["log_bytes"] < 1_000_000
 
 
+def test_the_size_of_a_compressed_log_is_its_length(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with (tmp_path / "log.1").open("wb") as log:
+        log.write(b"a" * 9_000_000)
+        log.truncate(64_000_000)
+    fstat = os.fstat
+    monkeypatch.setattr(os, "fstat", lambda fd: os.stat_result(fstat(fd), {"st_blocks": 8}))
+    assert history_at(str(tmp_path), str(tmp_path), False)["log_bytes"] == pytest.approx(9_000_000, abs=1024)
+
+
+def test_the_size_of_an_unreadable_log_is_unknown(tmp_path: Path) -> None:
+    (tmp_path / "log.1").mkdir()
+    assert history_at(str(tmp_path), str(tmp_path), False)["log_bytes"] is None
+
+
 def test_size_of_the_newest_complete_snapshot(tmp_path: Path) -> None:
     (tmp_path / "snapshot.1").write_bytes(b"ZKSN" + bytes(91) + b"\0\0\0\1/")
     (tmp_path / "snapshot.2").write_bytes(b"ZKSN, and still being written")

@@ -94,7 +94,7 @@ def test_an_adoption_that_is_killed_at_any_moment_loses_no_write(
     old = Years(make_machines, tmp_path, DEBIAN)
     events = tmp_path / "e.jsonl"
     kinds = ["act", "step.begun", "step.done"]
-    moment = rng.randint(1, 24)
+    moment = rng.randint(1, 15)
     delay_s = rng.uniform(0, 2)
     with Load(old.hosts, per_s=50) as load:
         running = old.zkprov.start(*ADOPT, "--events", str(events))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 
 from zkprov.checks.changes.inventory_mismatch import inventory_mismatches
@@ -96,15 +96,7 @@ class _Checker:
         files, notes_on_files = self._render_files(part, step, server)
         if refusal := self._check_container(name, server):
             return refusal
-        properties = check_properties(ensemble, self._topology, name, self._plan, files)
-        logins = check_planned_logins(
-            ensemble,
-            self._topology,
-            name,
-            gets_new_disk=step.kind is StepKind.RETURN,
-            compares_members=not self._changes_security,
-        )
-        if failed := self._first_failure((*self._gates(name, server), logins, properties)):
+        if failed := self._first_failure(self._gates_of_new_server(step, server, files)):
             return Refusal(
                 rule=Rule.ASK_EVERY_SERVER,
                 headline=f"{name} and the members are not ready for each other.",
@@ -122,6 +114,21 @@ class _Checker:
         self.notes += line_notes(name, server, self._topology)
         self.notes += notes_on_files
         return None
+
+    def _gates_of_new_server(self, step: Step, server: Server, files: Mapping[str, str]) -> tuple[GateResult, ...]:
+        """Each of them asks the hosts, so they are read at the same time."""
+        ensemble = self._ensemble
+        with ensemble.tasks.pool(2) as pool:
+            properties = pool.submit(check_properties, ensemble, self._topology, step.host, self._plan, files)
+            gates = pool.submit(self._gates, step.host, server)
+            logins = check_planned_logins(
+                ensemble,
+                self._topology,
+                step.host,
+                gets_new_disk=step.kind is StepKind.RETURN,
+                compares_members=not self._changes_security,
+            )
+        return (*gates.result(), logins, properties.result())
 
     def _check_container(self, name: str, server: Server) -> Refusal | None:
         recreation = next_container(self._ensemble, name)

@@ -168,9 +168,11 @@ def _clear_earlier_attempt(run: ActiveRun, host: Host, step: Step) -> None:
 def preflight(run: ActiveRun, step: Step, health: Health, server: Server, excused: Set[int] = frozenset()) -> None:
     """Checks names, connections, clocks, certificates and logins before the host is changed. `excused`: members without files yet."""
     live = live_of(health)
-    gates = run_preflight(run.ensemble, health.topology, name=step.host, live=live, server=server, excused=excused)
-    logins = check_planned_logins(run.ensemble, health.topology, step.host, gets_new_disk=step.kind is StepKind.RETURN)
-    _pass_gates(run, (*gates, logins))
+    topology = health.topology
+    with run.ensemble.tasks.pool(1) as pool:
+        gates = pool.submit(run_preflight, run.ensemble, topology, step.host, live, server, excused)
+        logins = check_planned_logins(run.ensemble, topology, step.host, gets_new_disk=step.kind is StepKind.RETURN)
+    _pass_gates(run, (*gates.result(), logins))
 
 
 def _pass_gates(run: ActiveRun, gates: Sequence[GateResult]) -> None:

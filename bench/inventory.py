@@ -18,7 +18,7 @@ import threading
 import time
 from pathlib import Path
 
-LIMIT = 3.0
+LIMIT = 2.0
 ROUNDS = 3
 SRVR = b"Zookeeper version: 3.9.5-1, built on x\nConnections: 1\nZxid: 0x100000002\nMode: follower\nNode count: 7\n"
 

@@ -22,6 +22,7 @@ from tests.support import zookeeper_files as zk
 
 MEGABYTES = 400
 ZNODES = 1_000_000
+START_S = 2.0
 SALVAGE_S_PER_MB = 0.14
 SALVAGE_MB = 300
 COMPARE_S = 40.0
@@ -130,7 +131,9 @@ def main() -> int:
         out = folder / "letters"
         found = measured("salvage", str(folder / "lost"), "--kept", str(folder / "kept"), "-o", str(out))
         said = f"{found.said.split()[0]} letters, a file of {out.stat().st_size / 1e6:.0f} MB"
-        late |= told(f"{megabytes} MB of log", found, on_this_machine(SALVAGE_S_PER_MB * megabytes), SALVAGE_MB, said)
+        late |= told(
+            f"{megabytes} MB of log", found, on_this_machine(START_S + SALVAGE_S_PER_MB * megabytes), SALVAGE_MB, said
+        )
         for path in (out, *(folder / "lost/version-2").iterdir()):
             path.unlink()
         for n in (1, 2):

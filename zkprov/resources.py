@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from importlib.util import resolve_name
 from pathlib import Path
+from typing import NamedTuple
 
 PACKAGE = Path(__file__).parent
 REMOTE_PACKAGE = "zkprov_remote"
@@ -40,7 +41,16 @@ PROGRAMS = {
 }
 """Name of a program for hosts → its module in `zkprov.remote`."""
 
-_program_names: dict[str, str] = {}
+
+class Modules(NamedTuple):
+    """The parts of a program. `sources`: full name of a module or package → its text. `main` is one of them."""
+
+    name: str
+    main: str
+    sources: dict[str, str]
+
+
+_programs: dict[str, Modules] = {}
 
 
 def resource_folder(name: str) -> Path:
@@ -93,10 +103,16 @@ def program(name: str) -> str:
 
     main_module = f"{REMOTE_PACKAGE}.{PROGRAMS[name]}"
     text = f"{module_text('importer')}\nrun_program({main_module!r}, {sources!r}, ARGUMENTS)\n"
-    _program_names[text] = name
+    _programs[text] = Modules(name, main_module, sources)
     return text
+
+
+def modules_of(text: str) -> Modules:
+    """The parts of a text that `program` has returned. Any other text is a single module."""
+    module = f"program_{abs(hash(text))}"
+    return _programs.get(text) or Modules("a program", module, {module: text})
 
 
 def program_name(text: str) -> str:
     """The name for which `program` has returned `text`."""
-    return _program_names.get(text, "a program")
+    return modules_of(text).name

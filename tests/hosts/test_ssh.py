@@ -28,9 +28,10 @@ CFG = "dataDir=/var/lib/zookeeper\nreconfigEnabled=true\ndynamicConfigFile=/etc/
 WAIT = "import time\ntime.sleep(60)\nprint('{}')\n"
 
 
-@pytest.fixture
-def connections() -> Iterator[Connections]:
+@pytest.fixture(params=["sessions", "worker"])
+def connections(request) -> Iterator[Connections]:
     with Connections() as connections:
+        connections.uses_workers = request.param == "worker"
         yield connections
 
 
@@ -273,10 +274,12 @@ def test_a_partition_of_the_jump_host_and_of_the_host(shared_machines: Machines,
         assert [asked(of) for of in hosts] == [[], []]
 
 
-def test_a_partition_of_an_open_connection_times_out(shared_machines: Machines) -> None:
+@pytest.mark.parametrize("uses_workers", [False, True])
+def test_a_partition_of_an_open_connection_times_out(shared_machines: Machines, uses_workers: bool) -> None:
     machine = shared_machines[0]
     of = host(shared_machines, machine)
     with Connections(timeout_s=paced(1.0)) as connections:
+        connections.uses_workers = uses_workers
         assert connections.run(of, "print('[]')", {}, timeout_s=paced(10)) == []
         machine.partition()
         try:
@@ -303,6 +306,21 @@ def test_a_power_cut_truncates_the_answer(make_machines: MakeMachines) -> None:
         assert ssh_reader(connections, of).facts().disk.outcome is FactOutcome.ABSENT
         machine.reboot()
         assert ssh_reader(connections, of).facts().disk.outcome is FactOutcome.ABSENT
+
+
+def test_a_worker_that_was_lost_without_notice_is_replaced(make_machines: MakeMachines, monkeypatch) -> None:
+    monkeypatch.setattr("zkprov.connect.ssh.worker.TRUSTED_S", 0.0)
+    machines = make_machines(1)
+    machine = machines[0]
+    of = host(machines, machine)
+    with Connections(timeout_s=patient(10)) as connections:
+        connections.uses_workers = True
+        assert connections.run(of, "print(1)", {}) == 1
+        machine.partition()
+        machine.power_cut()
+        machine.power_on()
+        machine.heal()
+        assert connections.run(of, "print(2)", {}) == 2
 
 
 def test_parallel_reads_share_one_connection(shared_machines: Machines) -> None:

@@ -27,6 +27,12 @@ def connections() -> Iterator[Connections]:
         yield connections
 
 
+def runs_in_worker(whom) -> bool:
+    with Connections() as connections:
+        connections.uses_workers = True
+        return connections.run(whom, "import sys; print(int(sys.argv == ['-c']))", {}) == 1
+
+
 def allow(machine: Machine, rule: str) -> None:
     file = "/etc/sudoers.d/zkprov"
     machine.shell(f"umask 337; echo 'nosudo {rule}' >{file}.new; visudo -cqf {file}.new && mv {file}.new {file}")
@@ -50,9 +56,11 @@ def test_the_documented_sudoers_lines_work(shared_machines: Machines, connection
             "it was looked, and nothing lies there"
         )
         assert by_ansible(shared_machines, machine, tmp_path).returncode, "who looks changes nothing by Ansible"
+        assert not runs_in_worker(whom)
 
         allow(machine, CHANGES)
         assert ssh_reader(connections, whom).disk().outcome is FactOutcome.ABSENT
+        assert runs_in_worker(whom)
         done = by_ansible(shared_machines, machine, tmp_path)
         assert done.returncode == 0 and done.stdout.splitlines()[-1] == "root", done.stdout + done.stderr
         for other in ("id", "python3 -c 1", "-u ops sh -c id"):

@@ -28,19 +28,29 @@ Behaviour = Callable[[paramiko.Channel, str], None]
 def run_here(channel: paramiko.Channel, command: str, path: str = os.environ["PATH"]) -> None:
     """Run the command on this machine, as an sshd does."""
     environment = {"PATH": path, "HOME": "/"}
-    with tempfile.TemporaryFile() as stdin, tempfile.TemporaryFile() as error:
-        stdin.write(b"".join(iter(lambda: channel.recv(65536), b"")))
-        stdin.seek(0)
-        with subprocess.Popen(
-            ["/bin/sh", "-c", command], stdin=stdin, stdout=subprocess.PIPE, stderr=error, env=environment
-        ) as process:
-            assert process.stdout is not None
+    # The client sends once the sshd has confirmed the command. An exit before that would look like a refusal.
+    first = channel.recv(65536)
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 0}
+    with tempfile.TemporaryFile() as error:
+        with subprocess.Popen(["/bin/sh", "-c", command], stderr=error, env=environment, **pipes) as process:
+            feeding = threading.Thread(target=_feed, args=(channel, first, os.dup(process.stdin.fileno())), daemon=True)
+            process.stdin.close()
+            feeding.start()
             for out in iter(partial(os.read, process.stdout.fileno(), 65536), b""):
                 channel.sendall(out)
         error.seek(0)
         channel.sendall_stderr(error.read())
     channel.shutdown_write()
     channel.send_exit_status(process.returncode)
+
+
+def _feed(channel: paramiko.Channel, first: bytes, stdin: int) -> None:
+    with contextlib.suppress(OSError), os.fdopen(stdin, "wb") as pipe:
+        piece = first
+        while piece:
+            pipe.write(piece)
+            pipe.flush()
+            piece = channel.recv(65536)
 
 
 class Sshd:

@@ -8,15 +8,15 @@ from importlib.machinery import ModuleSpec
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from types import ModuleType
-    from typing import Any
+    from types import CodeType, ModuleType
+    from typing import Any, Mapping
 
 
 class SourceImporter:
     """Imports modules from their texts. It is both a finder and a loader of Python's import system."""
 
-    def __init__(self, sources: "dict[str, str]", program: str, arguments: "dict[str, Any]") -> None:
-        """`sources`: full name of a module or package → its text. The module `program` gets `arguments` as `ARGUMENTS`."""
+    def __init__(self, sources: "Mapping[str, str | CodeType]", program: str, arguments: "dict[str, Any]") -> None:
+        """`sources`: full name of a module or package → its text or code. The module `program` gets `arguments` as `ARGUMENTS`."""
         self._sources = sources
         self._program = program
         self._arguments = arguments
@@ -34,11 +34,12 @@ class SourceImporter:
         name = module.__name__
         if name == self._program:
             module.__dict__["ARGUMENTS"] = self._arguments
-        code = compile(self._sources[name], f"<{name}>", "exec")
+        source = self._sources[name]
+        code = compile(source, f"<{name}>", "exec") if isinstance(source, str) else source
         exec(code, module.__dict__)  # noqa: S102 - the text is zkprov's own
 
 
-def run_program(program: str, sources: "dict[str, str]", arguments: "dict[str, Any]") -> None:
+def run_program(program: str, sources: "Mapping[str, str | CodeType]", arguments: "dict[str, Any]") -> None:
     """Import the module `program`, which prints its answer because it finds `ARGUMENTS`."""
     importer = SourceImporter(sources, program, arguments)
     sys.meta_path.insert(0, importer)

@@ -57,6 +57,9 @@ class SimulatedMachines:
     def connections(self) -> NoReturn:
         raise NotImplementedError("tunnels are not simulated")
 
+    def expect_changes(self) -> None:
+        """There are no workers."""
+
     def close(self) -> None:
         """There are no connections."""
 

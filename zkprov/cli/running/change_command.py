@@ -172,6 +172,8 @@ def _plan_and_run_once(args: ChangeArguments, planner: WaitingPlanner, unchanged
     """Returns the plan and the exit code of its run. Ends the command after a dry run."""
     options = args.run
     with ensemble_of(args.target) as ensemble:
+        if not options.dry_run:
+            ensemble.machines.expect_changes()
         change = ChangeInput(
             ensemble,
             args.steps,

@@ -45,6 +45,7 @@ def run_with_journal(
     `plan`: the plan that `work` runs, for the JSON document.
     """
     gc.set_threshold(GC_THRESHOLD_IN_RUN)
+    ensemble.machines.expect_changes()
     with (
         open_journal(create=True) as journal,
         _event_readers(options.events) as readers,

@@ -27,6 +27,8 @@ from zkprov.system.waiting import Deadline
 if TYPE_CHECKING:
     import paramiko
 
+    from zkprov.connect.ssh.worker import Worker
+
 KEEPALIVE_S = 15
 _USER_TIMEOUT_MS = 20_000
 _importing = threading.Lock()
@@ -66,6 +68,9 @@ class SshConnection:
         self.via = via
         self.users = 0
         self.given_up = False
+        self.workers: dict[str, Worker | None] = {}
+        """Command → the worker that it has started; None if the host does not run that command."""
+        self.starting_worker = threading.Lock()
         self._opening = threading.Lock()
 
     @property

@@ -1,6 +1,7 @@
 """Asks hosts over SSH: one connection for each host, kept after its first use, and one small program for each question.
 
 The program is sent over stdin and answers with a JSON document, so neither appears in the remote process list.
+It has a session of its own, or runs in the host's worker (`worker.py`).
 """
 
 from __future__ import annotations
@@ -20,22 +21,25 @@ from zkprov.connect.ssh.errors import changed, printable, unreachable
 from zkprov.connect.ssh.forward import as_socket, host_unreachable, not_forwarded
 from zkprov.connect.ssh.run_program import (
     CommandOutput,
+    Output,
     ReadySign,
     command_of,
     document_of,
     lacks_python3,
     script_of,
     sudo_refused,
+    unanswered,
 )
 from zkprov.connect.ssh.sudo import FindPassword, SudoLogins
+from zkprov.connect.ssh.worker import Worker, first_line
 from zkprov.debug_log import Exchange, Shown
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.errors import Obstacle, UnreachableError
 from zkprov.model.inventory.connection_kinds import ConnectionKind, connection_kind
 from zkprov.model.inventory.hosts import Access, InventoryHost
-from zkprov.model.limits import SLOW_HOST_S
+from zkprov.model.limits import MAX_ANSWER, SLOW_HOST_S
 from zkprov.model.survey.facts import FactOutcome
-from zkprov.resources import program_name
+from zkprov.resources import modules_of, program_name
 from zkprov.system.waiting import Deadline
 from zkprov.terminal.line import waiting_for
 
@@ -62,6 +66,8 @@ class Connections:
     ) -> None:
         self.timeout_s = timeout_s
         self.patience_s = patience_s
+        self.uses_workers = False
+        """Only changes set this. The sudoers line for reading does not allow a worker, and sudo would report each attempt."""
         self._config = config
         self._lock = threading.Lock()
         self._slots: dict[SshTarget, _Slot] = {}
@@ -116,23 +122,114 @@ class Connections:
         TOO_LARGE, JUNK or NOT_ASKED.
         """
         deadline = Deadline(self.timeout_s if timeout_s is None else timeout_s)
-        marker = secrets.token_hex(8)
-        script = script_of(program, arguments, marker).encode()
-        sign = ReadySign(f"{marker}\n\n".encode(), ready) if ready else None
         act = arguments.get("act", "")
         question = f"run {program_name(program)} {act}".rstrip() + " over SSH"
         with Exchange(host.name, question, Shown.ALWAYS if act else Shown.IF_CHANGED) as logged:
             try:
-                answer = self._run_script(host, script, marker, deadline, sign)
-                if lacks_python3(host, answer, marker):
-                    self._without_python3.add(host.access)
-                    answer = self._run_script(host, script, marker, deadline, sign)
+                ran = self._run_in_worker(host, program, arguments, deadline, ready) if self.uses_workers else None
+                answer, marker = ran or self._run_in_session(host, program, arguments, deadline, ready)
             except UnreachableError as problem:
                 self._sudo.forget(host)
                 raise self._with_host(problem, host) from None
             document = document_of(host, answer, marker)
             logged.answer(_outcome_of(document))
         return document
+
+    def _run_in_worker(
+        self,
+        host: InventoryHost,
+        program: str,
+        arguments: Mapping[str, Any],
+        deadline: Deadline,
+        ready: threading.Event | None,
+    ) -> tuple[Output, str] | None:
+        """The output and its marker. None if the host has no worker; then nothing was asked."""
+        connection, _ = self._acquire(self._target(host), deadline)
+        try:
+            with waiting_for(host.name):
+                began = time.monotonic()
+                worker = self._worker_on(connection, host, deadline)
+                if worker is None:
+                    return None
+                # a slow sudo has had the patience, and must not use up the time of the program
+                deadline.instant += time.monotonic() - began
+                output = Output(_ready_sign(worker.marker, ready))
+                worker.run(modules_of(program), arguments, output, deadline, self.patience_s)
+            if len(output.out) > MAX_ANSWER:
+                self._give_up(connection)
+            return output, worker.marker
+        except UnreachableError:
+            self._give_up(connection)
+            raise
+        finally:
+            self._release(connection)
+
+    def _worker_on(self, connection: SshConnection, host: InventoryHost, deadline: Deadline) -> Worker | None:
+        """None if the connection is gone, or if the host does not run the command. A session of its own then finds out why."""
+        password = self._sudo.accepted(host)
+        search = host.access in self._without_python3
+        command = command_of(host, search=search, with_password=password is not None, lasting=True)
+        if not connection.starting_worker.acquire(timeout=deadline.left_s + self.patience_s):
+            raise unanswered(host.name, FactOutcome.TIMEOUT)
+        try:
+            worker = connection.workers.get(command)
+            needs_start = command not in connection.workers or (worker is not None and worker.has_ended)
+            if needs_start and connection.alive:
+                worker = connection.workers[command] = self._start_worker(connection, host, command, password, deadline)
+        finally:
+            connection.starting_worker.release()
+
+        # a firewall may have dropped an idle connection silently; leave time for a new one
+        if worker is None or worker.is_there(Deadline(self.timeout_s / 2)):
+            return worker
+        self._give_up(connection)
+        return None
+
+    def _start_worker(
+        self, connection: SshConnection, host: InventoryHost, command: str, password: str | None, deadline: Deadline
+    ) -> Worker | None:
+        import paramiko
+
+        try:
+            channel = connection.channel(None, Deadline(deadline.left_s / 2))
+        except paramiko.ChannelException:
+            return None
+        except (paramiko.SSHException, EOFError, OSError):
+            self._give_up(connection)
+            return None
+
+        marker = secrets.token_hex(8)
+        greeting = f"{marker}\n".encode()
+        output = CommandOutput(channel, host.name, Deadline.at(deadline.instant + self.patience_s))
+        with Exchange(host.name, "start a worker over SSH") as logged:
+            try:
+                output.collect(command, first_line(marker), password, until=greeting)
+            except UnreachableError as problem:
+                if problem.outcome == FactOutcome.TIMEOUT:
+                    raise
+            if output.out.endswith(greeting):
+                return Worker(channel, host.name, marker)
+            logged.answer("refused; each program gets a session of its own")
+        with contextlib.suppress(EOFError, OSError):
+            channel.close()
+        return None
+
+    def _run_in_session(
+        self,
+        host: InventoryHost,
+        program: str,
+        arguments: Mapping[str, Any],
+        deadline: Deadline,
+        ready: threading.Event | None,
+    ) -> tuple[Output, str]:
+        marker = secrets.token_hex(8)
+        script = script_of(program, arguments, marker).encode()
+        sign = _ready_sign(marker, ready)
+        answer = self._run_script(host, script, marker, deadline, sign)
+        if lacks_python3(host, answer, marker):
+            self._without_python3.add(host.access)
+            answer = self._run_script(host, script, marker, deadline, sign)
+        return answer, marker
 
     def _run_script(
         self, host: InventoryHost, script: bytes, marker: str, deadline: Deadline, ready: ReadySign | None
@@ -361,6 +458,10 @@ class _Slot:
         self.connection: SshConnection | None = None
         self.failed: UnreachableError | None = None
         self.failed_at = 0.0
+
+
+def _ready_sign(marker: str, ready: threading.Event | None) -> ReadySign | None:
+    return ReadySign(f"{marker}\n\n".encode(), ready) if ready else None
 
 
 def _at_jump_host(problem: UnreachableError) -> UnreachableError:

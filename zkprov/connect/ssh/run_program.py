@@ -21,7 +21,9 @@ PROMPT = "zkprov-sudo-password:"
 """What sudo prints when it waits for the password."""
 _MAX_STDERR = 64_000
 _PYTHONS = " ".join([*(f"python3.{n}" for n in range(14, 5, -1)), "/usr/libexec/platform-python"])
-_ANY_PYTHON = f"for p in {_PYTHONS}; do command -v $p >/dev/null && exec $p -I -S -; done; exit 127"
+_WHOLE_STDIN = "-I -S -"
+"""The arguments of Python in the narrow sudoers line of docs/security.md."""
+_FIRST_LINE = '-I -S -c "import io;exec(io.FileIO(0,closefd=False).readline())"'
 # The host does not import `json`, because that would double the time in which Python starts.
 _PRELUDE = """\
 import sys
@@ -68,22 +70,29 @@ class ReadySign(NamedTuple):
     event: threading.Event
 
 
-class CommandOutput:
-    """The output and the exit status of one command, once `collect` has run it.
+def unanswered(place: str, outcome: FactOutcome) -> UnreachableError:
+    return unreachable(place, outcome, *_UNANSWERED[outcome])
 
-    `status`: −1 if a signal ended the command. `out`: longer than `MAX_ANSWER` if that was too much.
+
+class Output:
+    """The output and the exit status of one program.
+
+    `status`: −1 if a signal ended it. `out`: longer than `MAX_ANSWER` if that was too much.
     """
 
-    def __init__(
-        self, channel: paramiko.Channel, place: str, deadline: Deadline, ready: ReadySign | None = None
-    ) -> None:
-        self._channel = channel
-        self._place = place
-        self._deadline = deadline
+    def __init__(self, ready: ReadySign | None = None) -> None:
         self._ready = ready
         self.status = -1
         self.out = bytearray()
         self.error = bytearray()
+
+    def add_out(self, piece: bytes) -> None:
+        self.out += piece
+        if self._ready and self._ready.text in self.out:
+            self._ready.event.set()
+
+    def add_error(self, piece: bytes) -> None:
+        self.error += piece[: max(0, _MAX_STDERR - len(self.error))]
 
     @property
     def prompts(self) -> int:
@@ -95,27 +104,39 @@ class CommandOutput:
         """Whether a command with sudo ended as it does when sudo runs nothing. Only valid if the program did not start."""
         return self.status == 1
 
-    def collect(self, command: str, script: bytes, password: str | None = None) -> CommandOutput:
+
+class CommandOutput(Output):
+    """Of a command that has a session of its own, once `collect` has run it."""
+
+    def __init__(
+        self, channel: paramiko.Channel, place: str, deadline: Deadline, ready: ReadySign | None = None
+    ) -> None:
+        super().__init__(ready)
+        self._channel = channel
+        self._place = place
+        self._deadline = deadline
+
+    def collect(self, command: str, script: bytes, password: str | None = None, *, until: bytes = b"") -> CommandOutput:
         """Run `command` with `script` as its stdin. Raises `UnreachableError`, with DENIED if it was not run.
 
         `password`: is sent before the script, and only if sudo asks for it.
+        `until`: leave stdin open, and return as soon as the output ends with this.
         """
         import paramiko
 
         try:
             self._start(command)
             if password is None:
-                self._send(script)
+                self._send(script, is_all=not until)
             elif self._await_prompt():
-                self._send(password.encode(errors="surrogateescape") + b"\n" + script)
-            self._read()
+                self._send(password.encode(errors="surrogateescape") + b"\n" + script, is_all=not until)
+            self._read(until)
             return self
         except TimeoutError:
             outcome = FactOutcome.TIMEOUT
         except (paramiko.SSHException, EOFError, OSError):
             outcome = self._outcome_of_failure()
-        problem, remedy = _UNANSWERED[outcome]
-        raise unreachable(self._place, outcome, problem, remedy)
+        raise unanswered(self._place, outcome)
 
     def _outcome_of_failure(self) -> FactOutcome:
         if self._deadline.is_over:
@@ -133,12 +154,13 @@ class CommandOutput:
         finally:
             guard.cancel()
 
-    def _send(self, script: bytes) -> None:
+    def _send(self, script: bytes, *, is_all: bool) -> None:
         channel = self._channel
         channel.settimeout(max(0.01, self._deadline.left_s))
         try:
             channel.sendall(script)
-            channel.shutdown_write()
+            if is_all:
+                channel.shutdown_write()
         except TimeoutError:
             raise
         except OSError:
@@ -163,10 +185,13 @@ class CommandOutput:
                 raise TimeoutError
         return self.prompts > 0
 
-    def _read(self) -> None:
+    def _read(self, until: bytes) -> None:
         channel = self._channel
         arrival = self._watch()
         while self._receive():
+            # after a second prompt, sudo would wait for another password
+            if until and (self.out.endswith(until) or self.prompts > 1):
+                return
             if channel.eof_received or channel.closed:
                 # there is no more data, and the exit status follows
                 if not channel.status_event.wait(self._deadline.left_s):
@@ -183,12 +208,9 @@ class CommandOutput:
         """Take the data that has arrived. Returns False if it is too much."""
         channel = self._channel
         while len(self.out) <= MAX_ANSWER and channel.recv_ready():
-            self.out += channel.recv(256_000)
-            if self._ready and self._ready.text in self.out:
-                self._ready.event.set()
+            self.add_out(channel.recv(256_000))
         while channel.recv_stderr_ready():
-            piece = channel.recv_stderr(256_000)
-            self.error += piece[: max(0, _MAX_STDERR - len(self.error))]
+            self.add_error(channel.recv_stderr(256_000))
         return len(self.out) <= MAX_ANSWER
 
     def _is_connection_lost(self) -> bool:
@@ -198,37 +220,40 @@ class CommandOutput:
         return not transport.is_active()
 
 
-def command_of(host: InventoryHost, *, search: bool = False, with_password: bool = False) -> str:
+def command_of(host: InventoryHost, *, search: bool = False, with_password: bool = False, lasting: bool = False) -> str:
     """The command line for a host. Its words mean the same in every login shell.
 
     `search`: use the first Python that is found, for a host without `python3`.
     `with_password`: sudo asks for a password, even if it has accepted one a moment ago.
+    `lasting`: Python runs the first line of stdin, and leaves the rest to that line. Otherwise it waits for the end of stdin.
     """
     access = host.access
-    python = f"{access.python if access else PYTHON} -I -S -"
+    arguments = _FIRST_LINE if lasting else _WHOLE_STDIN
+    python = f"{access.python if access else PYTHON} {arguments}"
+    any_python = f"for p in {_PYTHONS}; do command -v $p >/dev/null && exec $p {arguments}; done; exit 127"
     # LC_ALL=C, because the messages of sudo must be recognized. `sh -c`, as in Ansible's sudo, so that
     # one line in sudoers fits both.
     flags = f"-k -S -p {PROMPT}" if with_password else "-n"
     sudo = f"sudo {flags} -- " if access and access.sudo else ""
     if not sudo and not search:
         return f"env LC_ALL=C {python}"
-    start = _ANY_PYTHON if search else f"exec {python}"
+    start = any_python if search else f"exec {python}"
     return f"env LC_ALL=C {sudo}sh -c '{start}'"
 
 
-def sudo_refused(host: InventoryHost, answer: CommandOutput, marker: str) -> bool:
+def sudo_refused(host: InventoryHost, answer: Output, marker: str) -> bool:
     """Whether nothing ran because sudo needs a password, or does not allow the command."""
     ran = marker.encode() in answer.out
     return host.access is not None and host.access.sudo and answer.is_refused_by_sudo and not ran
 
 
-def lacks_python3(host: InventoryHost, answer: CommandOutput, marker: str) -> bool:
+def lacks_python3(host: InventoryHost, answer: Output, marker: str) -> bool:
     """Whether nothing ran because `python3` is missing, and the inventory names no other Python."""
     ran = marker.encode() in answer.out
     return answer.status == 127 and not ran and host.access is not None and host.access.python == PYTHON
 
 
-def document_of(host: InventoryHost, answer: CommandOutput, marker: str) -> Any:
+def document_of(host: InventoryHost, answer: Output, marker: str) -> Any:
     """The JSON document in the answer. Raises `UnreachableError`."""
     if len(answer.out) > MAX_ANSWER:
         what = f"the answer is larger than {MAX_ANSWER // 1024**2} MB"
@@ -252,7 +277,7 @@ def _not_run(host: InventoryHost, status: int, message: str) -> UnreachableError
     access = host.access
     why = f": {message}" if message else ""
     if access and access.sudo and status == 1:
-        shell = f"sh -c exec {access.python} -I -S -"
+        shell = f"sh -c exec {access.python} {_WHOLE_STDIN}"
         line = f"{access.user or 'USER'} ALL=(root) NOPASSWD: /bin/{shell}, /usr/bin/{shell}"
         remedy = (
             "add -K, or set ansible_become_password; or add this line to sudoers there with visudo: "

@@ -58,6 +58,7 @@ class RealMachines:
         self._inventory = inventory
         self._connections: Connections | None = None
         self._opening = threading.Lock()
+        self._expects_changes = False
         self._known_containers: KnownContainers = {}
 
     @property
@@ -68,7 +69,11 @@ class RealMachines:
         with self._opening:
             if self._connections is None:
                 self._connections = Connections(sudo_password=SudoPasswords(self._inventory).find)
+            self._connections.uses_workers = self._expects_changes
             return self._connections
+
+    def expect_changes(self) -> None:
+        self._expects_changes = True
 
     @property
     def last_opened(self) -> tuple[float, float]:

@@ -1,0 +1,128 @@
+"""Runs programs on a host for as long as one SSH session lasts, each in a process of its own.
+
+This saves each program the start of a session, of sudo and of Python, and the transfer and compilation of its modules.
+`zkprov.connect.ssh.worker` sends this file after `importer.py`, followed by a call of `serve`.
+
+A request is a line of JSON: `number`, `program` (a module; null asks only for a sign of life), `arguments`, and the
+`sources` that no earlier request had. An answer consists of frames: a line `NUMBER KIND LENGTH`, and as many bytes.
+"""
+
+import contextlib
+import json
+import os
+import select
+import sys
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from types import CodeType
+    from typing import Any, Callable
+
+    RunProgram = Callable[[str, dict[str, CodeType], dict[str, Any]], None]
+
+ACCEPTED = "accepted"
+OUT = "out"
+ERROR = "error"
+STATUS = "status"
+"""The last frame of a program: its exit code, or -1 after a signal."""
+
+STDIN = 0
+STDOUT = 1
+STDERR = 2
+AT_ONCE = 65536
+
+
+class Child:
+    """A running program. `outputs`: the open pipes from it, each with its kind of frame."""
+
+    def __init__(self, number: int, pid: int, outputs: "dict[int, str]") -> None:
+        self.number = number
+        self.pid = pid
+        self.outputs = outputs
+
+
+class Worker:
+    def __init__(self) -> None:
+        self.modules = {}  # type: dict[str, CodeType]
+        self._children = {}  # type: dict[int, Child]
+        self._received = b""
+        self._is_connected = True
+
+    def next_request(self) -> "dict[str, Any] | None":
+        """Returns a request in the new process that must run it. Returns None once the session and all programs have ended.
+
+        A program continues if zkprov is gone, because a change must not stop halfway.
+        """
+        while self._is_connected or self._children:
+            sources = [*self._children, STDIN] if self._is_connected else list(self._children)
+            for source in select.select(sources, [], [])[0]:
+                if source != STDIN:
+                    self._pass_on(source)
+                    continue
+                for request in self._read_requests():
+                    if self._accept(request):
+                        return request
+        return None
+
+    def _read_requests(self) -> "list[dict[str, Any]]":
+        piece = os.read(STDIN, AT_ONCE)
+        self._is_connected = bool(piece)
+        *lines, self._received = (self._received + piece).split(b"\n")
+        return [json.loads(line.decode("ascii")) for line in lines]
+
+    def _accept(self, request: "dict[str, Any]") -> bool:
+        """Returns whether this is the new process for the request."""
+        send(request["number"], ACCEPTED)
+        if request["program"] is None:
+            return False
+        for name, text in request["sources"].items():
+            self.modules[name] = compile(text, f"<{name}>", "exec")
+
+        out, write_out = os.pipe()
+        error, write_error = os.pipe()
+        pid = os.fork()
+        if pid:
+            child = Child(request["number"], pid, {out: OUT, error: ERROR})
+            self._children.update({out: child, error: child})
+            os.close(write_out)
+            os.close(write_error)
+            return False
+
+        nothing = os.open(os.devnull, os.O_RDONLY)
+        os.dup2(nothing, STDIN)
+        os.dup2(write_out, STDOUT)
+        os.dup2(write_error, STDERR)
+        for descriptor in (nothing, out, write_out, error, write_error, *self._children):
+            os.close(descriptor)
+        return True
+
+    def _pass_on(self, pipe: int) -> None:
+        child = self._children[pipe]
+        piece = os.read(pipe, AT_ONCE)
+        if piece:
+            send(child.number, child.outputs[pipe], piece)
+            return
+        os.close(pipe)
+        del self._children[pipe], child.outputs[pipe]
+        if not child.outputs:
+            status = os.waitpid(child.pid, 0)[1]
+            code = os.WEXITSTATUS(status) if os.WIFEXITED(status) else -1
+            send(child.number, STATUS, b"%d" % code)
+
+
+def send(number: int, kind: str, data: bytes = b"") -> None:
+    frame = f"{number} {kind} {len(data)}\n".encode("ascii") + data
+    with contextlib.suppress(OSError):
+        while frame:
+            frame = frame[os.write(STDOUT, frame) :]
+
+
+def serve(marker: str, run_program: "RunProgram") -> None:
+    """Like a program that has a session of its own, each one prints `marker` first, and ends as Python does."""
+    print(marker, flush=True)
+    worker = Worker()
+    request = worker.next_request()
+    if request is not None:
+        sys.stdout.write(marker + "\n")
+        sys.stdout.flush()
+        run_program(request["program"], worker.modules, request["arguments"])

@@ -195,6 +195,7 @@ class Executor(ActiveRun):
         if hooks == "local" and not self.ensemble.inventory_host(step.host).is_local:
             return  # over SSH, the step is several playbooks, which run hooks of their own
         if self.ensemble.hosts.run_hooks(when, str(step.kind), step.host, self.plan.id):
+            self.gates.drop_kept()
             self.events.emit(HookDone(hook=f"{when}-{step.kind}", host=step.host))
 
     def _on_play_event(self, line: dict[str, Any]) -> None:

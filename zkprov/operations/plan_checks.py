@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
@@ -33,7 +34,7 @@ from zkprov.operations.configure.request import render_files
 from zkprov.operations.hook_checks import check_hooks
 from zkprov.operations.local_archives import check_archives
 from zkprov.operations.registry import HANDLERS, traits_of
-from zkprov.operations.start_checks import check_starts
+from zkprov.operations.start_checks import judge_planned_starts
 from zkprov.plan.difference import Difference
 from zkprov.plan.excused import excused_ids
 from zkprov.plan.kinds import PlanKind
@@ -44,6 +45,7 @@ from zkprov.plan.rules.backup import refuse_backup
 from zkprov.plan.rules.kept_config import refuse_forgetful_members, refuse_unremovable
 from zkprov.plan.rules.readiness import refuse_silence, with_readiness
 from zkprov.plan.rules.server_settings import with_server_settings
+from zkprov.plan.rules.start_checks import with_start_checks
 from zkprov.plan.step_kinds import RECONFIGURING, StepKind
 from zkprov.plan.summary.complete import with_summary
 from zkprov.plan.summary.duration import Experience
@@ -57,7 +59,8 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
     if not plan.steps:
         return plan
     topology = observation.topology
-    checks: tuple[Callable[[Plan], Plan | Refusal], ...] = (
+    return _in_turn(
+        plan,
         partial(_check_silence, topology),
         partial(_check_kept_config, topology),
         partial(_check_removable, topology),
@@ -65,11 +68,27 @@ def check_plan(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan
         partial(check_archives, ensemble, observation.survey),
         partial(check_brokers, ensemble, topology),
         partial(check_capacity, ensemble, observation),
-        partial(check_starts, ensemble, observation),
-        partial(_check_readiness, ensemble, topology),
-        partial(_check_server_settings, topology),
-        partial(_check_clients, ensemble, observation),
+        partial(_check_measured, ensemble, observation),
     )
+
+
+def _check_measured(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Refusal:
+    """The trial starts take longest, so the other measurements are made meanwhile."""
+    topology = observation.topology
+    with ensemble.tasks.pool(1) as pool:
+        starts = pool.submit(judge_planned_starts, ensemble, observation, plan)
+        readiness = _measure_readiness(ensemble, topology, plan)
+        clients = _read_clients(ensemble, topology, plan)
+    return _in_turn(
+        plan,
+        partial(with_start_checks, verdicts=starts.result()),
+        partial(_check_readiness, topology, readiness),
+        partial(_check_server_settings, topology),
+        partial(_check_clients, observation, clients),
+    )
+
+
+def _in_turn(plan: Plan, *checks: Callable[[Plan], Plan | Refusal]) -> Plan | Refusal:
     for check in checks:
         checked = check(plan)
         if isinstance(checked, Refusal):
@@ -102,14 +121,15 @@ def _check_backup(topology: Topology, plan: Plan) -> Plan | Refusal:
     return refuse_backup(plan, topology, traits_of(plan).command(plan)) or plan
 
 
-def _check_readiness(ensemble: Ensemble, topology: Topology, plan: Plan) -> Plan | Refusal:
+def _measure_readiness(ensemble: Ensemble, topology: Topology, plan: Plan) -> Readiness | None:
     """A plan that begins without a quorum is a repair, which no latent fault may prevent."""
-    if HANDLERS[plan.kind].create_quorumless_run is not None:
-        return plan
+    if _begins_without_quorum(plan):
+        return None
     why_not = why_not_during_run(topology)
-    readiness = (
-        Readiness(why_unmeasured=why_not) if why_not else measure_for_steps(ensemble, topology, plan, plan.steps)
-    )
+    return Readiness(why_unmeasured=why_not) if why_not else measure_for_steps(ensemble, topology, plan, plan.steps)
+
+
+def _check_readiness(topology: Topology, readiness: Readiness | None, plan: Plan) -> Plan | Refusal:
     return plan if readiness is None else with_readiness(plan, topology, readiness, traits_of(plan).command(plan))
 
 
@@ -188,22 +208,32 @@ def _joiners_without_unit(ensemble: Ensemble, survey: Survey, plan: Plan) -> set
     return {name for name, jvm in jvms.items() if jvm.was_read and not jvm.has_operator_unit}
 
 
-def _check_clients(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan:
-    """The plan with `watched`, `waits` and `unchecked`."""
-    if _begins_without_quorum(plan):
-        return plan
+class _Clients(NamedTuple):
+    """`gaps`: the systems that could not be looked for, or are switched off."""
 
+    survey: ClientSurvey
+    gaps: tuple[str, ...]
+
+
+def _read_clients(ensemble: Ensemble, topology: Topology, plan: Plan) -> _Clients | None:
+    """A plan that begins without a quorum has no clients to compare."""
+    if _begins_without_quorum(plan):
+        return None
+    to_watch = systems_to_watch(ensemble, topology)
+    if not to_watch.systems and not stops_servers(plan):
+        return _Clients(ClientSurvey(), to_watch.gaps)
+    return _Clients(ensemble.servers.look_at_clients(ensemble, topology, to_watch.systems), to_watch.gaps)
+
+
+def _check_clients(observation: Observation, clients: _Clients | None, plan: Plan) -> Plan:
+    """The plan with `watched`, `waits` and `unchecked`."""
+    if clients is None:
+        return plan
     health = observation.judge(excused_ids(plan, 1))
     # the run's own writes may bring a first digest; its result says if they did not
     gates = [gate for gate in health.gates if gate.evidence != (NOT_COMPARED,)]
-
-    to_watch = systems_to_watch(ensemble, health.topology)
-    clients = ClientSurvey()
-    if to_watch.systems or stops_servers(plan):
-        clients = ensemble.servers.look_at_clients(ensemble, health.topology, to_watch.systems)
-    return with_watching(plan, clients, (*unchecked_gates(gates).values(), *to_watch.gaps))
+    return with_watching(plan, clients.survey, (*unchecked_gates(gates).values(), *clients.gaps))
 
 
 def _begins_without_quorum(plan: Plan) -> bool:
-    """Such a plan has no clients to compare."""
     return HANDLERS[plan.kind].create_quorumless_run is not None

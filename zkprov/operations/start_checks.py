@@ -21,29 +21,27 @@ from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.survey.facts import Fact
 from zkprov.operations.configure.diff import UNIT
 from zkprov.operations.configure.request import render_files, unit_of
-from zkprov.plan.plan import Plan, Refusal
+from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import (
     PlannedStart,
     judge_new_server,
     judge_planned,
     not_accepted,
     planned_starts,
-    with_start_checks,
 )
 from zkprov.system.tasks import at_once
 
 HOOKS_BEFORE_FIRST_START = ("before-configure", "after-configure", "before-start")
 
 
-def check_starts(ensemble: Ensemble, observation: Observation, plan: Plan) -> Plan | Refusal:
-    """The plan, unless a server that it stops would not start again, or would start another release."""
+def judge_planned_starts(ensemble: Ensemble, observation: Observation, plan: Plan) -> dict[PlannedStart, StartVerdict]:
+    """For each server that the plan stops: whether it would start again, and with the planned release."""
     starts = planned_starts(plan)
     if not starts:
-        return plan
+        return {}
     topology = observation.topology
     readings = at_once(ensemble.tasks, partial(read_planned_start, ensemble, observation.status()), starts)
-    verdicts = {start: judge_planned(topology, start, facts) for start, facts in zip(starts, readings, strict=True)}
-    return with_start_checks(plan, verdicts)
+    return {start: judge_planned(topology, start, facts) for start, facts in zip(starts, readings, strict=True)}
 
 
 def read_planned_start(ensemble: Ensemble, health: Health, start: PlannedStart) -> Fact[StartFacts]:

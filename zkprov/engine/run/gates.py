@@ -27,11 +27,13 @@ from zkprov.model.survey.facts import Survey
 from zkprov.plan.plan import Options
 from zkprov.plan.summary.watching import unchecked_gates
 from zkprov.system.clock import Clock
+from zkprov.system.waiting import Deadline
 
 POLL_S = 0.05
 """Shortest time between two surveys while a gate fails."""
 KEPT_SURVEY_MAX_AGE_S = 0.5
-"""How long a survey may be kept for the next gate. It is then no older than a slow survey would be."""
+KEPT_SURVEY_TIMES = 2
+"""How long a survey may be kept for the next gate: this long, or as long as so many surveys take at a distance."""
 REPORT_EVERY_S = 2.0
 """Shortest time between two events about a gate that continues to fail."""
 MOST_EVIDENCE = 20
@@ -72,6 +74,10 @@ class _KeptSurvey(NamedTuple):
     survey: Survey
     ended_at: float
     """By the monotonic clock."""
+
+    @property
+    def usable_until(self) -> float:
+        return self.ended_at + min(patience_s(self.survey, KEPT_SURVEY_MAX_AGE_S, KEPT_SURVEY_TIMES), QUICK_S)
 
 
 class GateWaiter:
@@ -144,7 +150,7 @@ class GateWaiter:
         return survey
 
     def keep(self, survey: Survey, ended: float | None = None) -> None:
-        """Uses this survey for the next gate, if that is asked within `KEPT_SURVEY_MAX_AGE_S`. There must be no act in between.
+        """Uses this survey for the next gate, if that is asked soon enough. There must be no act in between.
 
         `ended`: when the survey ended, by the monotonic clock; by default now
         """
@@ -155,6 +161,10 @@ class GateWaiter:
         """Like `keep`, for the survey that was judged last."""
         if self._last_survey is not None:
             self.keep(self._last_survey, ended=self._survey_began_at + self._last_survey.took)
+
+    def drop_kept(self) -> None:
+        """Call this after an act of the operator, such as a hook."""
+        self._kept = None
 
     @property
     def judged_survey(self) -> Survey:
@@ -194,7 +204,7 @@ class GateWaiter:
         """The kept survey if it is recent, otherwise a new one; and when it began."""
         kept = self._kept
         self._kept = None
-        if kept is None or self._clock.monotonic() - kept.ended_at > KEPT_SURVEY_MAX_AGE_S:
+        if kept is None or self._clock.monotonic() > kept.usable_until:
             kept = _KeptSurvey(self.take_survey(), self._clock.monotonic())
         return kept.survey, kept.ended_at - kept.survey.took
 
@@ -257,8 +267,9 @@ class GateWaiter:
 
     def pause(self, wait_s: float) -> None:
         """Waits. Raises `InterruptedRun` as soon as there is a signal."""
+        end = Deadline(wait_s, self._clock)
         self.before_pause()
-        if self._clock.wait(self._stop, wait_s):
+        if self._clock.wait(self._stop, end.left_s):
             raise signal_error()
 
     def wait_until_passed(

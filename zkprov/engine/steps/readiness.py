@@ -35,11 +35,12 @@ def measure_for_steps(ensemble: Ensemble, topology: Topology, plan: Plan, steps:
     restarted = {step.server for step in departing if step.kind is StepKind.RESTART}
     candidates = [serving[number].name for number in topology.live_voters & serving.keys() - restarted]
     needs_links = causes_election or restarted or joiners
-    return Readiness(
-        starts=judge_starts(ensemble, topology, candidates) if causes_election else {},
-        links=try_links(ensemble, topology, joiners, gets_files=writes_files(plan)) if needs_links else (),
-        pace=measure_pace(ensemble, topology) if departing else Pace(),
-    )
+    with ensemble.tasks.pool(2) as pool:
+        starts = pool.submit(judge_starts, ensemble, topology, candidates if causes_election else ())
+        if needs_links:
+            links = pool.submit(try_links, ensemble, topology, joiners, gets_files=writes_files(plan))
+        pace = measure_pace(ensemble, topology) if departing else Pace()
+    return Readiness(starts=starts.result(), links=links.result() if needs_links else (), pace=pace)
 
 
 class ReadinessGate:

@@ -20,6 +20,7 @@ from typing import Any, NamedTuple
 
 from zkprov.checks.cluster.server_reports import client_of
 from zkprov.checks.cluster.time_limits import QUICK_S
+from zkprov.checks.cluster.time_limits import patience_s as time_for_surveys_s
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.ensemble.canary.dead_letter_file import (
     DeadLetterFile,
@@ -57,6 +58,8 @@ VERIFY_S = 10.0
 POLL_S = 0.05
 BRIEF_S = 1.0
 """How long the canary of a failed run waits for a member at the end."""
+END_OF_RUN_SURVEYS = 6
+"""At a distance, the end of a run takes about as long as so many surveys. It changes no member."""
 
 
 class _Writer(NamedTuple):
@@ -177,7 +180,7 @@ class NumberedWrites:
         if survey is None or survey is self._survey:
             return
         self._survey = survey
-        self._survey_outdated = Deadline(QUICK_S)
+        self._survey_outdated = Deadline(time_for_surveys_s(survey, QUICK_S, END_OF_RUN_SURVEYS))
         topology = topology_of(survey)
         if topology.live is None:
             return

@@ -38,9 +38,12 @@ def protected_since(client: KazooClient, ours: Set[Identity]) -> int | None:
 
     `ours`: the identities of this zkprov. Raises kazoo's exceptions.
     """
+    return _protected_since(client, acls.read_all(client, (acls.CONFIG, CLOSED, ROOT, RUN)), ours)
+
+
+def _protected_since(client: KazooClient, by_path: Mapping[str, acls.VersionedAcl], ours: Set[Identity]) -> int | None:
     from kazoo.exceptions import NoNodeError
 
-    by_path = acls.read_all(client, (acls.CONFIG, CLOSED, ROOT, RUN))
     closed = by_path.get(CLOSED)
     if closed is None or closed.version != 0 or not written_only_by(closed.acl, _trusted(by_path, ours)):
         return None
@@ -62,9 +65,9 @@ def close_ledger(client: KazooClient, acl: list[Any], ours: Set[Identity]) -> tu
     """
     from kazoo.exceptions import NoAuthError, NodeExistsError
 
-    by_path = acls.read_all(client, (acls.CONFIG, ROOT, *ENTRIES))
+    by_path = acls.read_all(client, (acls.CONFIG, CLOSED, ROOT, *ENTRIES))
     has_open_znode = any(is_open(znode.acl) for znode in by_path.values())
-    if protected_since(client, ours) is not None and not has_open_znode:
+    if not has_open_znode and _protected_since(client, by_path, ours) is not None:
         return ()
     if _hides_others(_config_acl(by_path), ours):
         return ()

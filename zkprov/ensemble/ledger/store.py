@@ -213,10 +213,10 @@ class Ledger:
 
     def ensure_created(self, first: FirstEntries) -> str:
         """Write the first entries, unless the ledger exists. Returns the ensemble's UUID."""
-        if not self.exists():
-            self._create(first)
-
         document = self._read_ensemble()
+        if document is None:
+            self._create(first)
+            document = self._read_ensemble()
         if document is None:
             raise NotHealthyError("the ledger's first entry is not there", place=ENSEMBLE, remedy=STATUS)
         return document.uuid

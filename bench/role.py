@@ -1,8 +1,8 @@
 """Compares zkprov with a plain Ansible role that does the same work on the same machines: adds a server to four, and
 restarts five servers.
 
-`python -m bench.role [ROUNDS] [SETTLE]`: adding a server may take as long as with the role. The rolling restart may take
-0.8 of its time. The write pause has no goal, because it is at ZooKeeper's own limit (`bare handover`).
+`python -m bench.role [ROUNDS] [SETTLE]`. The restart is measured near, and in one round with a round trip of 200 ms. The write pause has no
+limit; `bench.handover` compares it with ZooKeeper's own.
 
 Both are measured from the start of the command to its end. Of zkprov's time, the repeated surveys and the waits until the
 ensemble is stable are left out and printed apart, because the role has neither. Everything else that zkprov checks counts.
@@ -11,9 +11,6 @@ The role is in `bench/role/`. It adds a server as public roles do: it installs t
 the `zoo.cfg` of each other server and restarts it. `wait_for` waits for the client port, and then `srvr` is asked until the
 server has a mode. `role` runs with Ansible's default settings, and the goals are for that. `tuned role` collects no facts and
 uses pipelining, which make it faster.
-
-`bare handover` is the write pause that ZooKeeper itself needs for a change of leader: one `reconfig` after the followers have restarted,
-while no zkprov runs, with the client on the followers.
 """
 
 from __future__ import annotations
@@ -30,20 +27,18 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-from kazoo.client import KazooClient
-
 from bench._clients import AT_ONCE, Load, word
 from bench._figures import beyond, in_turn, spread
 from tests.hosts.archive import archive
 from tests.hosts.machine import Machine
 from tests.hosts.machines import Machines
-from tests.hosts.operator import PASSWORD, QUICK, Operator
+from tests.hosts.operator import QUICK, Operator
 
 ADD = 1.0
-RESTART = 0.8
+FAR_S = 0.2
+RESTART = {0.0: 0.7, FAR_S: 0.7}
+"""Round trip in seconds → limit for zkprov's time, divided by the role's. `ADD` is the same for adding a server."""
 ADMIN = 8080
-HANDOVER_S = 4.0
-"""After this time, a handover has ended."""
 MEMBERS = 4
 ALL = 5
 """With three members, the role gets stuck if it restarts the leader first: the other two elect one by their list of three, and are no
@@ -95,7 +90,7 @@ class Bench:
         self.runs += 1
         events = self.folder / f"{self.runs}.jsonl"
         command = [sys.executable, "-m", "zkprov", "-i", str(self.operator.inventory), *arguments]
-        command += ["--yes", "--events", str(events), *(["--settle", self.settle] if self.settle else [])]
+        command += ["--yes", "--events", str(events), "--settle", self.settle]
         took = self._seconds(command, {**os.environ, "XDG_STATE_HOME": str(self.folder / "state")})
         more = beyond([json.loads(line) for line in events.read_text().splitlines()])
         return took - more, more
@@ -161,21 +156,18 @@ def added(bench: Bench, rounds: int) -> dict[str, list[Figures]]:
         bench.machines[MEMBERS].keep_disk(name)
     ways = {
         "role": lambda: bench.role("add.yml", MEMBERS + 1),
-        "tuned role": lambda: bench.role("add.yml", MEMBERS + 1, tuned=True),
         "zkprov": lambda: bench.zkprov("add-node", bench.machines[MEMBERS].name, count=MEMBERS + 1),
     }
     found: dict[str, list[Figures]] = {name: [] for name in ways}
     for number in range(rounds):
         for name in in_turn(ways, number):
-            bench.boot(name.split()[-1], MEMBERS + 1)
+            bench.boot(name, MEMBERS + 1)
             found[name].append(measure(bench, MEMBERS, ways[name]))
     return found
 
 
-def restarted(bench: Bench, rounds: int) -> dict[str, list[Figures]]:
+def restarted(bench: Bench, rounds: int, round_trip_s: float) -> dict[str, list[Figures]]:
     """Both ways restart the same five servers, in turn."""
-    bench.boot("bare", ALL)
-    bench.operator.of(ALL)("bootstrap", *QUICK, timeout_s=600).expect(0)
     ways = {
         "role": lambda: bench.role("restart.yml", ALL),
         "tuned role": lambda: bench.role("restart.yml", ALL, tuned=True),
@@ -184,30 +176,9 @@ def restarted(bench: Bench, rounds: int) -> dict[str, list[Figures]]:
     found: dict[str, list[Figures]] = {name: [] for name in ways}
     for number in range(rounds):
         for name in in_turn(ways, number):
-            found[name].append(measure(bench, ALL, ways[name]))
+            with bench.machines.at_distance(round_trip_s):
+                found[name].append(measure(bench, ALL, ways[name]))
     return found
-
-
-def bare_handover(bench: Bench) -> float:
-    """The longest write pause, in seconds, while the leader becomes an observer. It gets its vote back afterwards."""
-    number, leader = next(
-        (n, m) for n, m in enumerate(bench.machines, 1) if b"Mode: leader" in word(2181, b"srvr", m.address)
-    )
-    followers = [m for m in bench.machines if m is not leader]
-    connect = ",".join(f"{m.address}:2181" for m in followers)
-    line = f"server.{number}={leader.address}:2888:3888"
-    client = KazooClient(connect, auth_data=[("digest", f"super:{PASSWORD}")])
-    with Load(connect, AT_ONCE) as load:
-        bench.zkprov("restart", "--only", ",".join(m.name for m in followers), count=ALL)
-        client.start()
-        load.longest = 0.0
-        client.reconfig_async(f"{line}:observer;2181", None, None, -1)
-        time.sleep(HANDOVER_S)
-    client.reconfig(f"{line}:participant;2181", None, None)
-    client.stop()
-    client.close()
-    time.sleep(HANDOVER_S)
-    return load.longest
 
 
 def compare(what: str, found: dict[str, list[Figures]], goals: dict[str, float]) -> bool:
@@ -216,12 +187,13 @@ def compare(what: str, found: dict[str, list[Figures]], goals: dict[str, float])
     for field, label in (("took", "the work, s"), ("pause", "longest write pause, s")):
         values = {name: [getattr(f, field) for f in each] for name, each in found.items()}
         ours = statistics.median(values["zkprov"])
-        ratio, tuned = (ours / statistics.median(values[name]) for name in ("role", "tuned role"))
+        ratio = ours / statistics.median(values["role"])
         goal = goals.get(field)
         missed |= goal is not None and ratio > goal
         told = "; ".join(f"{name} {spread(each)}" for name, each in values.items())
         print(f"{what}, {label}: {told}; ratio {ratio:.2f}" + (f"   (goal {goal:.2g})" if goal else ""))
-        print(f"{what}, {label}: ratio to the tuned role {tuned:.2f}")
+        if "tuned role" in values:
+            print(f"{what}, {label}: ratio to the tuned role {ours / statistics.median(values['tuned role']):.2f}")
     written = "; ".join(f"{name} {', '.join(str(f.written) for f in each)}" for name, each in found.items())
     print(f"{what}, acknowledged writes: {written}")
     print(f"{what}, zkprov's samples and waits beyond, s: {spread([f.beyond for f in found['zkprov']])}", flush=True)
@@ -230,16 +202,16 @@ def compare(what: str, found: dict[str, list[Figures]], goals: dict[str, float])
 
 def main() -> int:
     """Print least / median / greatest of each figure. This needs root and Debian's packages, like the tests in `tests/hosts`."""
-    rounds = int(sys.argv[1]) if len(sys.argv) > 1 else 3
-    settle = sys.argv[2] if len(sys.argv) > 2 else ""
+    rounds = int(sys.argv[1]) if len(sys.argv) > 1 else 2
+    settle = sys.argv[2] if len(sys.argv) > 2 else "0"
     with tempfile.TemporaryDirectory() as name, Machines(Path(name) / "machines", ALL) as machines:
         bench = Bench(machines, Path(name), settle)
         missed = compare("one added to four", added(bench, rounds), {"took": ADD})
-        restarts = restarted(bench, rounds)
-        missed |= compare("five restarted", restarts, {"took": RESTART})
-        bare = [bare_handover(bench) for _ in range(rounds)]
-        ratio = statistics.median(f.pause for f in restarts["zkprov"]) / statistics.median(bare)
-        print(f"bare handover, longest write pause, s: {spread(bare)}; zkprov's ratio to it {ratio:.2f}")
+        bench.boot("bare", ALL)
+        bench.operator.of(ALL)("bootstrap", *QUICK, timeout_s=600).expect(0)
+        for round_trip_s, limit in RESTART.items():
+            restarts = restarted(bench, 1 if round_trip_s else rounds, round_trip_s)
+            missed |= compare(f"five restarted, {1000 * round_trip_s:.0f} ms away", restarts, {"took": limit})
     return int(missed)
 
 

@@ -86,6 +86,10 @@ class Machines:
         """Within `with`, a round trip from this machine to theirs takes this long. They stay near each other."""
         return at_distance(self._place, round_trip_s) if round_trip_s else nullcontext()
 
+    def near(self, machine: Machine, *command: str) -> list[str]:
+        """The command line that runs a program of this machine in the network of `machine`, whatever the distance."""
+        return ["ip", "netns", "exec", self._place.namespace(machine.name), *command]
+
     def hosts(self) -> str:
         """Their /etc/hosts: all names, and this machine as `control`."""
         lines = [("127.0.0.1", "localhost"), (self.gateway, "control"), *((m.address, m.name) for m in self)]

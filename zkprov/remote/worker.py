@@ -51,17 +51,21 @@ class Worker:
     def next_request(self) -> "dict[str, Any] | None":
         """Returns a request in the new process that must run it. Returns None once the session and all programs have ended.
 
-        A program continues if zkprov is gone, because a change must not stop halfway.
+        If zkprov is gone, a program continues until it prints, because a change must not stop halfway.
         """
-        while self._is_connected or self._children:
-            sources = [*self._children, STDIN] if self._is_connected else list(self._children)
-            for source in select.select(sources, [], [])[0]:
+        while self._is_connected:
+            for source in select.select([*self._children, STDIN], [], [])[0]:
                 if source != STDIN:
                     self._pass_on(source)
                     continue
                 for request in self._read_requests():
                     if self._accept(request):
                         return request
+
+        for pipe in self._children:
+            os.close(pipe)
+        for pid in {child.pid for child in self._children.values()}:
+            os.waitpid(pid, 0)
         return None
 
     def _read_requests(self) -> "list[dict[str, Any]]":

@@ -86,10 +86,13 @@ def test_a_program_that_fails_does_not_end_the_worker(connections, keys, sshds, 
     assert len(sshd.commands) == 1
 
 
-def test_an_endless_answer_is_too_large(connections, keys, sshds):
+def test_an_endless_answer_is_too_large_and_ends(connections, keys, sshds, tmp_path):
     host = keys.host(sshds())
-    assert refusal(connections, host, "while True: print('x' * 9999)").outcome == FactOutcome.TOO_LARGE
+    ended = tmp_path / "ended"
+    text = f"try:\n    while True: print('x' * 9999)\nfinally:\n    open({str(ended)!r}, 'w')"
+    assert refusal(connections, host, text).outcome == FactOutcome.TOO_LARGE
     assert connections.run(host, ECHO, {}) == {}
+    assert eventually(ended.exists)
 
 
 def test_a_late_program_delays_no_other_one(connections, keys, sshds, tmp_path):

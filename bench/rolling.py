@@ -20,7 +20,7 @@ from bench._figures import in_turn, over, spread
 from zkprov.lab.lab import Lab
 
 PAUSE_RATIO = 0.5
-TIME_RATIO = 1.6
+TIME_RATIO = 2.0
 OLD = "3.8.6"
 NEW = "3.9.5"
 

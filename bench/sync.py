@@ -15,7 +15,7 @@ import time
 from bench._command import command_for
 from zkprov.lab.lab import Lab
 
-LIMIT = 2.0
+LIMIT = 1.5
 """How many times as long as `status` a sync without differences may take."""
 
 

@@ -3,8 +3,9 @@
 This saves each program the start of a session, of sudo and of Python, and the transfer and compilation of its modules.
 `zkprov.connect.ssh.worker` sends this file after `importer.py`, followed by a call of `serve`.
 
-A request is a line of JSON: `number`, `program` (a module; null asks only for a sign of life), `arguments`, and the
-`sources` that no earlier request had. An answer consists of frames: a line `NUMBER KIND LENGTH`, and as many bytes.
+A request is a line of JSON: `number`, `program` (a module; null asks only for a sign of life), `arguments`, the `sources`
+that no earlier request had, and `not_after` (in seconds since the worker's start).
+An answer consists of frames: a line `NUMBER KIND LENGTH`, and as many bytes.
 """
 
 import contextlib
@@ -12,6 +13,7 @@ import json
 import os
 import select
 import sys
+import time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -47,6 +49,7 @@ class Worker:
         self._children = {}  # type: dict[int, Child]
         self._received = b""
         self._is_connected = True
+        self._began = time.monotonic()
 
     def next_request(self) -> "dict[str, Any] | None":
         """Returns a request in the new process that must run it. Returns None once the session and all programs have ended.
@@ -76,6 +79,11 @@ class Worker:
 
     def _accept(self, request: "dict[str, Any]") -> bool:
         """Returns whether this is the new process for the request."""
+        if time.monotonic() - self._began > request["not_after"]:
+            # a jump host may deliver a request long after zkprov has given it up, and the ensemble may have changed since
+            self._is_connected = False
+        if not self._is_connected:
+            return False
         send(request["number"], ACCEPTED)
         if request["program"] is None:
             return False

@@ -149,10 +149,10 @@ class Connections:
             with waiting_for(host.name):
                 began = time.monotonic()
                 worker = self._worker_on(connection, host, deadline)
-                if worker is None:
-                    return None
                 # a slow sudo has had the patience, and must not use up the time of the program
                 deadline.instant += time.monotonic() - began
+                if worker is None:
+                    return None
                 output = Output(_ready_sign(worker.marker, ready))
                 worker.run(modules_of(program), arguments, output, deadline, self.patience_s)
             if len(output.out) > MAX_ANSWER:

@@ -55,14 +55,14 @@ class Worker:
         self._sent_modules: set[str] = set()
         self._numbers = itertools.count()
         self._requests: dict[int, _Request] = {}
-        self._heard_at = time.monotonic()
+        self._began = self._heard_at = time.monotonic()
         channel.settimeout(_SEND_S)
         threading.Thread(target=self._receive, daemon=True, name="zkprov-worker").start()
 
     def is_there(self, deadline: Deadline) -> bool:
         """Whether it has just shown a sign of life, or does so now."""
         if time.monotonic() - self._heard_at > TRUSTED_S:
-            with self._request(None, {}, Output()) as request:
+            with self._request(None, {}, Output(), deadline) as request:
                 if not request.accepted.wait(deadline.left_s):
                     return False
         return not self.has_ended
@@ -71,7 +71,7 @@ class Worker:
         self, program: Modules, arguments: Mapping[str, Any], output: Output, deadline: Deadline, patience_s: float
     ) -> Output:
         """Raises `UnreachableError`. `patience_s` is added to the deadline once the host has accepted the request."""
-        with self._request(program, arguments, output) as request:
+        with self._request(program, arguments, output, deadline) as request:
             if not request.accepted.wait(deadline.left_s) or not request.ended.wait(deadline.left_s + patience_s):
                 raise unanswered(self._place, FactOutcome.TIMEOUT)
         if request.is_lost:
@@ -79,14 +79,16 @@ class Worker:
         return output
 
     @contextlib.contextmanager
-    def _request(self, program: Modules | None, arguments: Mapping[str, Any], output: Output) -> Iterator[_Request]:
+    def _request(
+        self, program: Modules | None, arguments: Mapping[str, Any], output: Output, deadline: Deadline
+    ) -> Iterator[_Request]:
         import paramiko
 
         number = next(self._numbers)
         request = self._requests[number] = _Request(output)
         try:
             with self._sending:
-                self._channel.sendall(self._line(number, program, arguments))
+                self._channel.sendall(self._line(number, program, arguments, deadline))
         except (paramiko.SSHException, EOFError, OSError):
             self._end()
         try:
@@ -94,10 +96,16 @@ class Worker:
         finally:
             del self._requests[number]
 
-    def _line(self, number: int, program: Modules | None, arguments: Mapping[str, Any]) -> bytes:
+    def _line(self, number: int, program: Modules | None, arguments: Mapping[str, Any], deadline: Deadline) -> bytes:
         needed = program.sources if program else {}
         sources = {name: text for name, text in needed.items() if name not in self._sent_modules}
-        request = {"number": number, "program": program and program.main, "sources": sources, "arguments": arguments}
+        request = {
+            "number": number,
+            "program": program and program.main,
+            "sources": sources,
+            "arguments": arguments,
+            "not_after": deadline.instant - self._began,
+        }
         line = json.dumps(request).encode() + b"\n"
         self._sent_modules.update(sources)
         return line

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import json
+import subprocess
+import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -11,6 +15,7 @@ from tests.pace import paced, patient
 from tests.support.ssh_peer import ECHO, keys, refusal, run_here, sshds
 from tests.unit.connect.ssh.test_sudo import RIGHT, Sudo, with_password
 from zkprov.connect.ssh.connections import Connections
+from zkprov.connect.ssh.worker import first_line
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.resources import program
 from zkprov.system.waiting import Deadline, wait_until
@@ -150,6 +155,34 @@ def test_a_host_that_refuses_a_worker_is_asked_for_it_once(connections, keys, ss
     for number in range(3):
         assert connections.run(keys.host(sshd), ECHO, {"n": number}) == {"n": number}
     assert [is_worker(command) for command in sshd.commands] == [True, False, False, False]
+
+
+def test_a_slow_refusal_leaves_the_program_its_time(connections, keys, sshds):
+    def refuse_slowly(channel, command):
+        if is_worker(command):
+            time.sleep(timeout_s + 0.1)
+        run_here(channel, "exit 1" if is_worker(command) else command)
+
+    timeout_s = paced(2.0)
+    sshd = sshds(refuse_slowly)
+    connections.uses_workers = False
+    connections.run(keys.host(sshd), ECHO, {})
+    connections.uses_workers = True
+    assert connections.run(keys.host(sshd), ECHO, {}, timeout_s=timeout_s) == {}
+    assert sshd.accepted == 1
+
+
+@pytest.mark.parametrize(("not_after", "runs"), [(3600.0, True), (-1.0, False)])
+def test_a_request_that_arrives_too_late_is_not_run(tmp_path, not_after, runs):
+    ran = tmp_path / "ran"
+    sources = {"main": f"open({str(ran)!r}, 'w')"}
+    request = {"number": 0, "program": "main", "sources": sources, "arguments": {}, "not_after": not_after}
+    command = [sys.executable, "-c", "import io;exec(io.FileIO(0,closefd=False).readline())"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as worker:
+        worker.stdin.write(first_line("ready") + json.dumps(request).encode() + b"\n")
+        worker.stdin.flush()
+        has_ended = any(line.endswith(b"status 1\n") for line in worker.stdout)
+    assert (has_ended, ran.exists()) == (runs, runs)
 
 
 def test_what_a_shell_prints_at_its_start_is_skipped(connections, keys, sshds):

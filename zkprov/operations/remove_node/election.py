@@ -61,22 +61,35 @@ class Election:
         why = why_stop_first(health.topology, live_of(health), step.server, is_planned_removal=is_planned)
         if not why:
             return False
-        obstacle = why_must_keep_running(health, self._run.ensemble.inventory, step.host)
+        obstacle = why_must_keep_running(health, self._run.ensemble.inventory, step.host) or self._why_not_safe(health)
         summary = f"{step.host} is stopped without handing over leadership: {why}"
         if obstacle:
             summary = f"{why}, but an election is not possible: {obstacle}"
         self._run.events.emit(GateBlocking(gate=Gate.HAND_OVER, verdict=Verdict.FAIL, summary=summary))
         return not obstacle
 
-    def prepare(self, health: Health) -> None:
-        """Takes the fence, and notes the stop in the plan. Raises `GateFailed` if a future observer would not come back."""
+    def _why_not_safe(self, health: Health) -> str:
+        """The stop needs the checks of a restart, because the server still votes, and an undo must start it again.
+
+        Raises `GateFailed` for a future observer, which must be able to start in any case.
+        """
         run = self._run
         step = self._step
-        if step.kind is StepKind.DEMOTE:
-            start = PlannedStart(step.host)
+        start = PlannedStart(step.host)
+        try:
             check_start(run, health.topology, start, read_planned_start(run.ensemble, health, start))
             if blocker := ReadinessGate(run, as_restart(step))(health):
                 raise GateFailed(blocker)
+        except GateFailed as failure:
+            if step.kind is StepKind.DEMOTE:
+                raise
+            return failure.gate.summary
+        return ""
+
+    def prepare(self) -> None:
+        """Takes the fence, and notes the stop in the plan."""
+        run = self._run
+        step = self._step
         run.plan = run.plan.with_begun(step.number)
         take_fence(run, self._host, step)
         if step.kind is StepKind.DEMOTE:

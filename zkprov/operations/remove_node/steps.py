@@ -120,7 +120,7 @@ def _reconfigure(run: ActiveRun, step: Step) -> None:
         _check_rules(run, health, live, after, present)
         elects = election.is_needed(health)
         if elects:
-            election.prepare(health)
+            election.prepare()
         if not record_intent_and_confirm_survey(run, step, deadline, health):
             continue
         if elects and election.run_hook_before_stop():
@@ -434,7 +434,7 @@ class RemoveHandler(Handler):
             with contextlib.suppress(ZkprovError):
                 live = run.ledger.live()
                 if step.server in live.voters & run.plan.stopped_leaders:
-                    return f"{name} was stopped, and is still a voter"
+                    return f"{name} {'was' if run.server_state else 'may have been'} stopped, and is still a voter"
                 if step.server in live.ids:
                     return f"{name} is an observer now, not a voter"
         if step.kind is StepKind.SETTLE:

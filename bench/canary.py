@@ -79,7 +79,7 @@ def measured(seconds: float) -> tuple[tuple[float, float], tuple[float, float]]:
 
 
 def main() -> int:
-    seconds = float(sys.argv[1]) if len(sys.argv) > 1 else 10.0
+    seconds = float(sys.argv[1]) if len(sys.argv) > 1 else 20.0
     with tempfile.TemporaryDirectory() as folder:
         os.environ["XDG_STATE_HOME"] = folder
         cost, most = measured(seconds)

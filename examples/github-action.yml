@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@cd807417d9142814457a0e9270c58110800e63a6'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@e3214c81f82aa10ed4ce6ce06082e1d22d8f253d'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

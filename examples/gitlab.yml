@@ -15,7 +15,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@cd807417d9142814457a0e9270c58110800e63a6'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@e3214c81f82aa10ed4ce6ce06082e1d22d8f253d'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.

@@ -53,7 +53,8 @@ def test_machines_are_restarted_with_other_files(operator: Callable[[int], Opera
     # a unit by which no server starts
     broken = made.of(3, zkprov_heap="96m", zkprov_settings=settings, zkprov_jvm_flags=["-XX:+NoSuchFlag"])
     before = {m.name: m.shell("pgrep -f [Q]uorumPeerMain") for m in made.machines}
-    done = broken("restart", "--config", *ROLL, "--step-timeout", "15", timeout_s=300)
+    broken("restart", "--config", *ROLL).expect(4, "fails in a trial start", "NoSuchFlag")
+    done = broken("restart", "--config", *ROLL, "--accept", "next-start", "--step-timeout", "15", timeout_s=300)
     done.expect(4, "undone", "has its former files and serves again")
     after = {m.name: m.shell("pgrep -f [Q]uorumPeerMain") for m in made.machines}
     assert sum(before[n] != after[n] for n in before) == 1, "nobody else is touched"

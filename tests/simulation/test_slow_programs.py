@@ -23,7 +23,7 @@ def slow_sudo(monkeypatch):
         return call
 
     def begin() -> None:
-        monkeypatch.setattr(HostConnection, "_run", delayed(HostConnection._run))
+        monkeypatch.setattr(HostConnection, "run", delayed(HostConnection.run))
         monkeypatch.setattr(SimulatedServers, "survey", delayed(SimulatedServers.survey))
 
     return begin

@@ -86,7 +86,7 @@ def _why_unproved(health: Health, live: Members, leader: int) -> str:
 
 
 def why_election_is_better(size: DataSize | None) -> str:
-    """Why a leader with this much data is stopped without a handover, in words; empty if a handover is better.
+    """Why a leader with this much data is restarted without a handover, in words; empty if a handover is better.
 
     A handover saves the election, which takes about 0.6 s at any size. But under writes, the former
     leader then has transactions that were never committed, and needs a whole snapshot. With large
@@ -119,15 +119,6 @@ def why_may_stall(topology: Topology, members: Members, leader: int, restarted: 
             return f"a handover could stall while {name} reads its transaction log of {short_size(log_bytes)}"
     size = data_size(topology.survey)
     return "a handover could stall with this much data" if size and write_s(size) > PATIENCE_S else ""
-
-
-def why_stop_first(topology: Topology, members: Members, leader: int, *, is_planned_removal: bool) -> str:
-    """Why a leader that gives up its vote is stopped instead of handing over, in words; empty if it hands over.
-
-    `is_planned_removal`: whether the plan removes it as the leader, and so can show that a voter is down meanwhile
-    """
-    too_large = why_election_is_better(data_size(topology.survey)) if is_planned_removal else ""
-    return why_may_stall(topology, members, leader) or too_large
 
 
 def transfer_proofs(health: Health, live: Members, leader: int) -> tuple[StageProof, ...]:

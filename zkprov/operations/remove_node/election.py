@@ -1,4 +1,6 @@
-"""Stops a leader that gives up its vote, where a handover could stall or would cost more than an election.
+"""Stops a leader that gives up its vote, where a handover could stall.
+
+Elsewhere a handover is safer, also with much data: an election after a stop needs a quorum of the larger configuration.
 
 The others elect a leader, which changes the configuration. The server stays down until it has lost its vote, so it cannot
 win that election.
@@ -11,7 +13,7 @@ from functools import cached_property
 import msgspec
 
 from zkprov.checks.changes.effects import why_not_stopped
-from zkprov.checks.changes.leader_handover import leader_in, why_stop_first
+from zkprov.checks.changes.leader_handover import leader_in, why_may_stall
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.health import Health
@@ -57,8 +59,7 @@ class Election:
         step = self._step
         if leader_in(health) != step.server:
             return False
-        is_planned = self._run.plan.stops_leader_in(step)
-        why = why_stop_first(health.topology, live_of(health), step.server, is_planned_removal=is_planned)
+        why = why_may_stall(health.topology, live_of(health), step.server)
         if not why:
             return False
         obstacle = why_must_keep_running(health, self._run.ensemble.inventory, step.host) or self._why_not_safe(health)

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from zkprov.checks.changes.leader_handover import why_may_stall, why_stop_first
+from zkprov.checks.changes.leader_handover import why_may_stall
 from zkprov.checks.changes.stop_or_remove import Leaver as NamedServer
 from zkprov.checks.changes.stop_or_remove import (
     Reason,
@@ -274,13 +274,11 @@ def _append_removal(draft: Draft, named: NamedServer, server: Server) -> None:
 
 def _plan_election(draft: Draft, leader: Leaver, *, is_removed: bool) -> bool:
     """Returns whether the leader is stopped instead of handing over, and notes that. The run decides again before it acts."""
-    topology = draft.health.topology
-    why = why_stop_first(topology, draft.members, leader.server.id, is_planned_removal=is_removed)
+    why = why_may_stall(draft.health.topology, draft.members, leader.server.id)
     if not why:
         return False
     if obstacle := why_must_keep_running(draft.health, draft.inventory, leader.host):
-        if why_may_stall(topology, draft.members, leader.server.id):
-            draft.notes.append(f"{WARNING}{why}, which stops writes; an election is not possible: {obstacle}")
+        draft.notes.append(f"{WARNING}{why}, which stops writes; an election is not possible: {obstacle}")
         return False
     act = "stops first" if is_removed else "restarts"
     draft.notes.append(f"{leader.host} {act}, so the others elect ({why}); writes pause meanwhile")

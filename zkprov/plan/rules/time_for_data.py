@@ -62,11 +62,7 @@ class Timing:
     def _refuse_election(self, step: Step, short: Mapping[int, InitLimit], command: str) -> Refusal | None:
         """Refuse a change of leader unless a quorum waits long enough. `short`: the limits that are too short."""
         electorate = self._electorate(step)
-        if not electorate:
-            return None
-        # a leader that is stopped before its removal still counts, but takes no part
-        quorums = step.before.quorums if self._plan.stops_leader_in(step) else electorate.quorums
-        if quorums.contains_quorum(electorate.voters - short.keys()):
+        if not electorate or electorate.quorums.contains_quorum(electorate.voters - short.keys()):
             return None
         of_voters = {server_id: limit for server_id, limit in short.items() if server_id in electorate.voters}
         return Refusal(

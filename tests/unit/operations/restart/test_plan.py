@@ -179,7 +179,7 @@ def test_members_that_refuse_zkprov_may_have_a_quorum() -> None:
     assert lacks_quorum(healthy(3).down(1, 2, disk=True).refusing(3).topology)
 
 
-@pytest.mark.parametrize(("znodes", "hands_over"), [(200_000, True), (1_000_000, False)])
+@pytest.mark.parametrize(("znodes", "hands_over"), [(100_000, True), (1_000_000, False)])
 def test_a_leader_with_much_data_restarts_without_a_handover(znodes, hands_over):
     made = healthy(3)
     for facts in made.servers:

@@ -46,11 +46,8 @@ def test_a_large_tree_may_stall_a_handover(voters, znodes, may_stall):
     assert bool(why_may_stall(topology, topology.live, leader=voters)) is may_stall
 
 
-@pytest.mark.parametrize(
-    ("znodes", "kinds", "tolerates"),
-    [(100_000, ["hand-over", "remove", "retire"], 1), (1_000_000, ["remove", "retire"], 0)],
-)
-def test_a_leader_with_much_data_is_stopped_before_its_removal(znodes, kinds, tolerates):
+@pytest.mark.parametrize("znodes", [100_000, 1_000_000])
+def test_a_leader_of_four_hands_over_at_any_size(znodes):
     plan = removed(survey_of(("healthy 4",)).holding(znodes), ["zk4"])
-    assert [step.kind for step in plan.steps if step.kind != "backup"] == kinds
-    assert weakest_moment(plan).tolerates == tolerates
+    assert [step.kind for step in plan.steps if step.kind != "backup"] == ["hand-over", "remove", "retire"]
+    assert weakest_moment(plan).tolerates == 1

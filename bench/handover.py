@@ -36,7 +36,8 @@ from zkprov.model.cluster.server import Role
 from zkprov.model.inventory.hosts import InventoryHost
 
 SIZES = (100_000, 1_000_000)
-REMOVALS = 20
+REMOVALS = 5
+"""A removal and the addition after it take two minutes on two cores."""
 ELECTIONS = 1.5
 """The limit for the longest write pause of all removals, in median pauses of an election."""
 BRIEFLY = ("--samples", "1")

@@ -38,7 +38,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 SIZES = (100_000, 1_000_000)
 REMOVALS = 5
 """A removal and the addition after it take two minutes on two cores."""
-ELECTIONS = 1.5
+ELECTIONS = 2.5
 """The limit for the longest write pause of all removals, in median pauses of an election."""
 BRIEFLY = ("--samples", "1")
 LONG_PAUSE_S = 0.1

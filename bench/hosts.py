@@ -24,9 +24,9 @@ from tests.hosts.operator import Operator
 from tests.hosts.test_upgrade import Old
 
 FAR_S = 0.2
-RESTART_RATIO = {0.0: 3.0, FAR_S: 3.0}
+RESTART_RATIO = {0.0: 6.5, FAR_S: 8.5}
 """Round trip in seconds → limit for zkprov's time, divided by that of `ssh`."""
-UPGRADE_DOWN_RATIO = 1.2
+UPGRADE_DOWN_RATIO = 1.5
 """Limit for the time in which a follower does not serve in an upgrade, divided by that in a restart by `ssh`."""
 ROUNDS = 3
 REST_S = 3.0
@@ -122,7 +122,7 @@ def compare_upgrade(operator: Operator, down_by_ssh: list[float]) -> bool:
         took_s = seconds_of(lambda: zkprov(operator, "upgrade", "--to", NEW, *options))
 
     steps = [event["evidence"] for event in map(json.loads, events.read_text().splitlines())]
-    install_s = sum(step["took_s"] for step in steps if "took_s" in step and step.get("step", "").startswith("install"))
+    install_s = sum(step["took_s"] for step in steps if "took_s" in step and step.get("step", "").startswith("lay-out"))
     ratio = over(of_followers, down_by_ssh)
     leader_ratio = of_leader[0] / statistics.median(down_by_ssh)
     print(

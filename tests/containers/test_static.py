@@ -10,7 +10,7 @@ from tests.containers.conftest import MakeSite
 from tests.containers.layouts import CONTAINER, HOME, SERVER_UID
 from tests.containers.other_layouts import StaticConfluent, StaticOfficial
 from tests.containers.site import QUICK, Site
-from tests.real.driver import live_config, mode, version_of
+from tests.real.driver import live_config, mode, version_of, word
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 DATA_ONLY = ("data", "datalog")
@@ -26,9 +26,11 @@ def write_members(site: Site, names: Sequence[str]) -> None:
 
 
 def counts_of_voters(site: Site, names: Sequence[str]) -> set[int]:
-    """Of the followers. A server that leads right after its start shows the configuration of its snapshot."""
-    followers = [host for host in site.hosts(names) if mode(host) != "leader"]
-    return {live_config(host).count(":participant") for host in followers}
+    """A server that leads right after its start has the znode of its snapshot, so the leader's `conf` counts."""
+    hosts = site.hosts(names)
+    configs = [word(host, "conf") for host in hosts]
+    configs += [live_config(host) for host in hosts if mode(host) != "leader"]
+    return {config.count(":participant") for config in configs}
 
 
 @pytest.mark.parametrize("static", [StaticOfficial, StaticConfluent], ids=["official", "confluent"])

@@ -62,14 +62,18 @@ def test_machines_are_restarted_with_other_files(operator: Callable[[int], Opera
     zkprov("plan", "configure", "--detailed-exitcode").expect(0, "no drift")
     zkprov("check").expect(0)
 
-    # other ports, without a restart; one that it may not have, since something listens there
+    # other ports, without a restart; first one that only root may use, then one that another program has
     host = next(h for h in made.hosts() if mode(h) == "follower")
     machine = made.machines[host.name]
     document = yaml.safe_load(made.inventory.read_text())
     _variables(document, host.name).update(zkprov_client_port=2291, zkprov_quorum_port=2998, zkprov_election_port=22)
     made.inventory.write_text(yaml.safe_dump(document))
+    zkprov("set-address", host.name, *QUICK).expect(4, f"could not listen on {host.name}", ":22: ")
+    machine.shell("systemd-run python3 -m http.server 3999; until ss -Hltn sport 3999 | grep -q .; do sleep 0.1; done")
+    _variables(document, host.name).update(zkprov_election_port=3999)
+    made.inventory.write_text(yaml.safe_dump(document))
     zkprov("set-address", host.name, *QUICK).expect(
-        4, "something listens at", ":22 already", "this step changed nothing"
+        4, "something listens at", ":3999 already", "this step changed nothing"
     )
     _variables(document, host.name).update(zkprov_election_port=3998)
     made.inventory.write_text(yaml.safe_dump(document))

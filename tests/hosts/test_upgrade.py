@@ -86,6 +86,13 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     done = broken(*UPGRADE, "--step-timeout", "30", timeout_s=200)
     done.expect(4, f"{first.name} fails in a trial start", "zookeeper.jar is damaged")
     assert old.pids() == before
+
+    # if the operator overrules that check, the first server is rolled back, and no other is touched
+    done = broken(*UPGRADE, "--accept", "next-start", "--step-timeout", "30", timeout_s=200)
+    done.expect(4, "the server exited after its start", "is back on 3.8.6 and serves again")
+    done.expect(4, f"{first.name}: its log says: ", "QuorumPeerMain")
+    after = old.pids()
+    assert {name for name in before if after[name] != before[name]} == {first.name}
     all_run(old, "3.8.6")
     old.made.machines[first.name].shell(f"rm -rf {NINE}")
 

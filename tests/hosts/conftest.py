@@ -70,7 +70,7 @@ def zookeeper_archive() -> tuple[Path, str]:
 def operator(
     make_machines: MakeMachines, zookeeper_archive: tuple[Path, str], tmp_path: Path
 ) -> Callable[[int], Operator]:
-    return lambda count: Operator(make_machines(count), zookeeper_archive, tmp_path)
+    return lambda count: Operator(make_machines(count), zookeeper_archive, tmp_path, BRIEF)
 
 
 @pytest.fixture(scope="session")

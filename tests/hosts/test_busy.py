@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.hosts.operator import BRIEF, QUICK, Operator
+from tests.hosts.operator import QUICK, Operator
 from tests.real.busy import FORCE_SNAPSHOTS, SnapshotSyncs, assert_nothing_lost, leader_among, synced_under_writes
 from tests.real.driver import mode
 from zkprov.lab.busy.background import BackgroundLoad
@@ -28,7 +28,6 @@ def test_add_restart_and_remove(operator: Callable[[int], Operator], request: py
     made = operator(4)
     made.variables |= {
         "zkprov_heap": f"{data.heap_mb}m",
-        "zkprov_jvm_flags": BRIEF,
         "zkprov_settings": {**FORCE_SNAPSHOTS, "maxClientCnxns": "0"},
     }
     made.of(3)("bootstrap", *QUICK, timeout_s=300).expect(0)

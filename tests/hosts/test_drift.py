@@ -21,6 +21,7 @@ def told(document: Any) -> tuple[set[str], Any]:
 @pytest.mark.timeout(300)
 def test_only_changes_after_the_installation_are_drift(operator: Callable[[int], Operator]) -> None:
     made = operator(1)
+    del made.variables["zkprov_jvm_flags"]
     machine = made.machines["zk1"]
     zkprov = made.of(1)
     zkprov("bootstrap", *QUICK, timeout_s=200).expect(0)

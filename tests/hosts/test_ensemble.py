@@ -81,6 +81,7 @@ def served(status: dict[str, Any]) -> tuple[str, list[int], int]:
 def test_bare_hosts_become_an_ensemble_that_grows_under_load(operator: Callable[[int], Operator]) -> None:
     final = 5
     made = operator(final)
+    del made.variables["zkprov_jvm_flags"]  # this test runs Java as users do
     with Arguments(PASSWORD, DIGEST) as seen:
         zkprov = made.of(3)
         zkprov("status").expect(4)

@@ -5,7 +5,7 @@ import signal
 import pytest
 
 from tests.hosts.layouts import DEBIAN, LOG, ROLE, TARBALL, started_by, write
-from tests.hosts.operator import BRIEF, QUICK
+from tests.hosts.operator import QUICK
 from tests.hosts.test_adopted_start import ALONE, UPGRADE, freeze_command_line, restart_by_hand
 from tests.hosts.vendor_layouts import CONFLUENT
 from tests.hosts.years import ADOPT, Years
@@ -88,7 +88,6 @@ def test_own_jars_stay_and_timers_go(make_machines, tmp_path):
 def test_created_members_restart_and_a_removed_server_stays_down(operator):
     made = operator(3)
     machines = list(made.machines)
-    made.variables["zkprov_jvm_flags"] = BRIEF
     zkprov = made.of(3)
     zkprov("bootstrap", *QUICK, timeout_s=400).expect(0)
     zkprov("remove-node", "zk3", *QUICK, *ALONE, timeout_s=400).expect(0)

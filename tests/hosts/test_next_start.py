@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.hosts.operator import BRIEF, QUICK, Operator
+from tests.hosts.operator import QUICK, Operator
 from tests.real.driver import word
 
 pytestmark = pytest.mark.real
@@ -35,7 +35,7 @@ CHANGES = {
 @pytest.mark.timeout(600)
 def test_a_server_that_would_not_start_again_is_not_stopped(operator: Callable[[int], Operator]) -> None:
     made = operator(1)
-    zkprov = made.of(1, zkprov_jvm_flags=BRIEF)
+    zkprov = made.of(1)
     machine = made.machines["zk1"]
     zkprov("bootstrap", *QUICK, timeout_s=300).expect(0)
     zkprov("check", "--timeout", "20").expect(0, "1 of 1 members can start again")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.hosts.layouts import TARBALL, write
-from tests.hosts.operator import BRIEF, QUICK, Operator
+from tests.hosts.operator import QUICK, Operator
 from tests.hosts.test_upgrade import sources
 from tests.hosts.years import ADOPT, MakeMachines, Years
 from tests.real import tour
@@ -25,7 +25,6 @@ class HostsSite:
 
     def __init__(self, operator: Operator, members: int) -> None:
         self._operator = operator
-        operator.variables["zkprov_jvm_flags"] = BRIEF
         operator.of(members)("bootstrap", *QUICK, timeout_s=300).expect(0)
         self.zkprov = operator.of(len(operator.machines))
         self._hosts = {host.name: host for host in operator.hosts()}

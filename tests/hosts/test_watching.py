@@ -15,7 +15,7 @@ import pytest
 from tests.hosts.conftest import ending_connections
 from tests.hosts.machine import Machine
 from tests.hosts.machines import Machines
-from tests.hosts.operator import QUICK, Operator
+from tests.hosts.operator import BRIEF, QUICK, Operator
 from tests.real.driver import Load, mode, wait_for
 from tests.real.watch import Watch, leader_of, up_again
 from zkprov.model.inventory.hosts import InventoryHost
@@ -58,7 +58,7 @@ def watched(
         patch = ending.enter_context(pytest.MonkeyPatch.context())
         ending.enter_context(ending_connections(patch))
         machines = ending.enter_context(Machines(folder / "machines", 3))
-        found = Watched(Operator(machines, zookeeper_archive, folder), folder)
+        found = Watched(Operator(machines, zookeeper_archive, folder, BRIEF), folder)
         yield found
         found.watch.end()
 

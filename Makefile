@@ -3,7 +3,7 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo check test test-all test-containers test-kubernetes explore mutants soak series outcomes screens pictures pages trial lint docs wheel dist bench lock clean
+.PHONY: setup demo check test test-newest test-all test-containers test-kubernetes explore mutants soak series outcomes screens pictures pages trial lint docs wheel dist bench lock clean
 setup: $(STAMP)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
@@ -22,7 +22,11 @@ check: $(STAMP)
 test: $(STAMP)
 	@.ci/test
 
-# Runs every test that has not passed on the present code. All of them take hours.
+# The tests without servers, and add-node on real ones, with the Python of the Containerfile.
+test-newest: $(STAMP)
+	@.ci/newest
+
+# Runs every test that has no valid pass on this machine. All of them take hours.
 test-all: $(STAMP)
 	@.ci/test --whole
 
@@ -109,4 +113,4 @@ lock: $(STAMP)
 	  --no-annotate --no-header --no-emit-index-url --no-emit-find-links -c requirements.lock - -o requirements-kerberos.lock
 
 clean:
-	rm -rf $(VENV)
+	rm -rf $(VENV) .venv-newest

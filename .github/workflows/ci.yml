@@ -26,9 +26,13 @@ jobs:
       - name: install what .ci/run needs
         run: |
           apt-get update -q
-          apt-get install -qy --no-install-recommends ca-certificates curl git jq make procps python3 python3-venv sudo
+          apt-get install -qy --no-install-recommends bzip2 ca-certificates curl git jq make procps python3 python3-venv sudo
         env:
           DEBIAN_FRONTEND: noninteractive
+      # It brings the newest Python.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - uses: actions/checkout@v4
         with:
           persist-credentials: false

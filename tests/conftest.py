@@ -18,7 +18,7 @@ from tests.server_logs import keep_logs
 
 CI = bool(os.environ.get("CI"))
 LIMIT_S = 120.0
-"""The default time limit of a test on two idle cores. `tests/suites.py` waits longer before it treats a suite as hung."""
+"""The default time limit of a test on two idle cores. `tests/suites` waits longer before it treats a job as hung."""
 MARKERS = (
     "matrix(keep, of): of the parameters of this test, or of all tests with the same `of`, draw `keep` unless --whole",
     "always: this test is in the sample, although it needs servers",
@@ -32,7 +32,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--whole", action="store_true", help="whole matrices and many examples, instead of a sample")
     group.addoption("--seed", type=int, help=f"draws the sample (default: $ZKPROV_SEED, else {SEED})")
     group.addoption("--tally", metavar="FILE", help="append what becomes of each test to FILE, as JSON lines")
-    group.addoption("--leave-out", metavar="FILE", help="do not run the tests in FILE, which has one on each line")
+    group.addoption("--only", metavar="FILE", help="run only the tests in FILE, which has one on each line")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -69,11 +69,12 @@ def _set_up_hypothesis(config: pytest.Config) -> None:
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Keeps the sample of the seed, and gives each test a limit for this machine."""
-    if not config.option.whole:
+    if config.option.only:
+        listed = Path(config.option.only).read_text().splitlines()
+        _deselect(config, items, {item.nodeid for item in items}.difference(listed))
+    elif not config.option.whole:
         _deselect(config, items, _not_drawn_from_matrices(items, config.option.seed))
         _deselect(config, items, _only_for_whole_runs(items, config))
-    if config.option.leave_out:
-        _deselect(config, items, set(Path(config.option.leave_out).read_text().splitlines()))
     for item in items:
         mark = item.get_closest_marker("timeout")
         item.add_marker(pytest.mark.timeout(patient(mark.args[0] if mark else LIMIT_S)), append=False)
@@ -157,11 +158,8 @@ class _OutcomeRecorder:
         return f"zkprov: {what}, --seed {self.config.option.seed}"
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
-        self._record("", "collected", count=len(session.items))
-
-    @pytest.hookimpl(optionalhook=True)
-    def pytest_xdist_node_collection_finished(self, ids: list[str]) -> None:
-        self._record("", "collected", count=len(ids))
+        for item in session.items:
+            self._record(item.nodeid, "collected")
 
     def pytest_runtest_logstart(self, nodeid: str) -> None:
         self._record(nodeid, "started")
@@ -171,7 +169,7 @@ class _OutcomeRecorder:
             self._report(report)
         self.seconds[report.nodeid] += report.duration
         if report.when == "teardown":
-            self._record(report.nodeid, "ended", seconds=round(self.seconds.pop(report.nodeid), 1))
+            self._record(report.nodeid, "ended", seconds=round(self.seconds.pop(report.nodeid), 3))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if not report.passed:

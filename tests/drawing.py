@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 SEED = 1
-"""Draws the sample of `make test`, in CI too. Other seeds are for `make test-all` and for manual runs."""
+"""Of `make test` and `make test-all`, in CI too. Other seeds are for manual runs."""
 WITHOUT_SERVERS = ("unit", "cases", "simulation")
 """Of all other suites, a sample has only the tests that are marked `always`."""
 

@@ -102,6 +102,13 @@ def claimed(names: Sequence[str]) -> Iterator[Place]:
         yield place
 
 
+def clear_abandoned() -> None:
+    """Ends the machines of test runs that are gone, and takes their resources away."""
+    if os.access(RUN, os.W_OK):
+        with locked(RUN / "lock"):
+            clear_leftovers()
+
+
 def clear_leftovers() -> None:
     """Of sets whose test run is gone. The lock of `RUN` must be held."""
     for path in RUN.glob("zkt*.lock"):

@@ -19,6 +19,7 @@ from tests.hosts.conftest import MakeMachines
 from tests.hosts.machines import Machine, MachineFailed, Machines
 from tests.hosts.place import RUN, control_groups, mirrors
 from tests.pace import patient
+from tests.support.runner import SmallCheckout
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -362,6 +363,31 @@ def test_leftovers_of_a_killed_test_run_are_removed(can_have_machines: None, tmp
     assert traces(of)
     with Machines(tmp_path / "next", 1):
         assert not traces(of)
+
+
+STUBBORN_TEST = """
+import pathlib, signal
+from tests.hosts.machines import Machines
+def test_ignores_the_interrupt(tmp_path):
+    signal.signal(signal.SIGINT, signal.SIG_IGN)
+    with Machines(tmp_path, 1) as machines:
+        pathlib.Path("up.note").write_text(machines[0].namespace)
+        signal.pause()
+"""
+
+
+def test_an_interrupted_suite_leaves_no_machine(can_have_machines: None, tmp_path: Path) -> None:
+    checkout = SmallCheckout(tmp_path, {"tests/hosts/test_it.py": STUBBORN_TEST})
+    checkout.share_cache("hosts")
+    note = checkout.root / "up.note"
+    with checkout.start("--whole", "hosts") as runner:
+        until(lambda: note.exists() and bool(note.read_text()), 60)
+        of = note.read_text().partition("-")[0]
+        assert traces(of)
+        runner.terminate()
+        runner.communicate()
+    assert runner.returncode == 130
+    assert not traces(of)
 
 
 # What they are made of ----------------------------------------------------------------------------------------------

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from tests.pace import patient
 from tests.real.driver import Done
-from tests.suites import MARK
+from tests.suites.leftovers import MARK
 
 ROOT = Path(__file__).resolve().parents[3]
 ZKPROV = f'#!/bin/sh\nPYTHONPATH={shlex.quote(str(ROOT))} exec {shlex.quote(sys.executable)} -m zkprov "$@"\n'

@@ -1,241 +1,195 @@
-"""The test runner draws a repeatable sample, and reports skips, hangs and leftover processes as failures."""
+"""The test runner keeps passes, and reports skips, hangs and leftover processes as failures."""
 
 from __future__ import annotations
 
-import json
-import os
 import re
-import subprocess
+import time
 from pathlib import Path
 
 import pytest
 
-from tests import pace, suites
-from tests.drawing import Matrix, left_out
-from tests.pace import paced
-from tests.tally import Code, code_of, read_tally
-from tests.unit.project.repository import ROOT, run_python
+from tests.pace import patient
+from tests.real.driver import wait_for
+from tests.suites import pytest_run
+from tests.suites.catalog import SUITES, jobs_for, next_job
+from tests.suites.dependencies import Checkout
+from tests.suites.job_queue import run_jobs
+from tests.suites.leftovers import processes_of
+from tests.suites.passes import read_checkout
+from tests.support.runner import SmallCheckout
+from tests.unit.project.repository import ROOT
 
-# Hypothesis takes a second to import, and none of these tests has a property.
-PLAIN = ["-p", "no:cacheprovider", "-p", "no:hypothesispytest"]
-CASES = """
-import pytest
-@pytest.mark.matrix(keep=4)
-@pytest.mark.parametrize("b", range(5))
-@pytest.mark.parametrize("a", range(5))
-def test_matrix(a, b): pass
-@pytest.mark.parametrize("a", range(3))
-def test_all(a): pass
-@pytest.mark.matrix(keep=1, of="rare")
-def test_one(): pass
-@pytest.mark.matrix(keep=1, of="rare")
-def test_other(): pass
-"""
-
-
-def run_pytest(
-    folder: Path, text: str, *options: str, **environment: str
-) -> tuple[subprocess.CompletedProcess[str], set[str]]:
-    """Runs one file in a separate pytest with this project's plugin. Returns the process and the tests that passed."""
-    (folder / "test_it.py").write_text(text)
-    tally = folder / "tally"
-    tally.unlink(missing_ok=True)
-    plugin = ["-m", "pytest", "-p", "tests.conftest", *PLAIN, "--rootdir", str(folder), "-c", os.devnull]
-    done = run_python(*plugin, "--tally", str(tally), *options, str(folder / "test_it.py"), **environment)
-    records = map(json.loads, tally.read_text().splitlines())
-    return done, {r["test"].partition("::")[2] for r in records if r["outcome"] == "passed"}
-
-
-def test_the_same_seed_draws_the_same_sample_of_a_matrix(tmp_path: Path) -> None:
-    first, kept = run_pytest(tmp_path, CASES, "--seed=7")
-    assert first.returncode == 0, first.stdout
-    assert sum(test.startswith("test_matrix") for test in kept) == 4
-    assert {f"test_all[{a}]" for a in range(3)} <= kept
-    assert len(kept & {"test_one", "test_other"}) == 1, "tests may share a matrix"
-    assert "--seed 7 repeats" in first.stdout
-    assert run_pytest(tmp_path, CASES, "-n2", ZKPROV_SEED="7")[1] == kept, "all workers draw the same"
-
-
-def test_a_whole_run_has_every_case(tmp_path: Path) -> None:
-    assert len(run_pytest(tmp_path, CASES, ZKPROV_WHOLE="1")[1]) == 30
-
-
-def drawn(cases: dict[str, Matrix], seed: int) -> frozenset[str]:
-    return frozenset(cases) - left_out(cases, seed)
-
-
-def test_another_seed_draws_others() -> None:
-    cases = {f"a[{n}]": Matrix("a", 4) for n in range(25)}
-    samples = [drawn(cases, seed) for seed in range(6)]
-    assert {len(sample) for sample in samples} == {4} and len(set(samples)) > 3
-
-
-SKIPS = """
-import pytest
-def test_passes(): pass
-def test_cannot(): pytest.skip("no network here")
-"""
-
-
-@pytest.mark.parametrize("workers", [(), ("-n2",)], ids=["alone", "in workers"])
-def test_a_skip_fails_in_ci_and_is_named(tmp_path: Path, workers: tuple[str, ...]) -> None:
-    done, _ = run_pytest(tmp_path, SKIPS, *workers, CI="true")
-    assert done.returncode == 1
-    assert re.search(r"SKIPPED .*test_it\.py::test_cannot: no network here", done.stdout)
-    assert run_pytest(tmp_path, SKIPS, *workers)[0].returncode == 0
-
-
-def run_suite(
-    folder: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    text: str,
-    *,
-    ci: bool = False,
-    hang_s: float = 600,
-    minutes: float = 1.0,
-    code: Code | None = None,
-) -> suites.Result:
-    """The result of a suite with one test file, run in a tree of its own that has this project's conftest."""
-    (folder / "tests" / "unit").mkdir(parents=True, exist_ok=True)
-    for name in ("conftest.py", "drawing.py", "pace.py"):
-        (folder / "tests" / name).write_text((ROOT / "tests" / name).read_text())
-    (folder / "pytest.ini").write_text(f"[pytest]\naddopts = {' '.join(PLAIN)}\n")
-    if text:
-        (folder / "tests" / "unit" / "test_it.py").write_text(text)
-    (folder / "base").mkdir(exist_ok=True)
-    monkeypatch.setattr(suites, "ROOT", folder)
-    monkeypatch.setattr(suites, "CI", ci)
-    monkeypatch.setattr(suites, "GRACE_S", 5.0)
-    if ci:
-        monkeypatch.setenv("CI", "true")
-    else:
-        monkeypatch.delenv("CI", raising=False)
-    run = suites.Run(folder / "base", seed=1, code=code, hang_s=hang_s, end=float("inf"))
-    return suites.run_suite(suites.Suite("unit", minutes, 1), run)
-
-
-COUNTED = """
+FAULTY = {
+    "tests/unit/test_counted.py": """
 import pytest
 @pytest.fixture
 def bad():
     yield
     assert 0
-def test_a(): pass
-def test_b(bad): pass
-def test_c(): assert 0
-"""
+def test_passes(): pass
+def test_clean_up(bad): pass
+def test_fails(): assert 0, "the reason"
+def test_cannot(): pytest.skip("no network here")
+""",
+    "tests/unit/test_leaves.py": """
+import subprocess, sys
+def test_leaves(): subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(601)'], start_new_session=True)
+""",
+    "tests/unit/test_dies.py": "import os\ndef test_dies(): os._exit(0)\ndef test_later(): pass\n",
+}
 
 
-def test_a_suite_is_counted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    result = run_suite(tmp_path, monkeypatch, COUNTED)
-    assert result.passed == 1
-    assert [f.partition("::")[2] for f in result.failed] == ["test_b", "test_c"]
+def failures_in(output: str) -> list[str]:
+    return re.findall(r"^FAILED (.*)", output.partition("this run took")[2], re.MULTILINE)
 
 
-def test_a_suite_that_hangs_shows_its_progress_and_is_stopped(tmp_path, monkeypatch, capsys) -> None:
-    monkeypatch.setattr(suites, "PROGRESS_S", 0)
-    text = "import time\ndef test_quick(): pass\ndef test_slow(): time.sleep(600)\n"
-    result = run_suite(tmp_path, monkeypatch, text, hang_s=pace.patient(4))
-    assert re.fullmatch(r"unit: stopped, no test has begun or ended for .*/test_it\.py::test_slow", result.failed[0])
-    assert "unit: 1 of 2 tests, 0 failed" in capsys.readouterr().out
+def test_each_kind_of_failure_is_named(tmp_path: Path) -> None:
+    code, output = SmallCheckout(tmp_path, FAULTY).run("unit", CI="true")
+
+    assert sorted(re.sub(r"running: \d+ .*sleep\(601\)", "running", line) for line in failures_in(output)) == [
+        "3 tests did not run",
+        "tests/unit/test_counted.py::test_cannot (skipped: no network here)",
+        "tests/unit/test_counted.py::test_clean_up",
+        "tests/unit/test_counted.py::test_fails",
+        "unit/test_dies.py: pytest ended with exit code 0",
+        "unit/test_leaves.py: left running",
+    ]
+    assert "the reason" in output
+    assert (code, output.splitlines()[-1]) == (1, "1 passed, 6 failed")
 
 
-def test_a_suite_is_stopped_when_the_time_for_all_is_over(tmp_path: Path) -> None:
-    tally = tmp_path / "tally"
-    tally.touch()
-    with subprocess.Popen(["sleep", "600"]) as suite:
-        run = suites.Run(tmp_path, seed=1, code=None, hang_s=paced(10), end=0)
-        assert suites.wait(suite, tally, run, print) == "stopped, the time for all suites is over"
-        suite.kill()
+def test_a_skip_is_named_and_no_failure_outside_ci(tmp_path: Path) -> None:
+    text = "import pytest\ndef test_passes(): pass\ndef test_cannot(): pytest.skip('no network here')\n"
+    code, output = SmallCheckout(tmp_path, {"tests/unit/test_it.py": text}).run("unit")
+    assert code == 0
+    assert output.splitlines()[-2:] == ["NOT RUN unit: 1 skipped: no network here", "1 passed, 0 failed, 1 skipped"]
 
 
-def test_a_suite_that_takes_longer_than_usual_passes_with_a_note(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    result = run_suite(tmp_path, monkeypatch, "def test_a(): pass\n", minutes=0)
-    suites.print_table([result], 1.0)
-    assert (result.passed, result.failed) == (1, ())
-    assert "longer than usual (0 min)" in capsys.readouterr().out
-
-
-def test_time_limits_grow_with_the_slowness_that_was_measured(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pace, "REFERENCE_S", 0.001)
-    monkeypatch.delenv(pace.VARIABLE)
-    slowness = pace.set_pace()
-    assert slowness > 20 and pace.set_pace() == slowness, "it is measured once"
-    assert pace.paced(2.0) == 2 * slowness and pace.patient(2.0) > pace.paced(2.0)
-
-
-def test_what_a_suite_has_done_is_read_from_its_tally(tmp_path: Path) -> None:
-    records = [("a", "started"), ("b", "started"), ("a", "passed"), ("a", "ended"), ("c", "started"), ("c", "failed")]
-    tally = tmp_path / "tally"
-    tally.write_text("".join(json.dumps({"test": t, "outcome": o, "why": ""}) + "\n" for t, o in records))
-    assert read_tally(tally) == (["a"], ["c"], [], ["b", "c"], 0)
+@pytest.mark.parametrize("text", ["x = 1\n", "import nothing_of_that_name\n"], ids=["no test", "no import"])
+def test_a_suite_that_cannot_be_listed_fails(tmp_path: Path, text: str) -> None:
+    code, output = SmallCheckout(tmp_path, {"tests/unit/test_it.py": text}).run("unit")
+    assert (code, output.splitlines()[-1]) == (1, "0 passed, 1 failed")
 
 
 INTERRUPTED = """
-import os, pathlib, pytest
+import pathlib, time
 def note(name):
-    with open("ran", "a") as ran: ran.write(name)
-@pytest.fixture
-def killed_in_clean_up():
-    yield
-    if not pathlib.Path("repaired").exists(): os._exit(1)
+    with open("ran.note", "a") as ran: ran.write(name)
 def test_a(): note("a")
-def test_b(): note("b"); assert pathlib.Path("repaired").exists()
-def test_c(killed_in_clean_up): note("c")
-def test_d(): note("d")
+def test_b():
+    note("b")
+    if not pathlib.Path("quick.note").exists(): time.sleep(600)
 """
 
 
-def test_a_whole_run_continues_with_what_has_not_passed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    code = Code("product", {})
-    assert run_suite(tmp_path, monkeypatch, INTERRUPTED, code=code).failed
-    (tmp_path / "repaired").touch()
-    for earlier in (1, 4):
-        result = run_suite(tmp_path, monkeypatch, INTERRUPTED, code=code)
-        assert (result.passed, result.earlier, result.failed) == (4, earlier, ())
-    assert (tmp_path / "ran").read_text() == "abc" + "bcd"
-    assert run_suite(tmp_path, monkeypatch, INTERRUPTED, code=Code("changed", {})).earlier == 0
+def test_a_whole_run_repeats_only_what_has_no_valid_pass(tmp_path: Path) -> None:
+    checkout = SmallCheckout(tmp_path, {"tests/unit/test_it.py": INTERRUPTED})
+    first = checkout.head
+    ran = checkout.root / "ran.note"
+    with checkout.start("--whole", "unit") as runner:
+        wait_for(lambda: ran.exists() and ran.read_text() == "ab", 60)
+        runner.terminate()
+        assert "the run was interrupted; running then: tests/unit/test_it.py::test_b" in runner.communicate()[0]
+    assert runner.returncode == 130
+
+    (checkout.root / "quick.note").touch()
+    second = checkout.commit({"docs/index.md": "new", "CHANGELOG.md": "new"})
+    code, output = checkout.run("--whole", "unit")
+    assert (code, ran.read_text()) == (0, "ab" + "b")
+    assert f"{first} (1), {second} (1)" in output
+
+    third = checkout.commit({"zkprov/new.py": ""})
+    code, output = checkout.run("--whole", "--keep-passes", "unit")
+    assert (code, ran.read_text()) == (0, "abb")
+    assert "2 before a change that they depend on" in output
+
+    code, output = checkout.run("--whole", "unit")
+    assert (code, ran.read_text()) == (0, "abb" + "ab")
+    assert re.search(rf"^unit +2 +0 +0 +0 +[\d.]+  {third}$", output, re.MULTILINE)
 
 
 @pytest.mark.parametrize(
-    ("changed", "still_passed"),
-    [("tests/test_a.py", "bc"), ("tests/test_c.py", ""), ("zkprov/x.py", ""), ("tests/test_new.py", "abc")],
+    ("hang_s", "lasts_s", "reason"),
+    [(4, 600, "no test has begun or ended for"), (600, 0.1, "the time for all suites is over")],
+    ids=["hangs", "time is over"],
 )
-def test_a_pass_counts_until_something_changes_that_the_test_may_use(changed: str, still_passed: str) -> None:
-    files = {f"tests/test_{name}.py": b"" for name in "ac"} | {"tests/test_b.py": b"from tests.test_c import x"}
-    before = code_of(files)
-    after = code_of(files | {changed: b"# new"})
-    assert "".join(name for name in "abc" if after.is_same_for(f"tests/test_{name}.py::x", before)) == still_passed
+def test_a_job_is_stopped(tmp_path, monkeypatch, hang_s: float, lasts_s: float, reason: str) -> None:
+    checkout = SmallCheckout(tmp_path, {"tests/unit/test_it.py": "import time\ndef test_slow(): time.sleep(600)\n"})
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    settings = pytest_run.Settings(checkout.root, tmp_path, seed=1, whole=False, hang_s=patient(hang_s))
+    outcomes = []
+
+    jobs = jobs_for(["tests/unit/test_it.py::test_slow"], {})
+    end = time.monotonic() + lasts_s
+    run_jobs(jobs, settings, cores=2, end=end, report=lambda _, outcome: outcomes.append(outcome))
+
+    [[problem]] = [outcome.problems for outcome in outcomes]
+    assert problem.startswith(f"stopped, {reason}")
+    assert not processes_of(tmp_path)
 
 
-def test_leftover_processes_are_killed_and_fail_the_suite(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    text = (
-        "import subprocess, sys\n"
-        "def test_leaves(): subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(601)'], start_new_session=True)\n"
-    )
-    result = run_suite(tmp_path, monkeypatch, text)
-    assert result.passed == 1
-    assert len(result.failed) == 1
-    assert "left running" in result.failed[0] and "sleep(601)" in result.failed[0]
-    assert not suites._leftovers(tmp_path / "base")
+def test_the_longest_job_that_fits_starts_first() -> None:
+    tests = ["tests/unit/a/test_1.py::x", "tests/unit/a/test_2.py::x", "tests/real/test_1.py::x"]
+    tests += ["tests/kubernetes/test_1.py::x", "tests/kubernetes/test_2.py::x"]
+    jobs = jobs_for(tests, {"tests/real/test_1.py::x": 5000})
+    assert [job.name for job in jobs] == ["real/test_1.py", "kubernetes", "unit/a"]
+
+    real, kubernetes, unit = jobs
+    assert next_job(jobs, [], cores=0.1) == real
+    assert next_job([kubernetes, unit], [real], cores=real.suite.cores + unit.suite.cores) == unit
+    assert next_job([kubernetes, unit], [real], cores=real.suite.cores) is None
 
 
-@pytest.mark.parametrize("text", ["", "x = 1\n"], ids=["no file", "no test"])
-def test_a_suite_without_tests_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str) -> None:
-    assert run_suite(tmp_path, monkeypatch, text).failed
+def test_each_folder_with_tests_is_a_suite() -> None:
+    folders = {file.relative_to(ROOT).parts[1] for file in (ROOT / "tests").rglob("test_*.py")}
+    assert folders == {suite.name for suite in SUITES}
 
 
-def test_a_suite_that_does_not_import_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert run_suite(tmp_path, monkeypatch, "import nothing_of_that_name\n").failed
+FILES = {
+    "zkprov/__init__.py": b'__version__ = "1.0.0"\n',
+    "tests/real/test_a.py": b"from tests.support import helper",
+    "tests/real/test_b.py": b'PAGE = ROOT / "docs" / "b.md"\nrun("-m", "tests.soak")',
+    "tests/hosts/test_c.py": b'SCHEMA = ROOT / "docs" / "schema" / name',
+    "tests/unit/project/test_d.py": b"",
+    "tests/support/helper.py": b"import tests.images.build",
+    "tests/images/build.py": b"",
+}
 
 
-def test_a_skip_in_a_suite_counts_as_a_failure_in_ci(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    result = run_suite(tmp_path, monkeypatch, SKIPS, ci=True)
-    assert result.passed == 1
-    assert len(result.failed) == 1 and "no network here" in result.failed[0]
+@pytest.mark.parametrize(
+    ("changed", "repeated"),
+    [
+        ("zkprov/new.py", "abcd"),
+        ("playbooks/new.yml", "abcd"),
+        ("requirements.lock", "abcd"),
+        ("tests/conftest.py", "abcd"),
+        ("tests/real/conftest.py", "abd"),
+        ("tests/real/data.txt", "abd"),
+        ("tests/real/test_a.py", "ad"),
+        ("tests/images/build.py", "ad"),
+        ("tests/images/files/run.sh", "ad"),
+        ("tests/soak/__main__.py", "bd"),
+        ("docs/b.md", "bd"),
+        ("docs/schema/plan.json", "cd"),
+        ("docs/other.md", "d"),
+        ("CHANGELOG.md", "d"),
+        ("zkprov/__init__.py", "d"),
+        ("tests/faults/test_other.py", "d"),
+    ],
+)
+def test_a_pass_counts_until_something_changes_that_the_test_uses(changed: str, repeated: str) -> None:
+    before = Checkout(FILES)
+    after = Checkout(FILES | {changed: b'__version__ = "2.0.0"\n'})
+    files = [file for file in FILES if "/test_" in file]
+    assert "".join(file[-4] for file in files if before.digest_for(file) != after.digest_for(file)) == repeated
 
 
-def test_the_suites_keep_their_limit_on_a_machine_of_half_the_speed() -> None:
-    assert 2 * sum(suite.minutes for suite in suites.SAMPLE) <= suites.LIMIT_MINUTES
+def test_an_edit_of_the_manual_repeats_few_tests_of_this_project(monkeypatch: pytest.MonkeyPatch) -> None:
+    before = read_checkout(ROOT)
+    read_bytes = Path.read_bytes
+    monkeypatch.setattr(Path, "read_bytes", lambda path: b"edited" if path.suffix == ".md" else read_bytes(path))
+    after = read_checkout(ROOT)
+
+    reads_a_page, reads_none = "tests/hosts/test_sudoers.py", "tests/hosts/test_upgrade.py"
+    assert before.digest_for(reads_a_page) != after.digest_for(reads_a_page)
+    assert before.digest_for(reads_none) == after.digest_for(reads_none)

@@ -1,0 +1,1 @@
+"""The test runner behind `make test` and `make test-all`."""

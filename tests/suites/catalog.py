@@ -1,0 +1,77 @@
+"""The suites, and how their tests are divided into jobs. Each job is one run of pytest."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+
+class Suite(NamedTuple):
+    """`name`: its folder below `tests/`.
+
+    `usual_s`: the time of a test that has not run on this machine yet
+    `cores`: how many one of its jobs keeps busy, on average
+    `depth`: tests whose paths agree in this many parts below `tests/` are one job. Tests of one file may share servers.
+    """
+
+    name: str
+    usual_s: float
+    cores: float
+    depth: int = 2
+
+
+SUITES = (
+    Suite("unit", 0.1, 0.7),
+    Suite("cases", 0.1, 0.7, depth=1),
+    Suite("simulation", 0.3, 0.8),
+    Suite("real", 20, 0.8),
+    Suite("faults", 30, 0.6),
+    Suite("hosts", 100, 0.8),
+    Suite("incidents", 30, 0.8),
+    Suite("dependents", 120, 0.8),
+    Suite("containers", 200, 0.8),
+    Suite("kubernetes", 140, 0.8, depth=1),  # all its tests share one cluster
+    Suite("soak", 700, 1.0),
+)
+IN_SAMPLE = ("unit", "cases", "simulation", "real", "hosts")
+
+
+class Job(NamedTuple):
+    """`name`: the file or folder of its tests, below `tests/`. `seconds`: an estimate."""
+
+    name: str
+    suite: Suite
+    tests: tuple[str, ...]
+    seconds: float
+
+
+def file_of(test: str) -> str:
+    """`test`: a node id of pytest."""
+    return test.partition("::")[0]
+
+
+def suite_of(test: str) -> Suite:
+    name = test.split("/")[1]
+    return next(suite for suite in SUITES if suite.name == name)
+
+
+def jobs_for(tests: Iterable[str], measured_s: Mapping[str, float]) -> list[Job]:
+    """The longest job comes first, so that no core waits for it at the end."""
+    groups: dict[tuple[str, Suite], list[str]] = defaultdict(list)
+    for test in tests:
+        suite = suite_of(test)
+        parts = file_of(test).split("/")[1:]
+        groups["/".join(parts[: suite.depth]), suite].append(test)
+
+    jobs = []
+    for (name, suite), members in groups.items():
+        seconds = sum(measured_s.get(test, suite.usual_s) for test in members)
+        jobs.append(Job(name, suite, tuple(members), seconds))
+    return sorted(jobs, key=lambda job: job.seconds, reverse=True)
+
+
+def next_job(waiting: Iterable[Job], running: Iterable[Job], cores: float) -> Job | None:
+    """The first job for which enough cores are free. If nothing runs, any job fits."""
+    taken = sum(job.suite.cores for job in running)
+    return next((job for job in waiting if not taken or taken + job.suite.cores <= cores), None)

@@ -3,9 +3,9 @@
 The same znodes are read on all servers, a batch at a time, and forgotten if they are equal. So the
 memory does not grow with the tree, and a comparison that ends early has seen the same part of each.
 
-Children are listed on one server. That is enough to find a difference: if another server has other
-children, it lacks one of these, or the parent has another number of children there. Its list is read
-too if the parent's stat differs. Otherwise, which needs an equal `pzxid`, its own children are not named.
+Children are listed on the server that has the most. If another server has a child of its own, it must
+lack one of these, and then its list is read too. Writes can blur the numbers, so the lists of a parent
+whose stat differs are merged from the beginning.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, islice
+from posixpath import dirname
 from typing import TYPE_CHECKING, NamedTuple
 
 from zkprov.checks.cluster.topology import Topology
@@ -82,8 +83,8 @@ class Comparison:
 
     def run(self, absent: Sequence[str] = ()) -> Compared:
         """`absent`: why other members are not read."""
-        self._walk()
-        self._settle()
+        self._walk(iter([[self._scope.root]]))
+        self._walk_unlisted()
         servers = self._servers
         failed = self._reader.failed
         problems = [*absent, *(f"{name}: {why}" for name, why in failed.items()), self._stopped]
@@ -99,9 +100,9 @@ class Comparison:
             failed=tuple(failed),
         )
 
-    def _walk(self) -> None:
+    def _walk(self, batches: Iterator[list[str]]) -> None:
         # each entry gives the batches of paths below some parents
-        levels: list[Iterator[list[str]]] = [iter([[self._scope.root]])]
+        levels = [batches]
         while levels and len(self._servers) > 1 and not self._stopped:
             paths = next(levels[-1], None)
             if paths is None:
@@ -117,6 +118,23 @@ class Comparison:
             if len(self._differences) >= MOST_DIFFERENCES:
                 self._stopped = "zkprov stopped, because so many znodes differ"
             self._report(self._znodes)
+        self._settle()
+
+    def _walk_unlisted(self) -> None:
+        """Where a server lacks a znode, compare the siblings that it has instead."""
+        listed = set()
+        for difference in self._differences:  # each walk may append more
+            lacking = [name for name, znode in difference.on.items() if znode is None]
+            for parent in (Parent(dirname(difference.path), 0, (name,)) for name in lacking):
+                if parent not in listed and difference.path != self._scope.root:
+                    listed.add(parent)
+                    self._walk(map(self._not_compared, self._batches_below([parent])))
+
+    def _not_compared(self, paths: Sequence[str]) -> list[str]:
+        """A znode that all servers have was in the first list of its parent."""
+        known = {difference.path for difference in self._differences}
+        readings = zip(paths, self._stats(paths), strict=False)
+        return [path for path, znodes in readings if None in znodes and path not in known]
 
     def _read(self, paths: Sequence[str]) -> list[Parent]:
         """Read the paths on all servers. Returns those with children."""

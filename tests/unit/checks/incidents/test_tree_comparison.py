@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from pathlib import PurePosixPath
+from unittest import mock
 
 import pytest
 from hypothesis import example, given
@@ -77,25 +79,47 @@ def wide(children: int) -> Versions:
 
 
 def with_parents(tree: Versions) -> Versions:
-    return {"/a": 0, **tree} if any(path.startswith("/a/") for path in tree) else tree
+    parents = (str(parent) for path in tree for parent in PurePosixPath(path).parents[:-1])
+    return dict.fromkeys(parents, 0) | tree
 
 
-trees = st.dictionaries(st.sampled_from(["/a", "/a/x", "/a/y", "/b", "/c"]), st.integers(0, 1)).map(with_parents)
+PATHS = ["/a", "/a/x", "/a/x/1", "/a/x/2", "/a/y", "/b", "/b/x", "/c"]
+trees = st.dictionaries(st.sampled_from(PATHS), st.integers(0, 1)).map(with_parents)
 
 
-@given(trees, trees, trees)
-def test_equal_trees_never_differ_and_others_always_do(one: Versions, two: Versions, three: Versions) -> None:
-    assert (not Servers(one, two, three).compare().differences) == (one == two == three)
-
-
-@given(trees, trees, trees)
-@example({"/b": 0}, {"/a": 0}, {"/a": 0, "/a/x": 0})
-def test_servers_are_grouped_by_equal_trees(one: Versions, two: Versions, three: Versions) -> None:
-    servers = Servers(one, two, three, same_pzxid=False)
-    compared = servers.compare()
-    assert sorted(name for group in compared.alike for name in group) == ["zk1", "zk2", "zk3"]
+@pytest.mark.parametrize("most_merged", [0, compare_trees.MOST_MERGED])
+@given(st.lists(trees, min_size=2, max_size=4), st.booleans())
+@example([{"/b": 0}, {"/a": 0}, {"/a": 0, "/a/x": 0}], True)
+@example([{"/a": 0, "/b": 0}, {"/c": 0}, {"/c": 1}], False)
+def test_each_difference_is_named_and_only_equal_trees_are_grouped(
+    most_merged: int, forest: list[Versions], same_pzxid: bool
+) -> None:
+    servers = Servers(*forest, same_pzxid=same_pzxid)
+    with mock.patch.object(compare_trees, "MOST_MERGED", most_merged):
+        compared = servers.compare()
+    assert (not compared.differences) == all(tree == forest[0] for tree in forest)
+    assert sorted(name for group in compared.alike for name in group) == list(servers.trees)
     assert all(servers.trees[name] == servers.trees[group[0]] for group in compared.alike for name in group)
-    assert len(compared.alike) == len({frozenset(tree.items()) for tree in (one, two, three)})
+    assert len(compared.alike) == len({frozenset(tree.items()) for tree in forest})
+
+    paths = sorted(set().union(*servers.trees.values()))
+    on_servers = zip(paths, *servers.stats(paths).values(), strict=True)
+    differing = [path for path, *znodes in on_servers if len({znode and znode.compared for znode in znodes}) > 1]
+    assert [difference.path for difference in compared.differences] == differing
+    assert (compared.znodes, compared.problems) == (len(paths), ())
+
+
+def test_a_znode_that_a_server_gets_late_causes_no_second_list() -> None:
+    servers = Servers(wide(5), wide(5))
+    late = servers.trees["zk2"]
+    servers.before_reading = lambda number: late.pop("/wide/3") if number == 3 else late.update({"/wide/3": 0})
+    assert equal_trees(servers.compare()).verdict is Verdict.PASS
+    assert servers.listed == [("zk1", "/"), ("zk1", "/wide")]
+
+
+def test_the_siblings_of_a_subtree_that_a_server_lacks_are_not_compared() -> None:
+    compared = Servers({"/a": 0}, {"/b": 0}).compare("/a")
+    assert [difference.path for difference in compared.differences] == ["/a"]
 
 
 def test_names_a_znode_that_only_another_server_has() -> None:

@@ -101,6 +101,7 @@ class Layout(NamedTuple):
                 self.install(machine)
             else:
                 machine.shell("systemctl stop zookeeper")
+                self.add_flag(machine, BRIEF)
             settings = ZOO_CFG.format(data_dir=self.data_dir) + self.settings
             if len(machines) == 1:
                 settings += "standaloneEnabled=false\n"

@@ -27,11 +27,11 @@ SUITES = (
     Suite("simulation", 0.3, 0.8),
     Suite("real", 20, 0.8),
     Suite("faults", 30, 0.6),
-    Suite("hosts", 100, 0.8),
+    Suite("hosts", 100, 1.2),
     Suite("incidents", 30, 0.8),
     Suite("dependents", 120, 0.8),
-    Suite("containers", 200, 0.8),
-    Suite("kubernetes", 140, 0.8, depth=1),  # all its tests share one cluster
+    Suite("containers", 200, 1.2),
+    Suite("kubernetes", 140, 1.2, depth=1),  # all its tests share one cluster
     Suite("soak", 700, 1.0),
 )
 IN_SAMPLE = ("unit", "cases", "simulation", "real", "hosts")

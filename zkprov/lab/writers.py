@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import select
 import signal
 import subprocess
 import sys
@@ -25,6 +24,7 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.limits import SYSTEM_FILE, WRITER_RECORD
 from zkprov.system.environment import for_others
+from zkprov.system.process_handle import handle_of
 from zkprov.system.waiting import Deadline, wait_until
 
 FOLDER = "writers"
@@ -123,20 +123,12 @@ def stop_writers(lab: Path, timeout_s: float = 5.0, module: str = MODULE, how: s
     """End the processes of `module`, and wait for that. Returns how many there were."""
     ended = 0
     for pid in list(running_writers(lab, module)):
-        with contextlib.suppress(ProcessLookupError):
-            handle = os.pidfd_open(pid)
-            try:
-                # opened before this check, because the process id may have been reused
-                if not _is_writer(pid, lab, module):
-                    continue
-                signal.pidfd_send_signal(handle, how)
-                poll = select.poll()
-                poll.register(handle, select.POLLIN)
-                if not poll.poll(int(timeout_s * 1000)):
-                    problem = f"the test client {pid} does not end after {how.name}"
-                    raise NotHealthyError(problem, place=str(lab))
-                ended += 1
-            finally:
-                os.close(handle)
+        with contextlib.suppress(ProcessLookupError), handle_of(pid) as handle:
+            if not _is_writer(pid, lab, module):
+                continue
+            handle.send(how)
+            if not handle.ends_within(timeout_s):
+                raise NotHealthyError(f"the test client {pid} does not end after {how.name}", place=str(lab))
+            ended += 1
     _reap_children()
     return ended

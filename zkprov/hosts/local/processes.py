@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import select
 import signal
 from collections.abc import Iterable, Iterator
 from pathlib import Path
@@ -19,6 +18,7 @@ from zkprov.model.limits import SYSTEM_FILE
 from zkprov.remote.process.server_owner import belongs_to, server_users
 from zkprov.remote.process.server_processes import MAIN_CLASS as MAIN_CLASS_BYTES
 from zkprov.remote.process.server_processes import process_state
+from zkprov.system.process_handle import handle_of
 from zkprov.system.waiting import Deadline
 
 MAIN_CLASS = MAIN_CLASS_BYTES.decode()
@@ -93,18 +93,11 @@ def end(servers: Iterable[ServerProcess], timeout_s: float) -> list[ServerProces
 
 def send(server: ServerProcess, number: signal.Signals) -> bool:
     """Sends a signal. Returns False if the server has ended. A later process with the same pid never gets it."""
-    try:
-        handle = os.pidfd_open(server.pid)
-    except ProcessLookupError:
-        return False
-    try:
-        if server_process(server.pid) != server:
-            return False
-        with contextlib.suppress(ProcessLookupError):
-            signal.pidfd_send_signal(handle, number)
-        return True
-    finally:
-        os.close(handle)
+    with contextlib.suppress(ProcessLookupError), handle_of(server.pid) as handle:
+        if server_process(server.pid) == server:
+            handle.send(number)
+            return True
+    return False
 
 
 def await_end(servers: Iterable[ServerProcess], timeout_s: float) -> list[ServerProcess]:
@@ -115,21 +108,10 @@ def await_end(servers: Iterable[ServerProcess], timeout_s: float) -> list[Server
     deadline = Deadline(timeout_s)
     left = []
     for server in servers:
-        try:
-            handle = os.pidfd_open(server.pid)
-        except ProcessLookupError:
-            continue
-        try:
-            if process_state(server.pid)[1] != server.started:
-                continue  # another process has this number now
-            poll = select.poll()
-            poll.register(handle, select.POLLIN)
-            if not poll.poll(int(deadline.left_s * 1000)):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError), handle_of(server.pid) as handle:
+            is_same_process = process_state(server.pid)[1] == server.started
+            if is_same_process and not handle.ends_within(deadline.left_s):
                 left.append(server)
-        except (FileNotFoundError, ProcessLookupError):
-            continue
-        finally:
-            os.close(handle)
     return left
 
 

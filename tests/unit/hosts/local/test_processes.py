@@ -65,6 +65,16 @@ def test_a_server_is_ended_with_all_its_threads(process) -> None:
     assert process.wait(0) == -15
 
 
+def test_a_python_without_pidfd_functions_ends_a_server_too(process, monkeypatch) -> None:
+    monkeypatch.delattr("os.pidfd_open", raising=False)
+    monkeypatch.delattr("signal.pidfd_send_signal", raising=False)
+    server = _found(process)
+    assert await_end([server], 0.05) == [server]
+    assert end([server], patient(5)) == []
+    assert process.wait() < 0
+    assert end([server], patient(5)) == []
+
+
 def test_another_process_of_that_number_is_not_waited_for(process) -> None:
     server = _found(process)
     earlier = ServerProcess(server.pid, server.started - 1, server.zoo_cfg)

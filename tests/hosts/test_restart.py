@@ -72,9 +72,7 @@ def test_machines_are_restarted_with_other_files(operator: Callable[[int], Opera
     machine.shell("systemd-run python3 -m http.server 3999; until ss -Hltn sport 3999 | grep -q .; do sleep 0.1; done")
     _variables(document, host.name).update(zkprov_election_port=3999)
     made.inventory.write_text(yaml.safe_dump(document))
-    zkprov("set-address", host.name, *QUICK).expect(
-        4, "something listens at", ":3999 already", "this step changed nothing"
-    )
+    zkprov("set-address", host.name, *QUICK).expect(4, f"{host.name} cannot listen at", ":3999: address already in use")
     _variables(document, host.name).update(zkprov_election_port=3998)
     made.inventory.write_text(yaml.safe_dump(document))
     pid = machine.shell("pgrep -f [Q]uorumPeerMain")

@@ -226,7 +226,9 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
     link: Link, source: Peer, target: Peer, at: HostPort, outcome: str, of_target: LinkReport
 ) -> Link:
     listener = of_target.listener
-    if target.runs and listener.state is ListenerState.NO_SUCH_ADDRESS:
+    # a follower has no quorum port, so another program has one of its new ports
+    is_new_port_taken = target.former is not None and not target.leads and listener.state is ListenerState.IN_USE
+    if is_new_port_taken or (target.runs and listener.state is ListenerState.NO_SUCH_ADDRESS):
         why = f"{target.name} cannot listen at its address {listener.detail}"
         return link._replace(verdict=Verdict.FAIL, why=why, is_about_address=True)
     if outcome == Outcome.OPEN:

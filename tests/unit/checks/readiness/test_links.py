@@ -66,6 +66,15 @@ def test_a_refusal_counts_only_if_something_listened(outcome, state, leads, verd
     assert judged(peer(1), target, PortKind.QUORUM, outcome, ListenerReport(state, "10.0.0.2")).verdict is verdict
 
 
+def test_a_new_port_that_another_program_has_is_a_failure_with_its_cause():
+    moving = peer(2)._replace(former=server(2))
+    in_use = ListenerReport(ListenerState.IN_USE, "10.0.0.2:3999: address already in use")
+    link = judged(peer(1), moving, PortKind.QUORUM, Outcome.REFUSED, in_use)
+    assert (link.verdict, link.is_about_address) == (Verdict.FAIL, True)
+    assert link.why == "zk2 cannot listen at its address 10.0.0.2:3999: address already in use"
+    assert judged(peer(1), moving._replace(leads=True), PortKind.QUORUM, Outcome.OPEN, in_use).verdict is Verdict.PASS
+
+
 def test_a_listener_that_has_given_up_leaves_the_link_unanswered_and_hides_no_failure():
     given_up = judged(peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED, ListenerReport(ListenerState.GIVEN_UP))
     failed = judged(peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED)

@@ -59,6 +59,38 @@ def test_sync_does_not_create_an_ensemble_that_missed_the_first_surveys():
     assert [joiner.host for joiner in plan.joiners] == ["zk4"]
 
 
+ADOPTED = (*NOT_ADOPTED, "zkprov adopt --soak 1s")
+WITH_LEDGER = (*WITH_SPARE, "restart zk1")
+PLANS = {
+    "adopt": NOT_ADOPTED,
+    "adopt --revert": ADOPTED,
+    "leave": ADOPTED,
+    "restart": WITH_LEDGER,
+    "restart zk1": WITH_LEDGER,
+    "restart zk3 --reboot": WITH_LEDGER,
+    "add-node zk4": WITH_LEDGER,
+    "add-node --all-missing": WITH_LEDGER,
+    "replace-node zk1 zk4": WITH_LEDGER,
+    "sync": WITH_LEDGER,
+    "remove-node zk1": ("healthy 5",),
+    "set-role zk1 observer": ("healthy 5",),
+    "downgrade --to 3.8.6 --reason bug": ("healthy 3",),
+}
+
+
+@pytest.mark.parametrize("command", PLANS)
+def test_a_first_survey_without_answers_changes_no_plan(command):
+    scene = Scene(*PLANS[command], checked=False)
+    usual = scene.play(f"zkprov {command} --dry-run").plan
+    assert usual, scene.last.text
+    for way in ("lost", "late"):
+        outcome = scene.play(f"withhold survey of all {way} #1", f"zkprov {command} --dry-run")
+        assert scene.world.answers.missed
+        assert outcome.exit_code == ExitCode.DONE, outcome.text
+        assert (outcome.plan.steps, outcome.plan.notes) == (usual.steps, usual.notes)
+        scene.play("mend")
+
+
 HOST_QUESTIONS = [
     (WITH_SPARE, "add-node zk4", "jvm of zk1"),
     (WITH_SPARE, "add-node zk4", "jvm of zk4"),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from functools import cache
 from pathlib import Path
 from random import Random
 
@@ -15,7 +16,7 @@ from tests.simulation.explore.__main__ import main
 from tests.simulation.explore.agreement import play_states, states
 from tests.simulation.explore.changes import CHANGES
 from tests.simulation.explore.checked_play import VIOLATED, play_checked
-from tests.simulation.explore.every_point import WAYS, combinations_of, scenarios_in
+from tests.simulation.explore.every_point import WAYS, combinations_of, points_of, scenarios_in
 from tests.simulation.explore.findings import play_all
 from tests.simulation.explore.one_change import Case, cases, play_cases
 from tests.simulation.explore.properties import Promise
@@ -25,6 +26,8 @@ from tests.simulation.explore.sequences import play_sequences
 from tests.simulation.explore.short_scenarios import counterexample, short_scenarios
 from tests.simulation.explore.syncs import IN_SYNC, play_pairs
 from tests.simulation.explore.withheld import play_withheld
+from tests.simulation.language.script import Command, parse
+from tests.simulation.scene import Scene
 
 ROOT = Path(__file__).parents[2]
 RULE_CASES = [case for case in read((Path(__file__).parent / "scenarios/rules.txt").read_text()) if case.command]
@@ -42,14 +45,34 @@ def draw(pytestconfig):
     return some
 
 
+def is_during_run(change, scenario):
+    """Whether the fault comes after the first event of the run, so that not even a kill keeps it from beginning."""
+    point = scenario[len(change.before) + 1].removeprefix("at ").partition(": ")[0]
+    return points_of(change).index(point) >= points_before_run(change)
+
+
+@cache
+def points_before_run(change):
+    scene = Scene(*change.before, checked=False)
+    scene.play(change.command, "at event run.begun: kill")
+    return len(scene.stage.points)
+
+
 @pytest.mark.parametrize("change", CHANGES, ids=lambda change: change.name)
 def test_a_fault_at_any_point_breaks_no_promise(change, pytestconfig):
     count = 15 if pytestconfig.option.whole else 2
     # with one seed, all changes would get the same faults
     seed = pytestconfig.option.seed * len(CHANGES) + CHANGES.index(change)
-    findings = play_all(fault_scenarios(Selection([change.name], scenarios=count, seed=seed)))
-    assert findings.scenarios == count
-    assert not findings.counts, findings.as_scenarios()
+    samples = (fault_scenarios(Selection([change.name], scenarios=count, seed=seed + 1000 * x)) for x in range(100))
+    scenarios = next(sample for sample in samples if any(is_during_run(change, scenario) for scenario in sample))
+    assert len(scenarios) == count
+
+    earlier_commands = sum(isinstance(action, Command) for action in parse(change.before).actions)
+    for scenario in scenarios:
+        played = play_checked(scenario)
+        shown = "\n".join((*scenario, "----", played.text))
+        assert played.violation is None and "never reached" not in played.text, shown
+        assert played.player.outcomes[earlier_commands].events or not is_during_run(change, scenario), shown
 
 
 @pytest.mark.parametrize("change", CHANGES, ids=lambda change: change.name)

@@ -138,7 +138,11 @@ def test_3_4_gets_another_release_first(make_machines: MakeMachines, tmp_path: P
     """It has no snapshot yet, and ignores the settings. So the members restart twice, by one plan."""
     old = Years(make_machines, tmp_path, OLDEST, known=("3.5.10",))
     with Load(old.hosts, per_s=50) as load, Sampler(SimpleNamespace(hosts=old.hosts)) as sampler:
-        done = old.zkprov(*ADOPT, timeout_s=600).expect(0, "zkprov can change the members", "no snapshot yet on zk")
+        # a follower has a snapshot only if the first election has brought it one
+        lacking = [m.name for m in old.machines if "snapshot." not in m.shell(f"ls {OLDEST.data_dir}/version-2")]
+        done = old.zkprov(*ADOPT, timeout_s=600).expect(0, "zkprov can change the members")
+        (named,) = set(re.findall(r"no snapshot yet on ([^:]+):", done.said))
+        assert sorted(re.findall(r"zk\d", named)) == lacking
         assert len(re.findall(r"\d restart zk1 with", done.said)) == 2
     sampler.one_leader()
     assert load.acknowledged and not any(load.missing(h) for h in old.hosts)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from tests.simulation.scene import Scene
-from tests.simulation.world import faults
 from tests.simulation.world.build import add_spare
 from zkprov.model.errors import BadInput, BusyError, StaleError
 from zkprov.model.survey.clients import client_lines
@@ -16,12 +15,12 @@ FENCED, MOVING, MOVED, RESTORED = (f"after journal keep #{number}" for number in
 
 
 class Restoring(Scene):
-    """Three servers, whose backup has the data of zk1. `images`: their disks at the time of the backup."""
+    """Three servers, whose backup has the data of zk1. `put_back` returns to their disks of that time."""
 
     def __init__(self, *setup: str) -> None:
         super().__init__("healthy 3", *setup)
         self.command = self.back_up()
-        self.images = {name: faults.back_up(machine) for name, machine in self.world.machines.items()}
+        self.play("back up zk1, zk2, zk3")
 
     def back_up(self) -> str:
         """Returns the command that restores the new backup."""
@@ -34,9 +33,7 @@ class Restoring(Scene):
 
     def put_back(self, *names: str) -> None:
         """These hosts get their former disks back, and start."""
-        for name in names:
-            faults.restore(self.world, self[name], self.images[name])
-        self.play("wait 15s")
+        self.play(f"restore {', '.join(names)}", "wait 15s")
 
     def ends_because(self, why: str) -> None:
         error = self.play(self.command).error

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from tests.simulation.explore import truth
 from tests.simulation.explore.kept_writes import KeptWrites, acknowledged_on_disks
+from tests.simulation.explore.restored_data import RestoredData, chosen_part
 from tests.simulation.language.script import NEWCOMERS, Fault, Operator, Setup
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.language.stage import Listener, Running
@@ -52,6 +53,7 @@ _MEMBERS = re.compile(r"members (\{[\d,]+\}(?: \+\d+o)*)")
 class Promise(StrEnum):
     ONE_QUORUM = "two leaders are possible"
     NO_LOST_WRITE = "an acknowledged write is lost"
+    RESTORED_DATA = "the data is not that of the backup"
     NEWCOMERS = "newcomers are a quorum"
     QUORUM_KEPT = "the quorum is lost"
     SPARE_KEPT = "no failure is tolerated any more"
@@ -105,6 +107,7 @@ class CheckedStage(SimulatedStage):
         self.outcomes: list[CommandOutcome] = []
         self._may_lose_writes = False
         self._kept_writes = KeptWrites()
+        self._restored: RestoredData | None = None
         self._is_founding = setup.empty
         # only a static configuration and ZooKeeper 3.5 excuse an empty server that votes; R5 forbids it elsewhere
         self._empty_servers_vote = setup.static or setup.release.startswith("3.5.")
@@ -160,9 +163,13 @@ class CheckedStage(SimulatedStage):
             self.newcomers.note(founders=True)
         self.fault_at = self.world.now
         self._may_lose_writes |= fault.verb in FOREIGN_CHANGES
-        if fault.verb == "wipe" and self._empty_servers_vote:
-            may_start_empty = any(truth.may_start_empty(self.world.machines[name]) for name in fault.servers)
-            self._may_lose_writes |= may_start_empty
+        wiped = [self.world.machines[name] for name in fault.servers] if fault.verb == "wipe" else []
+        votes_empty = self._empty_servers_vote and any(map(truth.may_start_empty, wiped))
+        self._may_lose_writes |= votes_empty
+        if votes_empty or fault.verb in (*FOREIGN_CHANGES, "diverge"):
+            self._restored = None
+        if wiped and self._restored is not None:
+            self._restored.give_up_destroyed()
         if fault.verb == "diverge":
             self._kept_writes.forget_divergences()
         if fault.verb in ("wipe", "restore"):
@@ -208,6 +215,8 @@ class CheckedStage(SimulatedStage):
             if wiped := [name for f in self.faults[faults_before:] if f.verb == "wipe" for name in f.servers]:
                 self._kept_writes.forget(wiped)
                 self._kept_writes.give_up_destroyed(world)
+        if watcher.restored is not None and outcome.exit_code == 0:
+            watcher.restored.note_started()
         self.outcomes.append(outcome)
         self.was_left_healthy = is_healthy(world)
         # a run that succeeds has last judged the ensemble at its last gates, and Ctrl-C ends one without a judgement
@@ -236,8 +245,29 @@ class CheckedStage(SimulatedStage):
         if words[0] not in ("resume", "abort"):
             is_founding_sync = words[0] in ("sync", "apply") and self._is_being_founded
             self._purpose = ("bootstrap" if is_founding_sync else _kind_of(words), *words[1:])
-        # a repair gives up writes on purpose; `KeptWrites` judges those that `heal` and `recover` must keep
-        self._may_lose_writes |= _kind_of(words) in REPAIRS - {"bootstrap"}
+        if words[0] in ("heal", "recover"):
+            # they give up writes on purpose; `KeptWrites` judges those that they must keep
+            self._may_lose_writes = True
+            self._restored = None
+
+    def begin_restore(self, words: Sequence[str]) -> RestoredData | None:
+        """Returns the restore that the command begins or continues."""
+        earlier = self._restored
+        part = chosen_part(self.world, words)
+        if earlier is not None and any(map(truth.has_unfinished_recovery, self.journals.values())):
+            names_backup = any(name in words for name in earlier.first.backups)
+            if part is None or part[1] is earlier.saved or not names_backup:
+                return earlier
+        self._restored = RestoredData(self.world, *part) if part else None
+        return self._restored
+
+    def note_restore_act(self, restored: RestoredData, act: str) -> None:
+        """Until the backup is loaded, as after an abort, no write may be lost. From then on, `restored` judges them."""
+        if act.startswith("backup-restore "):
+            self._may_lose_writes = True
+            restored.note_loaded()
+        elif act.startswith("start "):
+            restored.note_started()
 
     def before_act(self, words: Sequence[str]) -> None:
         self.note_purpose(words)
@@ -316,6 +346,10 @@ class CheckedStage(SimulatedStage):
             raise Violation(Promise.NO_LOST_WRITE)
         if lost := self._kept_writes.lost_from(self.world):
             raise Violation(Promise.NO_LOST_WRITE, f"the repair has not kept all that {', '.join(lost)} had")
+        if self._restored is not None and (wrong := self._restored.wrong_data()):
+            raise Violation(Promise.RESTORED_DATA, wrong)
+        if self._restored is not None and self._restored.has_lost_writes:
+            raise Violation(Promise.NO_LOST_WRITE, "it was made after the restore")
 
     def _check_writes_are_stored(self) -> None:
         stored = [machine.data.last for machine in self.world.machines.values() if machine.data is not None]
@@ -420,6 +454,7 @@ class _Watcher:
         self.times = [*listener.times, LONGEST_S]
         self.acts: list[str] = []
         self.was_interrupted = False
+        self.restored: RestoredData | None = None
         self._running: Running | None = None
 
     def kill(self) -> None:
@@ -452,6 +487,10 @@ class _Watcher:
         when, _, act = point.partition(" ")
         if act == "journal begin":
             self._stage.note_purpose(self._words)
+            if self.restored is None and _kind_of(self._words) == "restore":
+                self.restored = self._stage.begin_restore(self._words)
+        if self.restored is not None and when == "after":
+            self._stage.note_restore_act(self.restored, act)
         is_judged = not act.startswith(RECORDS) or act.startswith(("write-list", "write-dynamic-file", "write-myid"))
         if is_judged and when == "after":
             self.acts.append(act)

@@ -12,6 +12,7 @@ from tests.simulation.world.world import World
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.quorum import tolerated_failures
 from zkprov.model.config.zoo_cfg import POINTER
+from zkprov.model.repair.recovery import UNFINISHED
 from zkprov.model.survey.ledger_entries import LedgerEntries
 
 NEWCOMER_S = 900.0
@@ -49,6 +50,10 @@ def is_open_in(journal: JournalFile) -> bool:
 
 def has_run(journal: JournalFile) -> bool:
     return bool(journal.database.execute("SELECT 1 FROM run").fetchone())
+
+
+def has_unfinished_recovery(journal: JournalFile) -> bool:
+    return bool(journal.database.execute("SELECT 1 FROM document WHERE kind = ?", (UNFINISHED,)).fetchone())
 
 
 def fenced_members(world: World) -> list[str]:

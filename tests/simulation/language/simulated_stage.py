@@ -25,6 +25,7 @@ from tests.simulation.world.world import World
 from zkprov.model.inventory.hosts import SUPER_PASSWORD
 
 PLAN_FILE = "plan.json"
+BACKUP = "BACKUP"
 
 ON_EACH_MACHINE: dict[str, Callable[[World, Machine], None]] = {
     "crash": faults.crash,
@@ -124,6 +125,9 @@ class SimulatedStage:
     def run(self, words: Sequence[str], operator: Operator, listener: Listener) -> CommandOutcome:
         if PLAN_FILE in words:
             return self._run_with_plan_file(words, operator, listener)
+        if BACKUP in words:
+            newest = max(name for machine in self.world.machines.values() for name in machine.backups)
+            words = [newest if word == BACKUP else word for word in words]
         process = Process(self.world)
         command = SimulatedCommand(process, self.journals[operator], words)
         command.readers.append(lambda event: listener.on_event(event, command))

@@ -120,7 +120,7 @@ def test_an_openssl_without_a_result_leaves_the_disk_unanswered(tmp_path: Path, 
 
 
 def test_an_old_python_opens_a_store_too(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.delattr(os, "memfd_create")
+    monkeypatch.delattr(os, "memfd_create", raising=False)
     assert keys_by(settings_for(tmp_path / "keys.p12", pkcs12(PEM))).matches
 
 

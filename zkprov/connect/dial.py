@@ -21,6 +21,7 @@ from typing import TypeVar
 
 from zkprov import debug_log
 from zkprov.connect.logged_answers import connect_text, place_and_question, summary_of
+from zkprov.connect.shared_result import shared_result
 from zkprov.connect.threads import CallQueue, in_thread
 from zkprov.connect.tls import Tls, untrusted
 from zkprov.connect.tunnels import NO_TUNNELS, TunnelBroken, Tunnels
@@ -195,12 +196,8 @@ class Dialer:
         if is_ip_address(at.host) or at in self._tunnels:  # a tunnelled name is resolved at the far end
             return ((at.host, at.port),)
         if at not in self._resolved:
-            task = self._loop.create_task(self._ask_resolver(at))
-            self._resolved[at] = task
-            # all callers may have given up by then; without this, asyncio prints a traceback
-            task.add_done_callback(lambda done: done.cancelled() or done.exception())
-        # shielded, because a caller that gives up must not cancel the lookup for the others
-        return await asyncio.shield(self._resolved[at])
+            self._resolved[at] = self._loop.create_task(self._ask_resolver(at))
+        return await shared_result(self._resolved[at])
 
     async def endpoint(self, at: HostPort) -> Address | None:
         """The first address of `at`, or None if it does not resolve in time."""

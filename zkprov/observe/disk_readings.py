@@ -15,6 +15,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from zkprov.connect.dial import Dialer
+from zkprov.connect.shared_result import shared_result
 from zkprov.connect.threads import in_thread
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.limits import SLOW_HOST_S
@@ -61,7 +62,7 @@ class DiskReadings:
 
         source = f"disk@{name}"
         # the reader returns a fact itself; the outer one only tells whether it was late or failed
-        read = await dialer.fact(source, partial(asyncio.shield, result))
+        read = await dialer.fact(source, partial(shared_result, result))
         if read.value is not None:
             return replace(read.value, at=max(read.at, read.value.at))
         if read.outcome is not FactOutcome.TIMEOUT:

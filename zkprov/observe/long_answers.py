@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 from zkprov.connect.dial import Dialer, Unanswered
+from zkprov.connect.shared_result import shared_result
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.limits import MAX_ANSWER
 from zkprov.model.survey.facts import Fact, FactOutcome
@@ -115,7 +116,7 @@ class LongAnswers:
             self._last[at, word] = answer
             answer.reading = asyncio.create_task(answer.read(dialer, at, word))
             try:
-                text = await asyncio.shield(answer.reply)
+                text = await shared_result(answer.reply)
             finally:
                 if not answer.sent:
                     answer.reading.cancel()

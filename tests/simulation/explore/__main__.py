@@ -15,7 +15,7 @@ import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
-from multiprocessing import Pool
+from multiprocessing import get_context
 
 from tests.simulation.explore.findings import Findings
 from tests.simulation.explore.progress import Progress
@@ -83,7 +83,9 @@ def _play(jobs: Sequence[Job], processes: int, progress: Progress) -> None:
     """Reports each finding at once. Ctrl-C ends it early, with what was found so far."""
     began = reported_at = time.monotonic()
     with (
-        Pool(processes, initializer=signal.signal, initargs=(signal.SIGINT, signal.SIG_IGN)) as pool,
+        get_context("fork").Pool(
+            processes, initializer=signal.signal, initargs=(signal.SIGINT, signal.SIG_IGN)
+        ) as pool,
         suppress(KeyboardInterrupt),
     ):
         for job, findings, cpu_s in pool.imap_unordered(_play_job, jobs):

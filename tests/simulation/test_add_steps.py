@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
-import msgspec
 import pytest
+from msgspec.structs import replace
 
+from tests.simulation.edges import machines
+from tests.simulation.edges.disk import read_disk
 from tests.simulation.explore import truth
 from tests.simulation.explore.rules import without_rule
 from tests.simulation.scene import Scene
 from tests.simulation.step_views import events, records_and_acts, results_of_steps, steps_in_records
 from tests.simulation.world.oracle import live_config
 from zkprov.model.cluster.server import Role
+from zkprov.model.config.jvm_flags import Flags
 from zkprov.model.host import disk_mark
+from zkprov.operations.add_node.steps import ROLE_CHANGE_TIMEOUT_S
+from zkprov.plan.run_state import State
 
 THREE = ("healthy 3", "spare zk4")
 JOINER_FAILS = ("add zk4 --step-timeout 5s", "before step 3: crash zk4")
@@ -135,7 +140,7 @@ def test_an_undone_run_suggests_the_joiners_that_are_left(role: str) -> None:
 
 def test_an_undone_run_suggests_the_role_that_overrides_the_inventory() -> None:
     scene = Scene(*THREE, "break start zk4")
-    scene["zk4"].host = msgspec.structs.replace(scene["zk4"].host, role=Role.OBSERVER)
+    scene["zk4"].host = replace(scene["zk4"].host, role=Role.OBSERVER)
     scene.play("add zk4 --role participant")
     assert scene.last.result.next[-1] == "zkprov add-node zk4 --role participant"
 
@@ -179,3 +184,124 @@ def test_the_run_refuses_a_promotion_that_its_plan_should_have_refused() -> None
     outcome = scene.play("zkprov apply plan.json")
     assert scene.summary == "failed at step 3: R4 spare; undone; members {1,2,3}"
     assert "in sync without the joiner" in outcome.text
+    assert outcome.commands[0] == "status"
+
+
+def test_a_joiner_with_a_running_server_is_left_alone_and_the_operator_looks_first() -> None:
+    scene = Scene(*THREE, "add zk4", "at after journal begin: clone zk1, zk4")
+    assert "zk4 has a running server or data" in scene.last.result.headline
+    assert (scene.last.commands[0], scene.acts) == ("status", [])
+
+
+def test_the_joiner_gets_the_members_settings_unless_the_inventory_decides() -> None:
+    def has_setting(command: str) -> bool:
+        scene = Scene(*THREE)
+        for name in ("zk1", "zk2", "zk3"):
+            scene[name].files[scene[name].host.zoo_cfg] += "maxSessionTimeout=90000\n"
+            scene[name].server.settings["maxSessionTimeout"] = "90000"
+        assert scene.play(f"{command} --settle 0").exit_code == 0
+        return "maxSessionTimeout" in scene["zk4"].server.settings
+
+    assert has_setting("add zk4") and not has_setting("sync")
+
+
+def test_a_joiner_that_is_no_member_after_its_start_is_said_to_be_none() -> None:
+    scene = Scene(*THREE, "add zk4", "at after fence zk4: kill", "wait 10s", "abort")
+    assert scene.last.result.undone == "zk4 is not a member"
+    assert (scene.acts, scene.fenced) == ([], [])
+
+
+def test_abort_says_why_a_host_remains_as_it_is() -> None:
+    result = Scene(*THREE, "add zk4", "before step 2: interrupt", "cut off zk4", "abort").last.result
+    assert [line.partition(": ")[0] for line in result.evidence] == ["zk4 remains as it is"]
+
+
+def test_abort_does_not_wait_for_a_new_voter_that_serves() -> None:
+    scene = Scene(*THREE, "add zk4", "at after reconfig #2: kill", "wait 10s", "abort")
+    assert events(scene, "undo") == []
+
+
+def test_abort_ends_as_soon_as_the_new_voter_serves() -> None:
+    scene = Scene(*THREE, "add zk4", "at after reconfig #2: kill", "crash zk4", "wait 10s")
+    began = scene.world.now
+    scene.play("abort", "after 10s: start zk4")
+    assert 10 < scene.world.now - began < 20
+
+
+def test_abort_does_not_wait_for_a_joiner_that_it_has_stopped() -> None:
+    scene = Scene(*THREE, "add zk4", "before step 3: interrupt", "abort")
+    assert "waiting" not in scene.undo_notes
+
+
+@pytest.mark.parametrize("role", ["observer", "participant"])
+def test_the_gates_are_asked_when_the_joiner_serves_in_its_new_role(role: str) -> None:
+    """Otherwise each change of the role would show the operator a failing gate, or cost a fixed wait."""
+    scene = Scene(*THREE)
+    scene.world.is_punctual = True
+    scene.play(f"add zk4 --role {role} --settle 0 --samples 1")
+    assert events(scene, "gate") == []
+    assert max(event["took_s"] for event in events(scene, "step.done")[1:]) < ROLE_CHANGE_TIMEOUT_S
+
+
+def test_a_promotion_that_is_refused_at_the_last_moment_says_what_to_do() -> None:
+    scene = Scene("healthy 3", "leader zk1", "spare zk4")
+    result = scene.play("add zk4", "before step 3: wipe zk2; wait 10s; wipe zk3; wait 10s").result
+    assert result.headline == "Stopped at step 3 of 4: newcomers: {2,3,4}; a quorum of {1,2,3,4} is 3 (R2)."
+    assert result.next[0] == "wait until their newcomer period is over"
+
+
+def test_a_signal_ends_the_wait_of_an_abort_for_a_new_voter() -> None:
+    scene = Scene(*THREE, "add zk4", "at after reconfig #2: kill", "crash zk4", "wait 10s")
+    began = scene.world.now
+    assert scene.play("abort", "after 5s: interrupt").result.state is State.STOPPED
+    assert scene.world.now - began < 7
+
+
+def test_the_installation_is_shown_with_its_host() -> None:
+    phases = [event.evidence for event in Scene(*THREE, "add zk4 --settle 0").last.events if "phase" in event.evidence]
+    assert ("installing", "zk4") in [(phase["phase"], phase["host"]) for phase in phases]
+
+
+def test_properties_that_cannot_be_compared_are_reported_and_stop_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    def without_process(world, host):
+        fact = read_disk(world, host)
+        is_hidden = host.name == "zk1" and fact.value is not None
+        return replace(fact, value=replace(fact.value, flags=Flags(unseen="it is hidden"))) if is_hidden else fact
+
+    monkeypatch.setattr(machines, "read_disk", without_process)
+    scene = Scene(*THREE, "add zk4 --settle 0")
+    assert scene.last.exit_code == 0
+    assert "properties: zk1: may have more: it is hidden" in scene.last.result.unchecked
+    assert ["zk1: may have more: it is hidden"] in [event["not_told"] for event in events(scene, "preflight")]
+
+
+def test_a_joiner_that_would_not_start_after_its_installation_is_not_started() -> None:
+    scene = Scene(*THREE, "add zk4", "at after install zk4: lose java zk4")
+    assert scene.summary == "failed at step 1: next start; undone; members {1,2,3}"
+    assert "start zk4" not in scene.acts
+
+
+def test_a_survey_that_is_always_too_old_allows_no_promotion() -> None:
+    scene = Scene(*THREE, "add zk4 --timeout 20s --step-timeout 30s", "before step 3: slow answers 11s")
+    assert scene.summary == "failed at step 3: fresh look; undone; members {1,2,3}"
+
+
+def test_a_joiner_that_does_not_follow_never_gets_into_the_configuration() -> None:
+    scene = Scene(*THREE, "add zk4 --step-timeout 5s", "before step 2: crash zk4; wait 1s")
+    assert scene.last.failed_step.evidence["gate"] == "joiner"
+    assert "before reconfig" not in scene.stage.points
+
+
+@pytest.mark.parametrize(("samples", "surveys"), [(1, 1), (2, 1), (3, 2)])
+def test_the_last_survey_of_the_admission_counts_as_one_of_several_samples(samples: int, surveys: int) -> None:
+    scene = Scene(*THREE)
+    counts: list[int] = []
+    at = dict.fromkeys(("event step.begun #3", "before reconfig #2"), lambda: counts.append(scene.world.surveys))
+    scene.play(f"add zk4 --samples {samples} --settle 0", at=at)
+    assert counts[1] - counts[0] == surveys
+
+
+def test_abort_names_no_running_server_where_there_is_none() -> None:
+    scene = Scene(*THREE, "add zk4", "before step 2: interrupt", "crash zk4")
+    scene["zk4"].fence = None
+    assert scene.play("abort").result.undone == "zk4 is not a member"

@@ -63,6 +63,7 @@ def test_a_file_that_came_after_the_plan_stops_the_start(found):
 
     outcome = scene.play("add zk4", at={"event step.begun": write})
     assert "R5" in outcome.failed_step.evidence["why"]
+    assert outcome.commands[0] == "status"
     assert not any("zk4" in point and "fence" not in point for point in scene.stage.points)
 
 
@@ -84,6 +85,7 @@ def test_a_newcomer_period_that_has_become_too_short_stops_the_promotion():
     outcome = scene.play("add zk4", at={"before write /zkprov/clock": restart_with_longer_limit})
     assert scene.summary == "failed at step 3: R2 newcomers; undone; members {1,2,3}"
     assert "900 s is shorter than" in outcome.failed_step.evidence["why"]
+    assert outcome.result.next[0] == "plan the change again, with --season 2400s or more"
 
 
 def check_promotion(made: FakeSurvey, season_s: float, *, lab: bool = False) -> None:
@@ -102,6 +104,7 @@ def test_without_a_ledger_no_server_is_promoted():
     with pytest.raises(GateFailed) as failed:
         check_promotion(healthy(3, observers=(4,), identity=OTHERS), SEASON_S)
     assert (failed.value.gate.name, failed.value.gate.verdict) == ("R2 newcomers", Verdict.UNKNOWN)
+    assert failed.value.gate.remedy == "zkprov status"
 
 
 def test_after_a_lost_answer_a_fresh_survey_is_enough_to_stop_the_leader():
@@ -164,3 +167,13 @@ def test_a_leader_that_its_host_has_stopped_had_handed_over():
     hand_over_with(parts, has_stopped=True, dead="zk2")
     assert "after reconfig" in parts.process.points
     assert parts.acts_on("zk3") == []
+
+
+def test_the_age_of_a_newcomer_is_that_at_the_time_of_the_promotion():
+    """The ledger in a survey has only the time of its last write."""
+    made = healthy(2, observers=(3,)).ledger((1,), young={2: SEASON_S - 10})
+    run = Parts(inventory=inventory()).run(plan())
+    promotion = (run, made.health(Purpose.CHANGE), made.live.with_server(server(3)), server(3))
+    add_steps._check_promotion(*promotion, NOW_MS + 10_000)
+    with pytest.raises(GateFailed, match="newcomers"):
+        add_steps._check_promotion(*promotion, NOW_MS + 9_000)

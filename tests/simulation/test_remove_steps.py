@@ -2,18 +2,27 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
-from tests.simulation.edges import machines
+from tests.simulation.edges import host_state, machines
 from tests.simulation.edges.disk import read_disk
 from tests.simulation.explore import truth
+from tests.simulation.parts import Parts
 from tests.simulation.scene import Scene
 from tests.simulation.step_views import events, records_and_acts, results_of_steps, steps_in_records
 from tests.simulation.world import faults
 from tests.simulation.world.oracle import live_config
-from zkprov.model.cluster.server import HostPort
+from zkprov.engine.journal.store import NotRecorded
+from zkprov.engine.steps import reconfiguration
+from zkprov.model.cluster.server import HostPort, Role
+from zkprov.model.errors import InterruptedRun
 from zkprov.model.survey.facts import ClientSession, Fact, FactOutcome
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
+from zkprov.operations.remove_node import steps
+from zkprov.plan.run_state import State
+from zkprov.proof.prove import Proof, Verdict
 
 REMOVE = "remove zk1 --no-backup --step-timeout 5s"
 REMOVE_LEADER = "remove zk4 --no-backup --step-timeout 5s"
@@ -132,6 +141,7 @@ def test_a_disk_with_another_id_is_not_touched(is_running: bool) -> None:
     assert scene.acts == []
     if is_running:
         assert scene.summary == "stopped at step 2: its own disk; not undone; members {2,3,4}"
+        assert scene.last.commands[0] == "render zk1 --diff"
     else:
         assert results_of_steps(scene)[1].startswith("recorded (its myid is 9); ")
 
@@ -287,3 +297,219 @@ def test_a_disk_that_was_late_once_is_read_again(late) -> None:
     scene = Scene("healthy 4")
     assert scene.play("remove zk2", at=slow_survey).exit_code == 0
     assert "set-aside zk2" in scene.acts
+
+
+@pytest.mark.parametrize(
+    ("lines", "reason", "commands"),
+    [
+        (
+            ("lose request", REMOVE, "at before reconfig #2: lose request", "at before reconfig #3: lose request"),
+            "zk1 is still a voter after 3 tries",
+            ("status", "remove-node zk1"),
+        ),
+        (
+            (REMOVE, "before step 1: wipe zk2; wait 10s; wipe zk3; wait 10s"),
+            "without zk1, the newest voters could elect a leader on their own; newcomers: {2,3}",
+            ("status", "remove-node zk1"),
+        ),
+        (
+            ("crash zk1", "wait 5s", REMOVE, "before step 1: start zk1; wait 10s; freeze zk1"),
+            "zk1 was down when the plan was made, but now ",
+            ("abort", "remove-node zk1"),
+        ),
+        (
+            (REMOVE, "before step 2: cut off zk1"),
+            "zk1 cannot be reached, but it served when the plan was made",
+            ("resume", "retired attest 1 --destroyed --reason …"),
+        ),
+    ],
+    ids=["requests lost", "newcomers", "may run again", "host lost"],
+)
+def test_a_removal_that_fails_says_why_and_what_to_do(
+    lines: tuple[str, ...], reason: str, commands: tuple[str, ...]
+) -> None:
+    outcome = Scene("healthy 4", *lines).last
+    assert reason in outcome.result.headline
+    assert outcome.commands == commands
+
+
+def test_a_server_that_was_down_and_serves_again_is_stopped() -> None:
+    scene = Scene("healthy 4", "crash zk1", "wait 5s", REMOVE, "before step 1: start zk1; wait 10s")
+    assert scene.acts == ["disable zk1", "stop zk1", "set-aside zk1"]
+
+
+def test_only_the_first_request_of_a_removal_waits_for_several_healthy_checks() -> None:
+    scene = Scene("healthy 4", "lose request", REMOVE)
+    assert [event["good"] for event in events(scene, "sample")] == [1, 2, 3]
+
+
+def test_the_removal_of_two_servers_asks_to_delete_only_those_that_the_inventory_wants() -> None:
+    scene = Scene("healthy 6", "absent zk2", "remove zk1 zk2 zk3 --no-backup --settle 0")
+    assert scene.last.result.next == ("remove zk1 and zk3 from hosts.yml, or add-node --all-missing adds it again",)
+
+
+def test_a_server_that_another_run_has_removed_before_gets_a_record_for_its_new_disk() -> None:
+    scene = Scene("healthy 4", REMOVE)
+    scene["zk1"].data_aside.clear()
+    scene.play("zkprov retired attest 1 --destroyed --reason deleted")
+    assert scene.play("add zk1 --settle 0", "wait 16m").exit_code == 0
+    assert scene.play(REMOVE).exit_code == 0
+    assert scene.acts == ["disable zk1", "stop zk1", "set-aside zk1"]
+
+
+def test_a_server_whose_host_fails_is_not_left_running() -> None:
+    scene = Scene("healthy 4", REMOVE, "before step 2: withhold host of zk1 failing")
+    assert scene.last.result.state is State.STOPPED and scene.acts == []
+
+
+def test_a_server_whose_clients_are_unknown_is_stopped_without_a_wait() -> None:
+    scene = Scene("healthy 4", REMOVE, "before step 2: withhold cons of zk1 failing", checked=False)
+    assert results_of_steps(scene)[1].startswith("stopped and disabled; number of its clients unknown; ")
+
+
+def test_a_step_that_has_not_acted_says_so() -> None:
+    assert Scene("healthy 4", REMOVE, "before step 1: crash zk2").last.result.undone == "this step changed nothing"
+
+
+def test_a_survey_that_is_always_too_old_allows_no_removal() -> None:
+    scene = Scene(
+        "healthy 4", "remove zk1 --no-backup --timeout 20s --step-timeout 30s", "before step 1: slow answers 11s"
+    )
+    assert scene.summary == "failed at step 1: fresh look; undone; members {1,2,3,4}"
+
+
+def test_after_an_election_during_its_record_a_removal_begins_again_with_the_gates() -> None:
+    scene = Scene("healthy 4", "remove zk1 --no-backup", "at after journal advance #2: bounce zk4; wait 4s")
+    assert "fresh look" in [event["gate"] for event in events(scene, "gate")]
+    assert scene.summary == "done; members {2,3,4}"
+
+
+@pytest.mark.parametrize(("removed", "members"), [(("zk2",), "{1,3,4,5}"), (("zk1", "zk2"), "{3,4,5}")])
+def test_a_removal_stops_if_another_client_has_removed_another_member(removed: tuple[str, ...], members: str) -> None:
+    faults = "; ".join(f"manually remove {name}; crash {name}; wait 5s" for name in removed)
+    result = Scene("healthy 5", REMOVE, f"before step 1: {faults}").last.result
+    assert f"the members are {members} instead of {{1,2,3,4,5}}" in result.headline
+
+
+def test_a_former_leader_that_still_claims_to_lead_fails_the_hand_over(monkeypatch: pytest.MonkeyPatch) -> None:
+    scene = Scene("healthy 4", checked=False)
+    keep_leading = partial(monkeypatch.setattr, steps, "_leads", lambda *_: True)
+    outcome = scene.play(REMOVE_LEADER, at={"after reconfig": keep_leading})
+    assert (outcome.failed_step.evidence["gate"], outcome.failed_step.evidence["why"]) == (
+        "hand-over",
+        "zk4 still leads",
+    )
+    assert outcome.commands[0] == "status"
+
+
+def test_a_server_outside_the_inventory_is_removed_again_by_its_id() -> None:
+    scene = Scene("healthy 4", "power off zk1", "wait 20s", checked=False)
+    del scene.world.machines["zk1"]
+    outcome = scene.play(
+        "remove 1 --no-backup --step-timeout 5s",
+        "before step 1: lose request",
+        "at before reconfig #2: lose request",
+        "at before reconfig #3: lose request",
+    )
+    assert outcome.commands[-1] == "remove-node 1"
+
+
+def test_the_undo_of_a_removal_stops_if_another_process_has_taken_the_run_over() -> None:
+    scene = Scene("healthy 4", REMOVE, "before step 1: interrupt")
+    run = Parts(scene).take_over()
+    Parts(scene).take_over()
+    with pytest.raises(InterruptedRun, match="taken over"):
+        run.undo(run.plan.steps[0])
+
+
+def test_a_signal_while_the_host_is_asked_does_not_make_it_unreachable(monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupted(*_: object) -> None:
+        raise InterruptedRun("stopped")
+
+    scene = Scene("healthy 4", "crash zk1", "wait 5s", checked=False)
+    interrupt = partial(monkeypatch.setattr, host_state, "fenced_by", interrupted)
+    result = scene.play(REMOVE, at={"event step.done": interrupt}).result
+    assert result.headline == "Stopped at step 2 of 3: stopped."
+
+
+def test_one_quorum_is_proved_again_just_before_a_removal(monkeypatch: pytest.MonkeyPatch) -> None:
+    proved = []
+
+    def unsafe(_topology, before, after, server):
+        proved.append((str(before), str(after), server))
+        return [("after", Proof(Verdict.UNSAFE))]
+
+    scene = Scene("healthy 4", checked=False)
+    leader = live_config(scene.world).get(4)
+    scene.play(
+        REMOVE_LEADER, at={"event step.begun": partial(monkeypatch.setattr, reconfiguration, "prove_step", unsafe)}
+    )
+    assert scene.summary == "failed at step 1: R1 one quorum; undone; members {1,2,3,4}"
+    assert proved == [("{1,2,3,4}", "{1,2,3} +4o", leader.with_role(Role.OBSERVER))]
+
+
+def test_resume_moves_the_rest_of_a_disk_aside_whose_id_has_moved_already() -> None:
+    scene = Scene("healthy 4", REMOVE, "at before set-aside zk1: kill", "wait 10s", "lose myid zk1", "resume")
+    assert "set-aside zk1" in scene.acts and retired(scene).fate == SET_ASIDE
+
+
+def test_the_record_has_the_configuration_that_the_disk_has_after_the_stop() -> None:
+    scene = Scene("healthy 4", checked=False)
+    scene.play(REMOVE, "at after stop zk1: outdate config zk1")
+    assert retired(scene).last_list.ids == {2, 3}
+
+
+def test_a_journal_that_fails_during_a_removal_starts_no_server() -> None:
+    def fail() -> None:
+        raise NotRecorded("disk full")
+
+    scene = Scene("healthy 4", checked=False)
+    result = scene.play(REMOVE, at={"after stop zk1": fail}).result
+    assert (result.undone, scene.acts) == ("", ["disable zk1", "stop zk1"])
+
+
+class TestLeaderStoppedForAnElection:
+    """With a long log, a handover could stall."""
+
+    SETUP = ("healthy 3", "long log zk1")
+    REMOVE = "remove zk3 --no-backup --override R4 --reason x --step-timeout 5s"
+    DEMOTE = "zkprov set-role zk3 observer --override R4 --reason x --step-timeout 5s"
+
+    def test_the_survey_is_repeated_after_the_hook_before_the_stop(self) -> None:
+        scene = Scene(*self.SETUP)
+        scene.world.hooks = {"before-stop"}
+        scene.play(self.REMOVE, "at after hook before-stop zk3: crash zk2")
+        assert (scene.summary, scene.acts) == ("failed at step 1: members answer; undone; members {1,2,3}", [])
+
+    def test_a_slow_hook_does_not_use_up_the_time_of_the_step(self) -> None:
+        scene = Scene(*self.SETUP)
+        scene.world.hooks = {"before-stop"}
+        slow = "at after journal advance #3: bounce zk1; wait 2.1s"
+        scene.play(self.REMOVE, "at after hook before-stop zk3: wait 1m", slow)
+        assert scene.summary == "done; members {1,2}"
+
+    def test_it_is_started_again_if_the_journal_fails(self) -> None:
+        def fail() -> None:
+            raise NotRecorded("disk full")
+
+        scene = Scene(*self.SETUP, checked=False)
+        result = scene.play(self.REMOVE, at={"after stop zk3": fail}).result
+        assert (result.state, scene.acts) == (State.STOPPED, ["stop zk3", "start zk3"])
+        assert result.undone.startswith("zk3 ")
+
+    def test_a_run_that_cannot_start_it_again_says_that_it_still_votes(self) -> None:
+        scene = Scene(*self.SETUP, self.REMOVE, "at after stop zk3: wipe zk3; diverge zk1", checked=False)
+        assert scene.last.result.stands == "zk3 was stopped, and is still a voter"
+
+    def test_abort_says_that_it_does_not_serve(self) -> None:
+        scene = Scene(*self.SETUP, self.REMOVE, "at after stop zk3: kill", "wipe zk3", "wait 15s", "abort")
+        assert scene.last.result.stands == "members {1,2,3}; zk3 does not serve"
+        assert (scene.last.exit_code, scene.last.commands) == (4, ("status",))
+
+    def test_abort_says_how_to_move_its_data_aside_once_it_is_removed(self) -> None:
+        scene = Scene(*self.SETUP, self.REMOVE, "at before disable zk3: kill", "wait 15s", "abort")
+        assert scene.last.commands == ("remove-node zk3",)
+
+    def test_a_signal_in_the_next_step_does_not_call_the_new_observer_stopped(self) -> None:
+        scene = Scene(*self.SETUP, self.DEMOTE, "before step 2: interrupt")
+        assert scene.last.result.stands == "members {1,2} +3o; step 2 changes no server"

@@ -17,7 +17,7 @@ from zkprov.engine.journal.events import Event
 from zkprov.engine.journal.result import Outcome, Result
 from zkprov.engine.journal.store import NotRecorded
 from zkprov.engine.run.canary import emit_write_pauses
-from zkprov.engine.run.ending import End, Stop, carry_out
+from zkprov.engine.run.ending import End, Stop, carry_out, end_without_steps
 from zkprov.ensemble.canary import pauses as canary_module
 from zkprov.ensemble.canary.numbers import Account
 from zkprov.ensemble.canary.pauses import MOST, Canary, Pause
@@ -176,3 +176,23 @@ def test_the_account_of_the_test_writes_is_an_event_and_in_the_report() -> None:
 def test_the_result_is_returned_although_the_last_event_cannot_be_recorded() -> None:
     assert carry_out(run_with(full_disk), done).state is State.DONE
     emit_write_pauses(run_with(full_disk, Pause(1.0, 1.0)))
+
+
+def test_a_run_without_steps_ends_in_the_journal_and_with_an_event() -> None:
+    told: list[Event] = []
+    run = run_with(told.append)
+    result = end_without_steps(run.journal, run.events, State.ABORTED, Outcome(ExitCode.DONE, "Aborted."))
+    (record,) = run.journal.runs()
+    assert result == Result(record.id, State.ABORTED, ExitCode.DONE, "Aborted.")
+    assert (record.state, record.ended) == (State.ABORTED, run.clock.now())
+    assert [(event.kind, event.evidence["state"]) for event in told] == [("run.ended", "aborted")]
+
+
+def test_an_error_that_no_run_expects_stops_it_and_is_raised() -> None:
+    def fail() -> End:
+        raise NotRecorded("the disk is full")
+
+    run = run_with(lambda _: None)
+    with pytest.raises(NotRecorded):
+        carry_out(run, fail)
+    assert run.journal.runs()[0].state is State.STOPPED

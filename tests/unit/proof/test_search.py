@@ -9,8 +9,8 @@ import pytest
 from tests.support import brute_force as oracle
 from tests.unit.proof.test_prove import both_lists, check_witness, members, outage, proof_servers, prove_uncached
 from zkprov.proof import exhaustive, search
-from zkprov.proof.partition import Budget, GaveUp, share_out
-from zkprov.proof.possible_configs import How, ObservedConfig, ServerUnderProof, all_configs
+from zkprov.proof.partition import Budget, GaveUp, OutOfBudget, share_out
+from zkprov.proof.possible_configs import How, ObservedConfig, Option, ServerUnderProof, all_configs, options_of
 from zkprov.proof.prove import Proof, Verdict, prove
 from zkprov.proof.voters import ElectionChoice
 from zkprov.proof.witness import ProofCase, Side, Standing
@@ -200,3 +200,59 @@ def test_in_a_counterexample_each_follower_knows_its_leader() -> None:
     voters = {1: {1}, 2: {1, 2}, 3: {3}}
     servers = [ServerUnderProof(f"zk{i}", i, (ObservedConfig(members(ids), "zoo.cfg"),)) for i, ids in voters.items()]
     assert ProofCase(servers).witness((0b011, 0b100), False, Budget(0)).first.leader == 1
+
+
+def uses(server_id: int, voters: set[int], following: set[int] | None = None, **more) -> ServerUnderProof:
+    """A server with one configuration. `following`: the voters of its `.next`."""
+    config = ObservedConfig.of(members(voters, version=1), "dynamic", following and members(following, version=2))
+    return ServerUnderProof(f"zk{server_id}", server_id, (config,), **more)
+
+
+def test_a_server_that_may_start_with_anything_makes_a_safe_state_unknown() -> None:
+    two = [uses(1, {1, 2, 3}), uses(2, {1, 2, 3})]
+    proof = prove([*two, uses(3, {1, 2, 3}, why_unknown="a script writes its zoo.cfg")])
+    assert (proof.verdict, proof.reason) == (Verdict.UNKNOWN, "zk3: a script writes its zoo.cfg")
+    assert prove([*two, uses(3, {1, 2, 3}, why_unknown="a script", gone=True)]).safe
+    assert prove([*two, uses(3, {3}, why_unknown="a script")]).verdict is Verdict.UNSAFE
+
+
+@pytest.mark.parametrize(
+    ("servers", "has_quorum"),
+    [
+        ([uses(1, {1})], True),
+        ([uses(1, {1, 2, 3}), uses(2, {1, 2, 3})], True),
+        ([uses(1, {1, 2, 3, 4}), uses(2, {1, 2, 3, 4})], False),
+        ([uses(1, {1, 2, 3}), ServerUnderProof("zk2", 2, seen=False)], False),
+        ([uses(number, {1, 2, 3}, {2, 3, 4}) for number in (1, 2, 4)], True),
+        ([uses(number, {1, 2, 3}, {2, 3, 4}) for number in (1, 2)], False),
+    ],
+    ids=["alone", "two of three", "two of four", "unread", "with both of a change", "with only the old one"],
+)
+def test_servers_have_a_quorum_if_all_of_them_together_can_elect(
+    servers: list[ServerUnderProof], has_quorum: bool
+) -> None:
+    assert ProofCase(servers).has_quorum() is has_quorum
+
+
+def test_a_server_that_adopts_a_configuration_keeps_its_newer_next_and_the_source_of_that() -> None:
+    following = members({1, 2, 3}, version=3)
+    own = ObservedConfig.of(members({1}, version=1), "zk1/dynamic", following, "zk1/pending")
+    sent = ObservedConfig(members({1, 2}, version=2), "zk2/dynamic")
+    servers = [ServerUnderProof("zk1", 1, (own,), reconfig_enabled=True), ServerUnderProof("zk2", 2, (sent,))]
+    adopted = ObservedConfig(sent.members, "zk2/dynamic", following, "zk1/pending")
+    assert options_of(servers)[0] == (Option(own, How.OWN), Option(adopted, How.ADOPTED))
+
+
+def test_a_counterexample_leaves_out_assumed_servers_before_any_other() -> None:
+    """Each uses another version, so none is added for the reader."""
+    lists = {i: (ObservedConfig(members({1, 2, 3}, version=i), f"zk{i}/zoo.cfg"),) for i in (2, 3)}
+    three = [ServerUnderProof(f"zk{i}", i, lists.get(i, ()), seen=i in lists) for i in (1, 2, 3)]
+    witness = ProofCase([*three, uses(4, {4})]).witness((0b0111, 0b1000), True, Budget(100))
+    assert sorted(witness.first.ids) == [2, 3]
+
+
+def test_testing_each_set_of_servers_ends_with_the_budget() -> None:
+    case = ProofCase([uses(number, {1, 2, 3}) for number in (1, 2, 3)])
+    with pytest.raises(OutOfBudget):
+        exhaustive.two_sets(case.actors(True), case.lists, Budget(6))
+    assert exhaustive.two_sets(case.actors(True), case.lists, Budget(7)) is None

@@ -14,6 +14,7 @@ from zkprov.checks.cluster.newcomers import (
     invalid_entries,
     is_another_disk,
     is_ledger_known,
+    least_season_of,
     ledger_of,
     longest_join_s,
     newcomers,
@@ -26,7 +27,7 @@ from zkprov.checks.verdict import Purpose
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import HostPort
 from zkprov.model.host.disk_facts import History, Recreation
-from zkprov.model.survey.facts import FactOutcome, Identity
+from zkprov.model.survey.facts import Conf, FactOutcome, Identity
 from zkprov.model.survey.ledger_entries import Absent, LedgerEntries, LedgerMember, Retired
 
 DAY_S = 86_400
@@ -223,9 +224,11 @@ def test_a_joiner_that_is_a_quorum_by_itself_awaits_all_and_no_more() -> None:
 class TestAddedWithoutZkprov:
     """Containers with a static configuration. Only the age of its oldest file tells when a voter was added."""
 
-    def containers(self, *ages_s: float, version: int = 0, first_snapshot: bool = False) -> FakeSurvey:
-        """One voter for each age. A client made the first znode an hour ago."""
-        live = members(range(1, len(ages_s) + 1), version=version)
+    def containers(
+        self, *ages_s: float, version: int = 0, first_snapshot: bool = False, observers: tuple[int, ...] = ()
+    ) -> FakeSurvey:
+        """One server for each age. A client made the first znode an hour ago."""
+        live = members(range(1, len(ages_s) + 1), observers, version)
         made = ensemble(live, leader=1, identity=Identity("/app", 2, NOW_MS - 3_600_000))
         for number, age_s in enumerate(ages_s, 1):
             history = History(oldest_s=made.began - age_s, snapshots=(0,) if first_snapshot else ())
@@ -249,3 +252,55 @@ class TestAddedWithoutZkprov:
     def test_a_purge_does_not_make_all_voters_newcomers(self) -> None:
         assert ids(self.containers(60, 60, 60)) == []
         assert ids(self.containers(60, 60, 60, first_snapshot=True)) == [1, 2, 3]
+
+    def test_a_voter_whose_disk_is_unread_does_not_hide_a_later_newcomer(self) -> None:
+        assert ids(self.containers(DAY_S, DAY_S, 60).having(1, disk=FactOutcome.NOT_ASKED)) == [3]
+
+    def test_a_disk_without_files_tells_no_age(self) -> None:
+        made = self.containers(DAY_S, 60, 60)
+        assert ids(made.having(2, disk=disk_of(2, made.live, recreation=Recreation("compose.yml")))) == [3]
+
+    def test_a_server_outside_a_container_is_not_judged_by_its_files(self) -> None:
+        made = self.containers(DAY_S, 60, 60)
+        young = History(oldest_s=made.began - 60)
+        assert ids(made.having(2, disk=disk_of(2, made.live, history=young))) == [3]
+
+    def test_an_observer_with_young_files_is_no_newcomer(self) -> None:
+        assert ids(self.containers(DAY_S, DAY_S, 60, 60, observers=(4,))) == [3]
+
+    def test_files_from_the_future_are_as_young_as_can_be(self) -> None:
+        assert newcomers_in(self.containers(DAY_S, DAY_S, -500).topology) == (Newcomer(3, 0.0, SEASON_S),)
+
+    def test_files_as_old_as_the_first_znode_are_those_of_a_first_server(self) -> None:
+        assert ids(self.containers(3700, 3600, 3599.9), season_s=DAY_S) == [3]
+
+    def test_without_a_known_first_znode_no_voter_came_later(self) -> None:
+        made = self.containers(DAY_S, DAY_S, 60)
+        assert ids(made.having(3, identity=FactOutcome.ABSENT)) == []
+
+    def test_the_first_servers_of_a_bootstrap_are_no_newcomers(self) -> None:
+        assert ids(self.containers(DAY_S, 60, 60).ledger(founding=True)) == []
+
+    def test_a_voter_that_the_ledger_lacks_is_as_old_as_its_files(self) -> None:
+        made = self.containers(DAY_S, 60, DAY_S, DAY_S).ledger(seasoned=(3,), young={4: 30.0})
+        assert newcomers_in(made.topology) == (Newcomer(2, 60, SEASON_S - 60), Newcomer(4, 30, SEASON_S - 30))
+
+    def test_newcomers_are_listed_by_id_whatever_shows_their_age(self) -> None:
+        assert ids(self.containers(DAY_S, DAY_S, 60).ledger(seasoned=(2,), young={1: 30.0})) == [1, 3]
+
+
+def test_without_a_configuration_there_are_no_newcomers() -> None:
+    made = healthy(3).ledger(young={1: 1.0}).down(1, 2, 3)
+    assert (ids(made), is_ledger_known(made.topology)) == ([], False)
+
+
+def test_each_voter_that_was_down_when_the_ledger_was_written_is_judged_by_its_own_disk() -> None:
+    made = healthy(5).ledger((1, 2), absent=Absent((3, 4, 5), 0x200000000)).having(3, disk=FactOutcome.NOT_ASKED)
+    made = made.having(4, disk=disk_of(4, made.live, history=History(snapshots=(0x100000001,))))
+    assert ids(made) == [3, 5]
+
+
+def test_the_settings_of_a_running_server_count_for_the_shortest_period_too() -> None:
+    made = healthy(3)
+    slow = made.having(2, conf=Conf({"serverId": "2", "initLimit": "30"}, made.live), disk=FactOutcome.NOT_ASKED)
+    assert least_season_of(slow.topology) == 120.0

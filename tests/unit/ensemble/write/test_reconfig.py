@@ -7,6 +7,7 @@ from kazoo import exceptions
 from kazoo.handlers.threading import SequentialThreadingHandler
 
 from tests.support.surveys import members, server
+from zkprov import debug_log
 from zkprov.ensemble.write import reconfig
 from zkprov.ensemble.write.reconfig import Answer, ReconfigBlocker, ReconfigReply, Reconfigurer, Rejection
 from zkprov.model.cluster.members import Members, Seat
@@ -185,3 +186,40 @@ def test_the_test_of_rights_can_change_nothing(has_client_part):
 )
 def test_the_test_of_rights_says_why_a_reconfig_would_be_refused(error, write_error, blocker):
     assert Reconfigurer(Leader(error, write_error=write_error)).find_blocker(server(1)) == blocker
+
+
+@pytest.mark.parametrize("seat", [None, Seat(2)], ids=["one line", "complete"])
+def test_a_join_waits_only_as_long_as_its_caller_allows(seat):
+    leader = Leader(takes_s=60)
+    Reconfigurer(leader, clock=leader).join(server(4), GROUPS if seat else THREE, seat=seat, patience_s=3)
+    assert leader.waited_s == pytest.approx(3, abs=0.05)
+
+
+def test_a_test_of_rights_without_an_answer_refuses_nothing():
+    leader = Leader(takes_s=60)
+    assert Reconfigurer(leader, clock=leader).find_blocker(server(1)) is None
+    assert leader.waited_s == pytest.approx(reconfig.RIGHTS_TEST_S, abs=0.05)
+
+
+@pytest.fixture
+def log(monkeypatch):
+    """The lines of `-v`, as their place, question and answer."""
+    lines = []
+    monkeypatch.setattr(debug_log, "_verbosity", 1)
+    monkeypatch.setattr(debug_log, "_write", lambda *parts, **_: lines.append(parts[:3]))
+    return lines
+
+
+@pytest.mark.parametrize(
+    ("change", "asked"),
+    [("join", f"joining {server(4).line}"), ("leave", "leaving 2"), ("replace", f"to {complete(THREE.without(2))[2]}")],
+)
+def test_the_debug_log_has_a_change_before_and_after_its_answer(log, change, asked):
+    CHANGES[change](Leader(exceptions.ConnectionLoss()))
+    question = f"reconfig from config 10000001a {asked}"
+    assert log == [("leader", f"{question} ..."), ("leader", question, "unknown, ConnectionLoss")]
+
+
+def test_the_debug_log_does_not_show_a_test_of_rights_as_a_change(log):
+    Reconfigurer(Leader(exceptions.BadVersionError())).find_blocker(server(1))
+    assert [question for _, question, *_ in log] == ["test of rights: a reconfig that must fail"]

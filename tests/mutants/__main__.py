@@ -13,9 +13,10 @@ from tests.mutants.fast_tests import FILES, MARKS, FastTest
 from tests.mutants.known import known_mutants
 from tests.mutants.memory import Memory
 from tests.mutants.mutant import ROOT, Mutant, digest
+from tests.mutants.order import tests_for
 from tests.mutants.report import Score, print_survivors, print_table
 from tests.mutants.tracing import Tracer
-from tests.mutants.trial import tests_that_reach, try_mutant
+from tests.mutants.trial import try_mutant
 
 CORE = (
     "zkprov/operations/add_node/steps.py",
@@ -102,12 +103,11 @@ class Measurement:
         if known := next((test for test in tests if test.key == memory.caught_by.get(key)), None):
             return known
         passed = memory.passed.setdefault(key, set())
-        untried = [test for test in tests_that_reach(mutant, tests, memory.traces) if test.key not in passed]
         # a test that has caught one mutant of a function is likely to catch the next
         function = key.rpartition(" ")[0]
         useful = {name for other, name in memory.hints.items() if other.startswith(f"{function} ")}
-        hint = memory.hints.get(key)
-        untried.sort(key=lambda test: (test.name != hint, not test.is_about(mutant.file), test.name not in useful))
+        untried = [test for test in tests_for(mutant, tests, memory.traces, useful) if test.key not in passed]
+        untried.sort(key=lambda test: test.name != memory.hints.get(key))
         trial = try_mutant(mutant, untried, memory.traces, effort_s)
         passed.update(test.key for test in trial.passed)
         if trial.caught_by:

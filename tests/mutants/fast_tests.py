@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import inspect
+import re
+
 import pytest
 from _pytest.runner import runtestprotocol
 
@@ -20,25 +23,36 @@ FILES = (
     "tests/simulation/test_last_moment.py",
     "tests/simulation/test_time_limits.py",
     "tests/simulation/test_undo.py",
+    "tests/simulation/test_undone_reconfigs.py",
+    "tests/simulation/test_run_clients.py",
+    "tests/simulation/test_way_out.py",
+    "tests/simulation/test_properties.py",
+    "tests/simulation/test_clocks.py",
+    "tests/unit/engine/test_ending.py",
     "tests/unit/ensemble/write/test_reconfig.py",
     "tests/unit/proof",
 )
 OWN_TESTS = {
     "zkprov/operations/add_node/": "test_add_steps.py",
     "zkprov/operations/remove_node/": "test_remove_steps.py",
-    "zkprov/engine/executor.py": "test_run_ends.py",
-    "zkprov/engine/run/ending.py": "test_run_ends.py",
+    "zkprov/engine/executor.py": "simulation/test_run_",
+    "zkprov/engine/run/ending.py": "simulation/test_run_",
     "zkprov/engine/run/gates.py": "simulation/test_gates",
     "zkprov/ensemble/write/reconfig.py": "test_reconfig.py",
     "zkprov/checks/cluster/newcomers.py": "test_newcomers.py",
     "zkprov/proof/": "tests/unit/proof/",
 }
-"""Code → the tests that look at it most closely. They are tried first."""
+"""Code → the tests that look at it most closely. They are tried before other tests."""
 MARKS = "not (slow or hypothesis or real)"
 
 
+def words_in(text: str) -> frozenset[str]:
+    """Each word by its beginning, so that `hooks` is `hook`."""
+    return frozenset(word.lower()[:4] for word in re.findall(r"[A-Za-z][a-z]{3,}|[A-Z]{4,}", text))
+
+
 class FastTest:
-    """A test that can be run many times. `key` changes with its text."""
+    """A test that can be run many times. `key` changes with its text. `words`: those of its function or its scenario."""
 
     def __init__(self, item: pytest.Item) -> None:
         self._item = item
@@ -46,6 +60,9 @@ class FastTest:
         self.is_scenario = self.name.startswith(f"{SCENARIOS}::test_scenarios[")
         text = item.callspec.params["case"].printed if self.is_scenario else item.path.read_text()
         self.key = f"{self.name} {digest(text)}"
+        self.words = words_in(
+            str(item.callspec.params["case"]) if self.is_scenario else inspect.getsource(item.function)
+        )
 
     def is_about(self, file: str) -> bool:
         return any(file.startswith(code) and tests in self.name for code, tests in OWN_TESTS.items())

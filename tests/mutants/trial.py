@@ -7,7 +7,6 @@ import resource
 import signal
 import time
 import traceback
-from collections import Counter
 from collections.abc import Mapping, Sequence
 from enum import IntEnum
 from typing import NamedTuple, NoReturn
@@ -34,21 +33,6 @@ class End(IntEnum):
 class Trial(NamedTuple):
     caught_by: FastTest | None
     passed: Sequence[FastTest]
-
-
-def tests_that_reach(mutant: Mutant, tests: Sequence[FastTest], traces: Mapping[str, Trace]) -> list[FastTest]:
-    """First the quickest test of each path through the mutant's function, then the second quickest, and so on."""
-    function = mutant.function
-    lines = mutant.statement_lines
-    taken: Counter[object] = Counter()
-    turns = {}
-    for test in sorted(tests, key=lambda test: traces[test.key].cpu_s):
-        arcs = traces[test.key].arcs.get(mutant.file, ())
-        path = frozenset(arc for arc in arcs if function.first <= arc[1] <= function.last)
-        if any(line in lines for _, line in path):
-            turns[test] = taken[path]
-            taken[path] += 1
-    return sorted(turns, key=turns.__getitem__)
 
 
 def try_mutant(mutant: Mutant, tests: Sequence[FastTest], traces: Mapping[str, Trace], effort_s: float) -> Trial:

@@ -305,3 +305,12 @@ def test_abort_names_no_running_server_where_there_is_none() -> None:
     scene = Scene(*THREE, "add zk4", "before step 2: interrupt", "crash zk4")
     scene["zk4"].fence = None
     assert scene.play("abort").result.undone == "zk4 is not a member"
+
+
+def test_the_run_of_a_stored_plan_gives_the_joiner_the_members_settings() -> None:
+    """The process that has made the plan, and has completed the inventory for that, has ended."""
+    scene = Scene(*THREE)
+    for name in ("zk1", "zk2", "zk3"):
+        scene[name].files[scene[name].host.zoo_cfg] += "clientTcpKeepAlive=true\n"
+    scene.play("zkprov plan add zk4 --settle 0 --out plan.json", "zkprov apply plan.json")
+    assert (scene.last.exit_code, scene["zk4"].server.settings["clientTcpKeepAlive"]) == (0, "true")

@@ -309,3 +309,11 @@ def test_a_wait_shows_a_server_that_is_behind_and_says_that_more_time_helps() ->
         gates_of(parts, step_timeout_s=3.0).wait_until_passed()
     assert failed.value.more_time_helps
     assert {event.evidence.get("phase") for event in parts.events} == {None, "zk1 is behind the leader"}
+
+
+def test_a_slow_last_survey_is_kept_from_its_end_and_keeps_its_age() -> None:
+    gates = gates_of(Parts(Scene("healthy 3", "slow answers 1.5s")))
+    first = gates.survey_and_judge().topology.survey
+    gates.keep_last()
+    assert gates.survey_and_judge().topology.survey is first
+    assert gates.age_s == pytest.approx(first.took)

@@ -509,6 +509,13 @@ def test_a_hook_is_told_its_host_and_its_run(scene: Scene, monkeypatch: pytest.M
     assert called[:2] == [("before", "admit", "zk4", run), ("after", "admit", "zk4", run)]
 
 
+def test_no_hook_runs_around_a_backup() -> None:
+    scene = Scene("healthy 4")
+    scene.world.hooks = {"before-backup", "before-remove"}
+    scene.play("remove zk1", "at before reconfig: kill")
+    assert [event["hook"] for event in events(scene, "hook")] == ["before-remove"]
+
+
 def test_on_this_machine_hooks_run_around_the_start_too(scene: Scene) -> None:
     """Over SSH, the playbooks of that step run them."""
     scene.world.hooks = {"before-start"}

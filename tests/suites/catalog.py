@@ -25,14 +25,14 @@ SUITES = (
     Suite("unit", 0.1, 0.7),
     Suite("cases", 0.1, 0.7, depth=1),
     Suite("simulation", 0.3, 0.8),
-    Suite("real", 20, 0.8),
-    Suite("faults", 30, 0.6),
+    Suite("real", 20, 1.0),
+    Suite("faults", 30, 1.0),
     Suite("hosts", 100, 1.2),
-    Suite("incidents", 30, 0.8),
-    Suite("dependents", 120, 0.8),
+    Suite("incidents", 30, 1.2),
+    Suite("dependents", 120, 1.2),
     Suite("containers", 200, 1.2),
     Suite("kubernetes", 140, 1.2, depth=1),  # all its tests share one cluster
-    Suite("soak", 700, 1.0),
+    Suite("soak", 700, 1.2),
 )
 IN_SAMPLE = ("unit", "cases", "simulation", "real", "hosts")
 

@@ -69,7 +69,7 @@ def test_a_receiver_that_is_corrected_gets_what_the_wrong_one_did_not_take(stand
     stand.go(text("http://127.0.0.1:1/"), scheduled=True)
     hook.status, stand.clock.at = 200, opens(1)
     stand.go(text(hook.url), scheduled=True)
-    assert len(hook.heard) == 2
+    assert len(hook.heard) == 2, stand.said
 
 
 def on_disk(stand):

@@ -91,10 +91,10 @@ def _run(settings: Settings, arguments: argparse.Namespace, passes: Passes) -> i
 
     def report(job: Job, outcome: Outcome) -> None:
         passed = {test: Pass(conditions[test], commit, took_s) for test, took_s in outcome.tally.passed.items()}
-        if outcome.leftovers and not outcome.tally.running:
-            passed = {}  # any of its tests may be the cause
+        # any test of a job that has ended may have left the processes
+        is_suspect = outcome.leftovers and not outcome.tally.running
         if settings.whole:
-            passes.record(passed, outcome.tally.failed)
+            passes.record({} if is_suspect else passed, outcome.tally.failed)
         results.add(job.name, outcome, passed)
         _print_outcome(job, outcome, results)
 

@@ -25,10 +25,10 @@ SUITES = (
     Suite("unit", 0.1, 0.7),
     Suite("cases", 0.1, 0.7, depth=1),
     Suite("simulation", 0.3, 0.8),
-    Suite("real", 20, 1.0),
-    Suite("faults", 30, 1.0),
-    Suite("hosts", 100, 1.2),
-    Suite("incidents", 30, 1.2),
+    Suite("real", 50, 1.0),
+    Suite("faults", 50, 1.0),
+    Suite("hosts", 250, 1.2),
+    Suite("incidents", 50, 1.2),
     Suite("dependents", 120, 1.2),
     Suite("containers", 200, 1.2),
     Suite("kubernetes", 140, 1.2, depth=1),  # all its tests share one cluster
@@ -71,7 +71,7 @@ def jobs_for(tests: Iterable[str], measured_s: Mapping[str, float]) -> list[Job]
     return sorted(jobs, key=lambda job: job.seconds, reverse=True)
 
 
-def next_job(waiting: Iterable[Job], running: Iterable[Job], cores: float) -> Job | None:
-    """The first job for which enough cores are free. If nothing runs, any job fits."""
-    taken = sum(job.suite.cores for job in running)
-    return next((job for job in waiting if not taken or taken + job.suite.cores <= cores), None)
+def fits_beside(job: Job, running: Iterable[Job], cores: float) -> bool:
+    """Whether enough cores are free for it. If nothing runs, any job fits."""
+    taken = sum(other.suite.cores for other in running)
+    return not taken or taken + job.suite.cores <= cores

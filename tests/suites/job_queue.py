@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable
 
-from tests.suites.catalog import Job, next_job
+from tests.suites.catalog import Job, fits_beside
 from tests.suites.pytest_run import Outcome, PytestRun, Settings, start_job
 
 GLANCE_S = 0.1
@@ -20,8 +20,9 @@ def run_jobs(
     stop_reason = "the run was interrupted"
     try:
         while (waiting or running) and time.monotonic() < end:
-            while job := next_job(waiting, running, cores):
-                waiting.remove(job)
+            # no job overtakes another, because small jobs would never leave room for a large one
+            while waiting and fits_beside(waiting[0], running, cores):
+                job = waiting.pop(0)
                 running[job] = start_job(settings, job, len(waiting))
             time.sleep(GLANCE_S)
             for job, run in list(running.items()):

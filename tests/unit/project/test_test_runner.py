@@ -11,7 +11,7 @@ import pytest
 from tests.pace import patient
 from tests.real.driver import wait_for
 from tests.suites import pytest_run
-from tests.suites.catalog import SUITES, jobs_for, next_job
+from tests.suites.catalog import SUITES, fits_beside, jobs_for
 from tests.suites.dependencies import Checkout
 from tests.suites.job_queue import run_jobs
 from tests.suites.leftovers import processes_of
@@ -47,7 +47,7 @@ def test_each_kind_of_failure_is_named(tmp_path: Path) -> None:
     code, output = SmallCheckout(tmp_path, FAULTY).run("unit", CI="true")
 
     assert sorted(re.sub(r"running: \d+ .*sleep\(601\)", "running", line) for line in failures_in(output)) == [
-        "3 tests did not run",
+        "2 tests did not run",
         "tests/unit/test_counted.py::test_cannot (skipped: no network here)",
         "tests/unit/test_counted.py::test_clean_up",
         "tests/unit/test_counted.py::test_fails",
@@ -55,7 +55,7 @@ def test_each_kind_of_failure_is_named(tmp_path: Path) -> None:
         "unit/test_leaves.py: left running",
     ]
     assert "the reason" in output
-    assert (code, output.splitlines()[-1]) == (1, "1 passed, 6 failed")
+    assert (code, output.splitlines()[-1]) == (1, "2 passed, 6 failed")
 
 
 def test_a_skip_is_named_and_no_failure_outside_ci(tmp_path: Path) -> None:
@@ -128,16 +128,16 @@ def test_a_job_is_stopped(tmp_path, monkeypatch, hang_s: float, lasts_s: float, 
     assert not processes_of(tmp_path)
 
 
-def test_the_longest_job_that_fits_starts_first() -> None:
+def test_the_longest_job_comes_first_and_waits_for_free_cores() -> None:
     tests = ["tests/unit/a/test_1.py::x", "tests/unit/a/test_2.py::x", "tests/real/test_1.py::x"]
     tests += ["tests/kubernetes/test_1.py::x", "tests/kubernetes/test_2.py::x"]
     jobs = jobs_for(tests, {"tests/real/test_1.py::x": 5000})
     assert [job.name for job in jobs] == ["real/test_1.py", "kubernetes", "unit/a"]
 
     real, kubernetes, unit = jobs
-    assert next_job(jobs, [], cores=0.1) == real
-    assert next_job([kubernetes, unit], [real], cores=real.suite.cores + unit.suite.cores) == unit
-    assert next_job([kubernetes, unit], [real], cores=real.suite.cores) is None
+    assert fits_beside(real, [], cores=0.1)
+    assert fits_beside(unit, [real], cores=real.suite.cores + unit.suite.cores)
+    assert not fits_beside(kubernetes, [real], cores=real.suite.cores + unit.suite.cores)
 
 
 def test_each_folder_with_tests_is_a_suite() -> None:

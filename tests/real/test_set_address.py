@@ -186,7 +186,8 @@ def test_invalid_moves_are_refused(lab: Lab, tmp_path: Path) -> None:
     open_to_all("set-address", host.name, *QUICK).expect(4, "and keep its port", "another zkprov_client_port")
     with socket.create_server(("127.0.0.1", spare_ports(lab)["zkprov_election_port"])):
         there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
-        there("set-address", host.name, *QUICK, "--step-timeout", "5").expect(
+        there("set-address", host.name, *QUICK).expect(4, "address already in use", "ports that no other program has")
+        there("set-address", host.name, *QUICK, "--step-timeout", "5", "--accept", "next-start").expect(
             4, "something listens at", "this step changed nothing"
         )
     touched.nothing()

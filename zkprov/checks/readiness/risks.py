@@ -42,6 +42,7 @@ IN_ELECTIONS = (StartPart.DATA, StartPart.HISTORY, StartPart.PORT, StartPart.UNA
 NEVER_CHECKED = "never checked: loaded passwords, ExecStartPre, the bandwidth for a sync, and the clients' routes"
 
 OPEN_LINKS = manual_step("correct the firewall, the route or the name between these hosts")
+FREE_ADDRESS = manual_step("give it an address of its own host, with ports that no other program has")
 MATCH_TLS = manual_step("give it the TLS settings and the stores that the running servers accept")
 RAISE_INIT_LIMIT = manual_step("raise initLimit of all members, and restart them, the leader last")
 UPGRADE_OR_NAME_ITSELF = (
@@ -272,6 +273,8 @@ def _link_risks(
 
 
 def _remedy_for(link: Link, topology: Topology, readiness: Readiness) -> Suggestions:
+    if link.is_about_address:
+        return (FREE_ADDRESS,)
     if link.outcome not in (*FOR_CERTIFICATES, Outcome.EXPIRED):
         return (MATCH_TLS if link.is_about_files else OPEN_LINKS,)
     # a handshake does not show why a certificate is rejected, but a fault in the stores does

@@ -16,6 +16,7 @@ import pytest
 
 from tests.pace import in_time, patient
 from tests.real.driver import Touched, Zkprov, client, mode, wait_for
+from tests.support.listener import listening
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.transport import FenceHolder
 from zkprov.lab import founding
@@ -135,18 +136,14 @@ def forwarded(at: HostPort, to: HostPort) -> Iterator[None]:
                 other.sendall(data)
             other.shutdown(socket.SHUT_WR)
 
-    def serve() -> None:
-        with contextlib.suppress(OSError):
-            while True:
-                near, _ = listener.accept()
-                far = socket.create_connection((to.host, to.port), timeout=patient(5))
-                ends.extend((near, far))
-                for pair in ((near, far), (far, near)):
-                    threading.Thread(target=pump, args=pair, daemon=True).start()
+    def forward(near: socket.socket) -> None:
+        far = socket.create_connection((to.host, to.port), timeout=patient(5))
+        ends.extend((near, far))
+        for pair in ((near, far), (far, near)):
+            threading.Thread(target=pump, args=pair, daemon=True).start()
 
     ends: list[socket.socket] = []
-    with socket.create_server((at.host, at.port)) as listener:
-        threading.Thread(target=serve, daemon=True).start()
+    with listening(forward, at.host, at.port):
         try:
             yield
         finally:

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import socket
 import sys
-import threading
 from pathlib import Path
 
 import msgspec
 import pytest
 
 from tests.pace import in_time, paced
+from tests.support.listener import listening
 from tests.support.peers import SRVR, Handler, Stubs, stubs
 from tests.support.surveys import disk_of, healthy, members, serving
 from zkprov.checks.cluster.topology import ServerStanding
@@ -86,20 +85,7 @@ async def server(reader: object, writer: object) -> None:
 def test_a_connected_host_is_asked_at_the_known_ports_and_labelled(stubs: Stubs) -> None:
     at = stubs.listen(server)
     # the same port at another address of this machine: nobody listed it
-    with socket.create_server(("127.0.0.3", at.port)) as other:
-        other.settimeout(5)
-
-        def answer() -> None:
-            while True:
-                try:
-                    conn, _ = other.accept()
-                except OSError:
-                    return
-                with conn:
-                    if conn.recv(4) == b"srvr":
-                        conn.sendall(SRVR.replace(b"follower", b"leader"))
-
-        threading.Thread(target=answer, daemon=True).start()
+    with Counting(HostPort("127.0.0.3", at.port), {b"srvr": SRVR.replace(b"follower", b"leader")}):
         peers = (Peer("127.0.0.3", 3888), Peer("127.0.0.1"), Peer("127.0.0.4"))
         target = Target("zk1", at, known_as=("inventory",), disk=lambda: disk_with(*peers))
         seen = take_survey([target], ensemble="x", timeout_s=paced(2.0))
@@ -152,27 +138,22 @@ class Counting:
     def __init__(self, at: HostPort, answers: dict[bytes, bytes]) -> None:
         self.asked: list[bytes] = []
         self._answers = answers
-        self._listener = socket.create_server((at.host, at.port))
-        threading.Thread(target=self._serve, daemon=True).start()
+        self._listening = listening(self._answer, at.host, at.port)
 
-    def _serve(self) -> None:
-        while True:
-            try:
-                conn, _ = self._listener.accept()
-            except OSError:
-                return
-            with conn, contextlib.suppress(OSError):
-                conn.settimeout(2)
-                word = conn.recv(4)
-                self.asked.append(word)
-                if word in self._answers:
-                    conn.sendall(self._answers[word])
+    def _answer(self, connection: socket.socket) -> None:
+        with connection:
+            connection.settimeout(2)
+            word = connection.recv(4)
+            self.asked.append(word)
+            if word in self._answers:
+                connection.sendall(self._answers[word])
 
     def __enter__(self) -> Counting:
+        self._listening.__enter__()
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._listener.close()
+        self._listening.__exit__(None, None, None)
 
 
 def by_client_port(*at: HostPort) -> list[Target]:

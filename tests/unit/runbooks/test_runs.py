@@ -19,6 +19,7 @@ import msgspec
 import pytest
 
 from tests.pace import in_time, paced, patient
+from tests.support.listener import listening
 from zkprov.cli.runbook.verbs import verbs
 from zkprov.engine.journal.store import Journal
 from zkprov.model.approval import Approval
@@ -261,18 +262,12 @@ class TestEnds:
         "answer", [b"no protocol at all\r\n\r\n", b"HTTP/1.1 200 OK\r\nContent-Length: x\r\n\r\n", b""]
     )
     def test_no_answer_of_a_webhook_fails_the_run(self, scene: Scene, answer: bytes) -> None:
-        with socket.create_server(("127.0.0.1", 0)) as server:
+        def respond(caller: socket.socket) -> None:
+            with caller:
+                caller.recv(65536)
+                caller.sendall(answer)
 
-            def serve() -> None:
-                with contextlib.suppress(OSError):
-                    while True:
-                        caller = server.accept()[0]
-                        caller.recv(65536)
-                        caller.sendall(answer)
-                        caller.close()
-
-            threading.Thread(target=serve, daemon=True).start()
-            port = server.getsockname()[1]
+        with listening(respond) as port:
             assert scene.run(steps(PASS, top=f"notify: {{webhook: 'http://127.0.0.1:{port}/x'}}\n")).state is State.DONE
 
     def test_a_webhook_that_never_answers_is_not_waited_for_after_a_signal(self, scene: Scene) -> None:

@@ -79,6 +79,21 @@ def make_lab(software: None, lab_home: Path) -> Iterator[MakeLab]:
         yield make
 
 
+@pytest.fixture(scope="module")
+def make_shared_lab(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[MakeLab]:
+    """Like `make_lab`, for a fixture that the tests of a file share. Each test must leave the lab as it found it."""
+
+    def make(servers: int = 3, *, name: str = "shared", **keywords: Any) -> Lab:
+        lab = Lab.create(name, servers, home=tmp_path_factory.mktemp(name), **keywords)
+        ending.callback(lab.down)
+        ending.enter_context(servers_logging_to((host.name, Path(host.log_dir)) for host in lab.hosts))
+        lab.up()
+        return lab
+
+    with ExitStack() as ending:
+        yield make
+
+
 @pytest.fixture
 def make_kerberos_lab(make_lab: MakeLab, monkeypatch: pytest.MonkeyPatch) -> MakeLab:
     """Like `make_lab`, with Kerberos for servers and clients. zkprov then logs in from the keytab of the super user."""

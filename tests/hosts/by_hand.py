@@ -12,6 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.hosts.machine import Machine
+from tests.hosts.operator import BRIEF
 
 PASSWORD = f"c4nary-0f-dana-{os.getpid()}"
 """Of this process alone: another one may search its own hosts for it at the same time."""
@@ -34,7 +35,7 @@ admin.enableServer=false
 4lw.commands.whitelist={words}
 dynamicConfigFile={home}/lists/prod.members
 """
-JAVA_ENV = 'SERVER_JVMFLAGS="-Xmx128m -Dzookeeper.DigestAuthenticationProvider.superDigest=super:{digest}"\n'
+JAVA_ENV = 'SERVER_JVMFLAGS="{flags} -Dzookeeper.DigestAuthenticationProvider.superDigest=super:{digest}"\n'
 # As zkServer.sh of a release does it.
 SCRIPT = """\
 #!/bin/sh
@@ -57,7 +58,7 @@ Description=ZooKeeper prod
 [Service]
 User=zkuser
 Type=simple
-ExecStart=/usr/bin/java -Xmx128m -Dzookeeper.DigestAuthenticationProvider.superDigest=super:{digest} \\
+ExecStart=/usr/bin/java {flags} -Dzookeeper.DigestAuthenticationProvider.superDigest=super:{digest} \\
   -cp {home}/current/lib/*:{home}/conf {main} {home}/conf/zoo.cfg
 Restart=always
 
@@ -85,10 +86,16 @@ WantedBy=multi-user.target
 
 
 class Layout:
-    """Where one server lies. `kind`: of its unit, `simple` or `forking`. `shift` is added to its ports."""
+    """Where one server lies. `kind`: of its unit, `simple` or `forking`. `shift` is added to its ports.
 
-    def __init__(self, kind: str, *, name: str = "zk", unit: str = "zk-prod", shift: int = 0) -> None:
+    `flags`: of Java, besides the heap
+    """
+
+    def __init__(
+        self, kind: str, *, name: str = "zk", unit: str = "zk-prod", shift: int = 0, flags: str = BRIEF
+    ) -> None:
         self.kind = kind
+        self.flags = f"-Xmx128m {flags}".strip()
         self.unit = unit
         self.home = f"/srv/{name}"
         self.data = f"/data/{name}"
@@ -118,7 +125,7 @@ class Layout:
         """The archive, the user, the folders and the unit; nothing is started."""
         home = self.home
         data = self.data
-        words = {"home": home, "data": data, "logs": self.logs, "digest": DIGEST, "main": MAIN}
+        words = {"home": home, "data": data, "logs": self.logs, "digest": DIGEST, "main": MAIN, "flags": self.flags}
         machine.shell(f"""
             id -u zkuser >/dev/null 2>&1 || useradd --system --shell /usr/sbin/nologin zkuser
             mkdir -p {home}/conf {home}/lists {home}/bin {data}/snap {data}/log {self.logs}

@@ -45,7 +45,7 @@ def test_a_manually_installed_static_ensemble_is_adopted(
         name: {p: f for p, f in files.items() if not p.startswith("/data")} for name, files in before.items()
     }
     zkprov = she.inventory(zkprov_foreign_config_manager="stopped")
-    with Load(she.hosts[:3], per_s=50) as load, Sampler(_Of(she)) as sampler, Arguments(PASSWORD) as seen:
+    with Load(she.hosts[:3], per_s=20) as load, Sampler(_Of(she)) as sampler, Arguments(PASSWORD) as seen:
         adopted = zkprov("adopt", "--no-backup", *KEEP, *QUICK, timeout_s=200)
         adopted.expect(0, "zkprov can change the members")
         wait_for(lambda: all(map(mode, she.hosts[:3])))

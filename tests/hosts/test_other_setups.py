@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.hosts.operator import Operator
+from tests.hosts.operator import BRIEF, Operator
 from tests.real.driver import Zkprov, mode, wait_for
 from zkprov.model.inventory.hosts import InventoryHost
 
@@ -33,7 +33,7 @@ UNIT = """\
 [Service]
 User=zookeeper
 WorkingDirectory=/srv
-ExecStart=/usr/bin/java -Xmx128m -cp /srv/zookeeper-3.9.7/lib/* org.apache.zookeeper.server.quorum.QuorumPeerMain {file}
+ExecStart=/usr/bin/java -Xmx128m {flags} -cp /srv/zookeeper-3.9.7/lib/* org.apache.zookeeper.server.quorum.QuorumPeerMain {file}
 SuccessExitStatus=143
 
 [Install]
@@ -84,7 +84,9 @@ def set_up(operator: Callable[[int], Operator], zookeeper_archive: tuple[Path, s
             top = machine.root / "srv/zookeeper-3.9.7"
             top.mkdir(parents=True)
             subprocess.run(["tar", "-xzf", zookeeper_archive[0], "-C", top, "--strip-components=1"], check=True)
-            (machine.root / "etc/systemd/system/zookeeper.service").write_text(UNIT.format(file=setup.file))
+            (machine.root / "etc/systemd/system/zookeeper.service").write_text(
+                UNIT.format(flags=BRIEF, file=setup.file)
+            )
             folder = machine.root / setup.folder[1:]
             folder.mkdir(parents=True, exist_ok=True)
             (folder / Path(setup.file).name).write_text(ZOO_CFG)

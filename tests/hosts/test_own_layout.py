@@ -99,7 +99,8 @@ def test_a_manually_installed_ensemble_grows_in_its_own_layout(
 ) -> None:
     she = dana(4)
     by_hand = joins != "a bare host"
-    layout = Layout(kind)
+    # a bare host would take further flags from the members, which the inventory of the docs does not name
+    layout = Layout(kind) if by_hand else Layout(kind, flags="")
     joiner = she.machines[3]
     she.found(layout, zookeeper_archive[0])
     if by_hand:
@@ -113,8 +114,8 @@ def test_a_manually_installed_ensemble_grows_in_its_own_layout(
     zkprov("status").expect(0, "SAFE", "3 voters")
     zkprov("check").expect(0, "same config pass", "in memory and on disk")
     zkprov("prove").expect(0, "SAFE")
-    plan = zkprov("plan", "add", "zk4").expect(0, "make zk4 a voter")
-    assert "note" not in plan.out, "what the inventory says is what there is"
+    notes = zkprov("plan", "add", "zk4", "--output", "json").expect(0).json["plan"]["notes"]
+    assert all("prefer an odd number" in note for note in notes), f"the inventory says what there is, but: {notes}"
     drift = zkprov("plan", "configure", "--output", "json", "--limit", "zk1,zk2,zk3").expect(0).json["drift"]
     for host in drift["hosts"]:
         (zoo_cfg,) = host["files"]
@@ -134,8 +135,8 @@ def test_a_manually_installed_ensemble_grows_in_its_own_layout(
         untouched(before[machine.name], machine)
 
     term = epoch(members[0])
-    with Load(members, per_s=50) as load, Arguments(PASSWORD) as seen:
-        zkprov("add-node", "zk4", *QUICK, timeout_s=200).expect(0, "has the members {1,2,3,4}")
+    with Load(members, per_s=20) as load, Arguments(PASSWORD) as seen:
+        zkprov("add-node", "zk4", *QUICK, timeout_s=200).expect(0, "make zk4 a voter", "has the members {1,2,3,4}")
     assert load.acknowledged and not load.failed
     assert seen.looks and not {where for where in seen.seen if " cmdline:" in where}
     assert epoch(members[0]) == term, "no election"

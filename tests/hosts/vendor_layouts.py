@@ -11,6 +11,7 @@ from tests.real.kafka_brokers import classpath
 KAFKA_SCRIPT = f"""\
 #!/bin/sh
 exec java -Xmx128M -Xms128M -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -Djava.awt.headless=true \\
+  -XX:TieredStopAtLevel=1 \\
   '-Xlog:gc*:file=/var/log/kafka/zookeeper-gc.log:time,tags:filecount=10,filesize=100M' \\
   -Dcom.sun.management.jmxremote -Dkafka.logs.dir=/var/log/kafka -Dlog4j.configuration=file:{{config}}/log4j.properties \\
   $KAFKA_OPTS -cp '{{jars}}/*' {MAIN} "$1"

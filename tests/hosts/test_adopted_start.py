@@ -5,9 +5,8 @@ import json
 import pytest
 
 from tests.hosts.host_state import HostState
-from tests.hosts.layouts import DEBIAN, LINKED, LOG, MAIN, ROLE, TARBALL, Layout, started_by, write
+from tests.hosts.layouts import LINKED, LOG, MAIN, ROLE, Layout, started_by, write
 from tests.hosts.operator import QUICK
-from tests.hosts.vendor_layouts import BITNAMI, CONFLUENT
 from tests.hosts.years import ADOPT, Years
 from tests.real.driver import mode, wait_for
 
@@ -28,32 +27,6 @@ JAVA_UPDATE = """
 def restart_by_hand(old):
     old.machines[0].shell(f"systemctl stop {old.layout.unit}; rm -f {LOG}; systemctl start {old.layout.unit}")
     old.wait_until_all_serve()
-
-
-@pytest.mark.parametrize("layout", [DEBIAN, CONFLUENT, BITNAMI], ids=str)
-def test_own_flags_java_and_log_keep_counting(make_machines, tmp_path, layout):
-    old = Years(make_machines, tmp_path, layout, 1)
-    (machine,) = old.machines
-    had_admin_server = ":8080 " in machine.shell("ss -ltn")
-    old.change(*ADOPT, *ALONE).expect(0, "sees the jars of zkprov")
-    assert (":8080 " in machine.shell("ss -ltn")) == had_admin_server
-    old.change(*UPGRADE).expect(0, "all run 3.9.7")
-
-    layout.add_flag(machine, "-Dadded.later=yes")
-    machine.shell(JAVA_UPDATE)
-    restart_by_hand(old)
-    assert "-Dadded.later=yes" in started_by(machine)
-    assert "version=3.9.7" in machine.shell(f"cat {LOG}")
-
-    machine.reboot()
-    old.wait_until_all_serve()
-    assert old.running() == ["3.9.7"]
-    old.change(*ADOPT, *ALONE).expect(0, "nothing to do")
-    old.zkprov("check", "--timeout", "20").expect(0)
-
-    old.change("adopt", "--revert", "--no-backup", *QUICK, *ALONE).expect(0, "as before the adoption")
-    assert old.running() == [layout.release]
-    assert not machine.shell("find /etc/systemd /var/lib /run -name 'zkprov-jars*' -o -name zkprov-start")
 
 
 def test_root_gets_nothing_from_the_servers_user(make_machines, tmp_path):
@@ -96,20 +69,27 @@ def test_the_link_moves_and_a_jar_is_added(make_machines, tmp_path):
     machine.shell("nsenter -m -t $(pgrep java) test -s /opt/other/lib/our-login-1.0.jar")
 
 
-def test_adopt_repairs_a_replaced_link_and_an_edited_unit(make_machines, tmp_path):
-    old = Years(make_machines, tmp_path, TARBALL, 1)
+def test_adopt_repairs_lost_files_a_replaced_link_and_an_edited_unit(make_machines, tmp_path):
+    """The operator's release lies in the folder in which zkprov installs its own."""
+    home = "/opt/zookeeper/apache-zookeeper-3.8.6-bin"
+    layout = Layout("in the install_dir", "3.8.6", f"{home}/conf", home)
+    old = Years(make_machines, tmp_path, layout, 1)
     (machine,) = old.machines
     old.change(*ADOPT, *ALONE).expect(0)
-    old.change(*UPGRADE).expect(0)
+
+    machine.shell("rm /var/lib/zkprov-start/zookeeper/link-jars.sh")
+    old.change("restart", *QUICK, *ALONE).expect(4, "link-jars.sh does not exist", "zkprov adopt")
+    old.change(*ADOPT, *ALONE).expect(0, "it is written again")
+    old.change(*UPGRADE).expect(0, "all run 3.9.7")
 
     # as a role does that manages zoo.cfg
-    machine.shell(f"sed -i '$ a maxClientCnxns=77' {TARBALL.zoo_cfg}")
+    machine.shell(f"sed -i '$ a maxClientCnxns=77' {layout.zoo_cfg}")
     old.change(*ADOPT, *ALONE).expect(0, "it moves to /var/lib/zookeeper.config")
     assert "maxClientCnxns=77" in machine.shell("cat /var/lib/zookeeper.config/zoo.cfg")
 
-    machine.shell("""
-        cp -a /opt/zookeeper /opt/other
-        sed -i 's,/opt/zookeeper/bin,/opt/other/bin,; /^User/a Environment=ZOOCFGDIR=/opt/zookeeper/conf' \
+    machine.shell(f"""
+        cp -a {home} /opt/other
+        sed -i 's,{home}/bin,/opt/other/bin,; /^User/a Environment=ZOOCFGDIR={home}/conf' \
             /etc/systemd/system/zookeeper.service
         systemctl daemon-reload
     """)
@@ -130,7 +110,8 @@ def test_a_drop_in_with_a_command_line_works_and_is_corrected(make_machines, tmp
 
     # a correction that fails returns to the drop-in, not to the release before the adoption
     machine.shell(f"echo 'exit 1' >>{ROLE.config_dir}/java.env")
-    old.zkprov(*ADOPT, *ALONE, "--step-timeout", "20", timeout_s=400).expect(4, "is back on 3.9.7")
+    failed = old.zkprov(*ADOPT, *ALONE, "--accept", "next-start", "--step-timeout", "20", timeout_s=400)
+    failed.expect(4, "is back on 3.9.7")
     assert MAIN in machine.shell(f"cat {DROP_IN}")
     assert old.running() == ["3.9.7"]
 
@@ -176,14 +157,3 @@ def test_a_shared_unit_is_neither_changed_nor_stopped(make_machines, tmp_path):
     assert zkprov("restart", *QUICK, *ALONE).code != 0
     assert HostState.of(machine).units == before.units
     assert not machine.shell("find /etc/systemd -name 'zkprov*'")
-
-
-def test_a_release_in_the_install_dir_is_adopted_and_lost_files_return(make_machines, tmp_path):
-    home = "/opt/zookeeper/apache-zookeeper-3.8.6-bin"
-    old = Years(make_machines, tmp_path, Layout("in the install_dir", "3.8.6", f"{home}/conf", home), 1)
-    old.change(*ADOPT, *ALONE).expect(0)
-
-    old.machines[0].shell("rm /var/lib/zkprov-start/zookeeper/link-jars.sh")
-    old.change("restart", *QUICK, *ALONE).expect(4, "link-jars.sh does not exist", "zkprov adopt")
-    old.change(*ADOPT, *ALONE).expect(0, "it is written again")
-    old.change(*UPGRADE).expect(0, "all run 3.9.7")

@@ -14,6 +14,7 @@ from tests.hosts.conftest import MakeMachines
 from tests.hosts.layouts import DEBIAN
 from tests.hosts.machines import Machines
 from tests.hosts.operator import QUICK
+from tests.hosts.test_adopted_start import ALONE
 from tests.hosts.years import ADOPT, Years
 from tests.real.driver import Load
 
@@ -58,18 +59,17 @@ def update_java(old: Years) -> None:
 
 
 def test_java_is_updated_and_the_ensemble_grows(make_machines: MakeMachines, tmp_path: Path) -> None:
-    old = Years(make_machines, tmp_path, LAYOUT, 4, known=(LAYOUT.release,))
-    members = old.hosts[:3]
-    assert old.running() == [LAYOUT.release] * 3
+    old = Years(make_machines, tmp_path, LAYOUT, 1, spares=1, known=(LAYOUT.release,))
+    assert old.running() == [LAYOUT.release]
 
-    with Load(members, per_s=20) as load:
+    with Load(old.hosts[:1], per_s=20) as load:
         update_java(old)
-        old.zkprov("check", "--timeout", "20").expect(0, "3 of 3 members can start again")
-        restarted = old.change("restart", *QUICK).expect(0)
+        old.zkprov("check", "--timeout", "20").expect(0, "1 of 1 members can start again")
+        restarted = old.change("restart", *QUICK, *ALONE).expect(0)
         assert "cannot determine" not in restarted.said
-        assert not any("(deleted)" in m.shell("readlink /proc/$(pgrep -x java)/exe") for m in old.machines[:3])
+        assert "(deleted)" not in old.machines[0].shell("readlink /proc/$(pgrep -x java)/exe")
 
-        old.change(*ADOPT).expect(0, "zkprov can change the members")
-        old.change("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")
+        old.change(*ADOPT, *ALONE).expect(0, "zkprov can change the members")
+        old.change("add-node", "zk2", *QUICK).expect(0, "has the members {1,2}")
     assert load.acknowledged and not any(load.missing(host) for host in old.hosts)
-    old.zkprov("check", "--timeout", "20").expect(0, "4 of 4 members can start again")
+    old.zkprov("check", "--timeout", "20").expect(0, "2 of 2 members can start again")

@@ -26,11 +26,12 @@ def discover(operator, out):
 
 @pytest.mark.parametrize("layout", [DEBIAN, LINKED], ids=str)
 def test_one_run_changes_settings_unit_and_release(make_machines, tmp_path, layout):
-    machines = make_machines(2, packages=layout.packages)
-    first, second = machines
+    """A linked tarball gets a new server in test_without_unit.py."""
+    machines = make_machines(2 if layout is DEBIAN else 1, packages=layout.packages)
+    first = machines[0]
     hosts = [InventoryHost(machine.name, machine.address) for machine in machines]
     if layout is DEBIAN:
-        second.shell("""
+        machines[1].shell("""
             systemctl stop zookeeper
             rm -rf /etc/init.d/zookeeper /etc/rc*.d/*zookeeper /etc/zookeeper /var/lib/zookeeper
             systemctl daemon-reload
@@ -46,7 +47,7 @@ def test_one_run_changes_settings_unit_and_release(make_machines, tmp_path, layo
     found = discover(operator, tmp_path / "discovered.yml")
     more = {"zkprov_releases": sources("3.8.6"), "zkprov_super_password": PASSWORD, "host_vars": found["hosts"]}
     operator.variables = found["vars"] | more
-    zkprov = operator.of(2)
+    zkprov = operator.of(len(machines))
     hook = tmp_path / "hooks/after-restart"
     hook.parent.mkdir()
     hook.write_text("#!/bin/sh\nexit 1\n")
@@ -65,7 +66,8 @@ def test_one_run_changes_settings_unit_and_release(make_machines, tmp_path, layo
         done = zkprov("adopt", *QUICK, timeout_s=300).expect(0, "one short outage")
         assert not unplanned_changes(state, HostState.of(first), done.out, first)
         zkprov("adopt", *QUICK).expect(0, "nothing to do")
-        zkprov("backup", "create").expect(0)
-        zkprov("backup", "verify").expect(0, "release 3.8.6 loaded it")
-        zkprov("add-node", "zk2", *QUICK, timeout_s=300).expect(0)
+        if layout is DEBIAN:
+            zkprov("backup", "create").expect(0)
+            zkprov("backup", "verify").expect(0, "release 3.8.6 loaded it")
+            zkprov("add-node", "zk2", *QUICK, timeout_s=300).expect(0)
     assert not any(load.missing(host) for host in hosts)

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -23,7 +24,7 @@ MakeMachines = Callable[..., Machines]
 
 
 class Years:
-    """Servers that ran for years: one or three members, and perhaps a fourth host without anything."""
+    """Servers that ran for years: `count` members, and `spares` further hosts without anything."""
 
     def __init__(
         self,
@@ -32,16 +33,17 @@ class Years:
         layout: Layout,
         count: int = 3,
         *,
+        spares: int = 0,
         known: tuple[str, ...] = (),
     ) -> None:
         self.layout = layout
         known = known or ("3.8.6" if layout is DEBIAN else layout.release, "3.9.7")
         self.adopted_release = known[0]
-        self.size = min(count, 3)
-        members = make(count, packages=layout.packages)
+        self.size = count
+        members = make(count + spares, packages=layout.packages)
         self.machines = list(members)
-        if count > 3 and layout.packages:
-            self.machines[3].shell("""
+        for spare in self.machines[count:] if layout.packages else ():
+            spare.shell("""
                 systemctl stop zookeeper
                 rm -rf /etc/init.d/zookeeper /etc/rc*.d/*zookeeper /etc/zookeeper /var/lib/zookeeper
                 systemctl daemon-reload
@@ -57,7 +59,7 @@ class Years:
             "zkprov_release": known[0],
             "zkprov_super_password": PASSWORD,
         }
-        self.zkprov = self.made.of(count)
+        self.zkprov = self.made.of(count + spares)
         # on a slow machine, a survey may miss them until their JVMs are warm
         wait_for(lambda: self.zkprov("status", "--timeout", "20").code == 0, 120, "a healthy status")
         self.files, self.commands = self.seen(), self.started()
@@ -96,12 +98,22 @@ class Years:
     def running(self) -> list[str]:
         return [word(h).partition("version: ")[2].partition("-")[0] for h in self.hosts[: self.size]]
 
-    def is_as_before(self, *, static: bool) -> None:
+    @contextmanager
+    def edits_of_operator(self) -> Iterator[None]:
+        """`is_as_before` expects the files that change within `with` in their new state."""
+        before = self.seen()
+        yield
+        for expected, then, now in zip(self.files, before, self.seen(), strict=True):
+            expected.update({path: now[path] for path in expected.keys() & now.keys() if now[path] != then.get(path)})
+
+    def is_as_before(self, *, static: bool, added_flag: str = "") -> None:
         """Started as before, and all former files are there. `static`: zoo.cfg too, as it was.
 
         Otherwise it has a secret now, and its folder is closed if the server writes there.
+        `added_flag`: a flag of Java that the operator has added meanwhile
         """
-        assert self.started() == self.commands
+        for command, former in zip(self.started(), self.commands, strict=True):
+            assert [part for part in command.split() if part != added_flag] == former.split()
         assert self.running() == [self.layout.release] * self.size
         for before, now in zip(self.files, self.seen(), strict=True):
             changed = {path for path, was in before.items() if now.get(path) != was}

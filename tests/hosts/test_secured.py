@@ -77,20 +77,20 @@ def test_a_secured_ensemble_is_adopted_and_changed_under_a_java_client(
             change("add-node", spare.name).expect(0, "{1,2,3,4}")
             writer.check_served(spare)
 
-            # the members learn the new host when they start again
-            change("upgrade", "--to", NEW, "--soak", "0s").expect(0, f"all run {NEW}")
-            group["vars"]["zkprov_release"] = NEW
-            inventory.write_text(yaml.safe_dump(document))
-            site.give_logins(spare)
-            writer.check_served()
-
             new_ca = trustme.CA()
             for machine in machines:
                 site.give_trust(machine, old_ca, new_ca)
             site.give_certificate(members[0], new_ca)
             change("restart", "--config").expect(4, "stage 1 of a CA change is missing")
             site.give_certificate(members[0], old_ca)
-            change("restart", "--config").expect(0, "Done")
+
+            # the members learn the new host and the new CA when they start again
+            change("upgrade", "--to", NEW, "--soak", "0s").expect(0, f"all run {NEW}")
+            group["vars"]["zkprov_release"] = NEW
+            inventory.write_text(yaml.safe_dump(document))
+            site.give_logins(spare)
+            writer.check_served()
+
             for machine in machines:
                 site.give_certificate(machine, new_ca)
             change("restart", "--config").expect(0, "Done")

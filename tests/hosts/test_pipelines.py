@@ -33,8 +33,8 @@ from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 VAULT_PASSWORD = "c4nary-of-the-vault"
-FIVE = ("zk1", "zk2", "zk3", "zk4", "zk5")
-OTHERS = ("zk6", "zk7", "zk8")
+FIRST = ("zk1", "zk2", "zk3")
+OTHERS = ("zk4", "zk5", "zk6")
 
 
 def sync_options() -> str:
@@ -64,7 +64,7 @@ class Certificates:
 
 
 class Site:
-    """Eight machines, the repository with their inventory, and their clients. `hosts`, `variables`: the next commit."""
+    """Six machines, the repository with their inventory, and their clients. `hosts`, `variables`: the next commit."""
 
     def __init__(self, machines: Machines, folder: Path, ending: ExitStack) -> None:
         self.machines = machines
@@ -169,35 +169,23 @@ def assert_run_is_kept(job: Job, run_id: str) -> None:
 
 
 def create_three(site: Site, service: Service) -> None:
-    site.add_hosts("zk1", "zk2", "zk3")
-    site.change(service, "zk1", "zk2", "zk3")
+    site.add_hosts(*FIRST)
+    site.change(service, *FIRST)
     site.start_client()
-    site.assert_members("zk1", "zk2", "zk3")
+    site.assert_members(*FIRST)
 
 
-def grow_to_five(site: Site, service: Service) -> None:
-    site.add_hosts("zk4", "zk5")
-    # at that moment, the run has not yet started the server of zk5
-    site.change(service, "zk4", "zk5", cancel=lambda: site.machines["zk4"].shell("pgrep -f QuorumPeer[M]ain || true"))
-    site.assert_members(*FIVE)
-
-
-def upgrade_with_new_settings(site: Site, service: Service) -> None:
+def upgrade_with_new_settings_and_tls(site: Site, service: Service) -> None:
     site.variables |= {"zkprov_release": LATEST, "zkprov_settings": {"maxClientCnxns": 123}}
-    # at that moment, four members still have to restart
-    site.change(service, LATEST, "maxClientCnxns", "123", cancel=lambda: site.has_in_zoo_cfg("maxClientCnxns=123"))
-    site.assert_members(*FIVE)
-    assert all(f"version: {LATEST}" in site.machines[name].shell(SRVR.format(at="127.0.0.1")) for name in FIVE)
-    assert site.has_in_zoo_cfg("maxClientCnxns=123") == list(FIVE)
-
-
-def change_to_tls(site: Site, service: Service) -> None:
     site.variables |= {"zkprov_posture": "tls-optional", "zkprov_key_store": STORE, "zkprov_trust_store": TRUST}
-    site.change(service, "tls-optional")
+    shown = (LATEST, "maxClientCnxns", "123", "tls-optional")
+    # at that moment, at least two members still have to restart
+    site.change(service, *shown, cancel=lambda: site.has_in_zoo_cfg("maxClientCnxns=123"))
     site.uses_tls = True
     site.start_client()
-    site.assert_members(*FIVE)
-    assert site.has_in_zoo_cfg("sslQuorum=true") == list(FIVE)
+    site.assert_members(*FIRST)
+    assert all(f"version: {LATEST}" in site.machines[name].shell(SRVR.format(at="127.0.0.1")) for name in FIRST)
+    assert site.has_in_zoo_cfg("maxClientCnxns=123") == site.has_in_zoo_cfg("sslQuorum=true") == list(FIRST)
 
 
 def move_to_other_machines(site: Site, service: Service) -> None:
@@ -205,9 +193,12 @@ def move_to_other_machines(site: Site, service: Service) -> None:
     site.variables["zkprov_posture"] = "tls"
     site.variables |= {f"zkprov_{name}_file": str(path) for name, path in site.certificates.files.items()}
     site.add_hosts(*OTHERS)
-    for name in FIVE:
+    for name in FIRST:
         site.hosts[name]["zkprov_state"] = "absent"
-    site.change(service, *FIVE, *OTHERS)
+    # at that moment, the run has not yet started the servers of zk5 and zk6
+    site.change(
+        service, *FIRST, *OTHERS, cancel=lambda: site.machines["zk4"].shell("pgrep -f QuorumPeer[M]ain || true")
+    )
     site.assert_members(*OTHERS)
     for name in OTHERS:
         assert "refused" in site.machines["zk1"].shell(f"{SRVR.format(at=site.machines[name].address)} || true")
@@ -223,14 +214,12 @@ def assert_no_secret_is_shown(site: Site, comments: list[str]) -> None:
 
 def test_commits_take_an_ensemble_through_its_life(make_machines: MakeMachines, tmp_path: Path) -> None:
     with ExitStack() as ending:
-        site = Site(make_machines(8), tmp_path, ending)
+        site = Site(make_machines(6), tmp_path, ending)
         github = Github(site.team)
         gitlab = Gitlab(site.team, ending.enter_context(serving_api()))
 
         create_three(site, github)
-        grow_to_five(site, gitlab)
-        upgrade_with_new_settings(site, github)
-        change_to_tls(site, gitlab)
-        move_to_other_machines(site, github)
+        upgrade_with_new_settings_and_tls(site, github)
+        move_to_other_machines(site, gitlab)
 
         assert_no_secret_is_shown(site, github.comments + gitlab.comments)

@@ -8,7 +8,6 @@ import signal
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -43,7 +42,10 @@ def test_a_split_is_detected_and_healed_over_ssh_without_a_loss(
         losing = [
             s for side in plan["split"]["sides"] if side["name"] != plan["split"]["keep"] for s in side["servers"]
         ]
-        healed = heal(incident, keep, rng)
+        command = ("heal", "--keep", keep, "--yes", *QUICK)
+        fail_at_one_backup(incident, command)
+        interrupt_the_backups(incident, command)
+        healed = kill_and_resume(incident, rng.choice([step["number"] for step in plan["steps"][1:]]))
     finally:
         stop_writers(tmp_path)
     members = [incident.hosts[s["id"] - 1] for s in plan["base"]["servers"]]
@@ -56,38 +58,27 @@ def test_a_split_is_detected_and_healed_over_ssh_without_a_loss(
     assert there and letters
 
 
-@pytest.mark.timeout(900)
-def test_no_server_is_stopped_before_all_backups_are_made(operator: Callable[[int], Operator], tmp_path: Path) -> None:
-    incident = Incident(operator(5), tmp_path)
-    try:
-        incident.static_3_5()
-        keep, broken = incident.sides["old"][0].name, incident.sides["new"][-1].name
-        machine = incident.made.machines[broken]
-        machine.shell("touch /var/lib/zookeeper.backups")
-        command = ("heal", "--keep", keep, "--yes", *QUICK)
-        events = tmp_path / "events.jsonl"
-        ended = incident.zkprov(*command, "--events", str(events), timeout_s=400)
-        ended.expect(4, "no server was stopped", f"{broken}: backup.yml")
-        assert not _begun(events, 2) and all(mode(h) for side in incident.sides.values() for h in side)
-        rest = [
-            m.shell("ls -A /var/lib/zookeeper.backups 2>/dev/null || true").split()
-            for m in incident.made.machines
-            if m != machine
-        ]
-        assert all(set(names) <= {".lock", GIVEN_UP} for names in rest), (
-            "what was copied elsewhere is no backup, and is gone"
-        )
-        incident.zkprov("resume").expect(0, "nothing to resume")
+def fail_at_one_backup(incident: Incident, command: tuple[str, ...]) -> None:
+    """One host cannot make its backup. No server is stopped, and no run remains."""
+    broken = incident.made.machines[incident.sides["new"][-1].name]
+    broken.shell("touch /var/lib/zookeeper.backups")
+    events = incident.folder / "failed.jsonl"
+    ended = incident.zkprov(*command, "--events", str(events), timeout_s=400)
+    ended.expect(4, "no server was stopped", f"{broken.name}: backup.yml")
+    assert not _begun(events, 2) and all(mode(h) for side in incident.sides.values() for h in side)
+    for machine in incident.made.machines:
+        if machine != broken:
+            names = machine.shell("ls -A /var/lib/zookeeper.backups 2>/dev/null || true").split()
+            assert set(names) <= {".lock", GIVEN_UP}, "what was copied elsewhere is no backup, and is gone"
+    incident.zkprov("resume").expect(0, "nothing to resume")
+    broken.shell("rm /var/lib/zookeeper.backups")
 
-        machine.shell("rm /var/lib/zookeeper.backups")
-        # by a signal, then by force while several are copied: it goes on from there
-        assert in_time(copying(incident, command, signal.SIGINT).expect(7, "zkprov resume").took_s, 60)
-        assert copying(incident, ("resume",), signal.SIGKILL).code < 0
-        assert all(mode(h) for side in incident.sides.values() for h in side), "nobody is stopped before all is copied"
-        incident.zkprov("resume", timeout_s=400).expect(0, "Done:")
-    finally:
-        stop_writers(tmp_path)
-    one_ensemble(incident, incident.zkprov, incident.sides["old"])
+
+def interrupt_the_backups(incident: Incident, command: tuple[str, ...]) -> None:
+    """Stops the run by a signal, and kills its resumption, each while several disks are copied."""
+    assert in_time(copying(incident, command, signal.SIGINT).expect(7, "zkprov resume").took_s, 60)
+    assert copying(incident, ("resume",), signal.SIGKILL).code < 0
+    assert all(mode(h) for side in incident.sides.values() for h in side), "no server stops before all is copied"
 
 
 def copying(incident: Incident, command: tuple[str, ...], number: signal.Signals) -> Done:
@@ -121,13 +112,10 @@ def _held(plays: Path) -> list[Path]:
     return [work for work in plays.glob(".play-*") if held(work)]
 
 
-def heal(incident: Incident, keep: str, kill_at: random.Random) -> Done:
-    """Kills `heal` when a random one of its steps has begun, and resumes it."""
-    command = ("heal", "--keep", keep, "--yes", *QUICK)
-    shown: dict[str, Any] = incident.zkprov("heal", "--keep", keep, *QUICK, "--plan", "--output", "json").json["plan"]
-    number = kill_at.choice([s["number"] for s in shown["steps"]])
+def kill_and_resume(incident: Incident, number: int) -> Done:
+    """Resumes the run, kills it when step `number` has begun, and resumes it again."""
     events = incident.folder / "events.jsonl"
-    running = incident.zkprov.start(*command, "--events", str(events))
+    running = incident.zkprov.start("resume", "--events", str(events))
     try:
         wait_for(partial(_begun, events, number), 240, f"step {number}")
     finally:

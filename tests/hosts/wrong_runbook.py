@@ -63,8 +63,6 @@ class Incident:
         hosts = self.hosts
         return [hosts[number - 1] for number in numbers]
 
-    # -- the incidents
-
     def outage(self) -> None:
         """Three serve under a static list of three; four more are started together, with a list of all seven in their files."""
         old = self.named(1, 2, 3)
@@ -81,37 +79,6 @@ class Incident:
         self._await_leader(*new)
         self._write("new", new)
         self.sides = {"old": old, "new": new}
-
-    def static_3_5(self) -> None:
-        """A static list of three becomes one of five by hand, two servers at a time, and the leader is restarted first."""
-        old, leader = self._half_rolled()
-        self.sides = {"old": old, "new": [leader, *self.named(4, 5)]}
-
-    def _half_rolled(self) -> tuple[list[InventoryHost], InventoryHost]:
-        old = self.named(1, 2, 3)
-        new = self.named(4, 5)
-        first, second, leader = old
-        self._each(self._software, [*old, *new])
-        for host in old:
-            self._list(host, old)
-        # whoever is first with another leads; it is to be the last one (lab/shapes/rolled says why)
-        self._start(first, leader)
-        self._await_leader(first, leader)
-        assert mode(leader) == "leader"
-        self._start(second)
-        self._await_leader(*old)
-        self._write("old", old)
-        self._stop(leader)
-        self._await_leader(first, second)
-        for host in (leader, *new):
-            self._list(host, [*old, *new])
-        self._start(*new, leader)
-        self._await_leader(leader, *new)
-        self._await_leader(first, second)
-        # whoever wrote before is on either side by now; another one writes to those with the former list
-        self._write("stayed", [first, second])
-        self._write("new", [leader, *new])
-        return [first, second], leader
 
     # -- by hand
 
@@ -143,9 +110,6 @@ class Incident:
 
     def _start(self, *hosts: InventoryHost) -> None:
         self._each(lambda host: self._machine(host).shell("systemctl start zookeeper"), hosts)
-
-    def _stop(self, *hosts: InventoryHost) -> None:
-        self._each(lambda host: self._machine(host).shell("systemctl stop zookeeper"), hosts)
 
     def _write(self, name: str, hosts: Sequence[InventoryHost]) -> None:
         start_writer(self.folder, name, hosts)

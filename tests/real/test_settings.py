@@ -1,6 +1,7 @@
 """Runs `status`, `add-node` and `restart` with the settings of ZooKeeper's administrator's guide. docs/settings.md has the results.
 
-Independent settings share an ensemble. If one fails, halve its settings to find the cause.
+Independent settings share an ensemble: most have some for words, metrics or digests, and some for sessions or members.
+If one fails, halve its settings to find the cause.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import msgspec
 import pytest
 
 from tests.real.conftest import MakeLab
-from tests.real.driver import QUICK, Done, Zkprov, client, edited_inventory, wait_for, word
+from tests.real.driver import QUICK, Done, Zkprov, client, edited_inventory, mode, wait_for, word
 from zkprov.checks.changes.data_size import data_size
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.ensemble.ensemble import Ensemble
@@ -33,18 +34,15 @@ from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.user_folders import cache_home
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("settings"), pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 
 TICK_MS = 500
 CONFIG = "/zookeeper/config"
+MAY_REFUSE_LAB_CLIENT = {"leaderServes", "sessionRequireClientSASLAuth", "enforce.auth.enabled"}
 PROMETHEUS_JARS = (
     "org.apache.zookeeper:zookeeper-prometheus-metrics:3.9.4",
     *(f"io.prometheus:simpleclient{part}:0.9.0" for part in ("", "_common", "_hotspot", "_servlet")),
 )
-
-
-def as_it_is(lab: Lab) -> dict[str, Any]:
-    return {}
 
 
 def trust_the_servers(lab: Lab) -> dict[str, Any]:
@@ -74,9 +72,10 @@ def use_sha256_password(lab: Lab) -> dict[str, Any]:
 
 @dataclass(frozen=True)
 class Setup:
-    """`settings`: lines of zoo.cfg, separated by blanks. `lab`: keywords of `Lab.create`.
+    """`settings`: lines of zoo.cfg and of the inventory, separated by blanks. `lab`: keywords of `Lab.create`.
 
-    `prepare`: runs while the servers are stopped, and returns variables for the inventory
+    `prepare`: each runs while the servers are stopped, and returns variables for the inventory
+    `inherited`, `not_inherited`: lines that the inventory lacks, and that a new server must take or must not take
     `digests`: why they are not compared; empty if they must be
     `has_pace`: whether `mntr` of each voter has the counters for the gate `pace`
     `says`: what the plan of `add-node` must say
@@ -84,76 +83,89 @@ class Setup:
 
     settings: str = ""
     lab: dict[str, Any] = field(default_factory=dict)
-    prepare: Callable[[Lab], dict[str, Any]] = as_it_is
+    prepare: tuple[Callable[[Lab], dict[str, Any]], ...] = ()
+    inherited: str = ""
+    not_inherited: str = ""
     role: str = "participant"
     digests: str = ""
     has_pace: bool = True
     says: tuple[str, ...] = ()
-    is_for_new_server: bool = True
+
+    @property
+    def listed(self) -> dict[str, str]:
+        return dict(line.split("=", 1) for line in self.settings.split())
 
     @property
     def lines(self) -> dict[str, str]:
-        return dict(line.split("=", 1) for line in self.settings.split())
+        return dict(line.split("=", 1) for line in f"{self.settings} {self.inherited} {self.not_inherited}".split())
+
+    @property
+    def needs_second_start(self) -> bool:
+        """Whether a lab cannot begin with this set-up."""
+        return bool(self.prepare or self.lines != self.listed or MAY_REFUSE_LAB_CLIENT & self.lines.keys())
 
 
 SETUPS = {
-    "only srvr": Setup(lab={"whitelist": "srvr", "admin": False}, digests="no AdminServer is known", has_pace=False),
-    "only the AdminServer, small znodes": Setup(
-        "admin.commandURL=/zk/admin admin.idleTimeout=500 admin.snapshot.enabled=false",
+    "only srvr, SASL required": Setup(
+        "sessionRequireClientSASLAuth=true",
+        {"whitelist": "srvr", "admin": False, "secured": SaslUse.CLIENTS},
+        digests="no AdminServer is known",
+        has_pace=False,
+    ),
+    "only the AdminServer, small znodes, Netty without ACLs": Setup(
+        "admin.commandURL=/zk/admin admin.idleTimeout=500 admin.snapshot.enabled=false "
+        "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory skipACL=yes enforceQuota=true "
+        "audit.enable=true electionPortBindRetry=0 quorumListenOnAllIPs=true snapshot.compression.method=snappy "
+        "ensembleAuthName=lab",
         {"whitelist": "ruok", "jvm_flags": (*founding.JVM_FLAGS, "-Djute.maxbuffer=65536")},
         has_pace=False,
     ),
-    "HTTPS": Setup("admin.forceHttps=true admin.needClientAuth=true", {"posture": TlsMode.QUORUM}, trust_the_servers),
-    "HTTPS without a CA": Setup(
-        "admin.forceHttps=true", {"posture": TlsMode.QUORUM}, digests="the AdminServers cannot be read"
+    "HTTPS without a CA, throttled": Setup(
+        "admin.forceHttps=true "
+        "connection_throttle_tokens=20 connection_throttle_fill_time=200 connection_throttle_fill_count=1 "
+        "request_throttle_max_requests=1 globalOutstandingLimit=10 largeRequestThreshold=1024 "
+        "minSessionTimeout=300000 maxSessionTimeout=600000",
+        {"posture": TlsMode.QUORUM},
+        digests="the AdminServers cannot be read",
     ),
-    "HTTP and HTTPS, no metrics": Setup(
+    "HTTP and HTTPS, no metrics, few connections": Setup(
         "admin.portUnification=true leader.closeSocketAsync=true learner.closeSocketAsync=true "
-        "metricsProvider.className=org.apache.zookeeper.metrics.impl.NullMetricsProvider",
+        "metricsProvider.className=org.apache.zookeeper.metrics.impl.NullMetricsProvider "
+        "maxCnxns=8 maxClientCnxns=8 minSessionTimeout=1000 maxSessionTimeout=4000",
         {"posture": TlsMode.QUORUM, "whitelist": "*"},
         has_pace=False,
     ),
-    "Prometheus": Setup(
-        "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider "
-        "metricsProvider.httpHost=127.0.0.1 metricsProvider.httpPort=0",
-        {"jvm_flags": founding.JVM_FLAGS},
-        add_prometheus,
+    "leader without clients, never for a new server": Setup(
+        "leaderServes=no",
+        not_inherited="standaloneEnabled=true peerType=participant oraclePath=/dev/null",
+        has_pace=False,
     ),
-    "leader without clients": Setup("leaderServes=no", has_pace=False),
-    "storage": Setup(
+    "storage, delayed observers, groups": Setup(
         "syncEnabled=false digest.enabled=false snapshot.compression.method=gz forceSnapshotSync=true snapCount=20 "
         "serializeLastProcessedZxid.enabled=false closeSessionTxn.enabled=false forceSync=no flushDelay=20 "
-        "extendedTypesEnabled=true learner.asyncSending=true",
-        role="observer",
-        digests="digest.enabled is false",
-    ),
-    "Netty without ACLs": Setup(
-        "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory skipACL=yes enforceQuota=true "
-        "audit.enable=true electionPortBindRetry=0 quorumListenOnAllIPs=true snapshot.compression.method=snappy "
-        "ensembleAuthName=lab"
-    ),
-    "SASL required": Setup("sessionRequireClientSASLAuth=true", {"secured": SaslUse.CLIENTS}),
-    "password required": Setup("enforce.auth.enabled=true enforce.auth.schemes=digest enableEagerACLCheck=true"),
-    "SHA-256, local sessions": Setup(
-        "DigestAuthenticationProvider.digestAlg=SHA-256 localSessionsEnabled=true localSessionsUpgradingEnabled=true",
-        prepare=use_sha256_password,
-    ),
-    "few connections": Setup("maxCnxns=8 maxClientCnxns=8 minSessionTimeout=1000 maxSessionTimeout=4000"),
-    "throttled": Setup(
-        "connection_throttle_tokens=20 connection_throttle_fill_time=200 connection_throttle_fill_count=1 "
-        "request_throttle_max_requests=1 globalOutstandingLimit=10 largeRequestThreshold=1024 "
-        "minSessionTimeout=300000 maxSessionTimeout=600000"
-    ),
-    "delayed observers, groups": Setup(
+        "extendedTypesEnabled=true learner.asyncSending=true "
         "observer.reconnectDelayMs=8000 observer.election.DelayMs=2000",
         {"seats": (Seat(1, 1), Seat(2, 1), Seat(3, 1))},
         role="observer",
+        digests="digest.enabled is false",
         says=("an observer waits up to 10 s",),
     ),
-    "never for a new server": Setup(
-        "standaloneEnabled=true peerType=participant oraclePath=/dev/null", is_for_new_server=False
-    ),
 }
+HTTPS_AND_PASSWORD_REQUIRED = Setup(
+    "admin.forceHttps=true admin.needClientAuth=true "
+    "enforce.auth.enabled=true enforce.auth.schemes=digest enableEagerACLCheck=true",
+    {"posture": TlsMode.QUORUM},
+    (trust_the_servers,),
+)
+PROMETHEUS_SHA256_AND_LOCAL_SESSIONS = Setup(
+    "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider "
+    "metricsProvider.httpHost=127.0.0.1 metricsProvider.httpPort=0 "
+    "DigestAuthenticationProvider.digestAlg=SHA-256 localSessionsEnabled=true localSessionsUpgradingEnabled=true",
+    {"jvm_flags": founding.JVM_FLAGS},
+    (add_prometheus, use_sha256_password),
+    inherited="admin.commandURL=/zk",
+    says=("admin.commandURL=/zk",),
+)
 
 
 def write_settings(config_dir: str, settings: dict[str, str]) -> None:
@@ -162,14 +174,17 @@ def write_settings(config_dir: str, settings: dict[str, str]) -> None:
     zoo_cfg.write_text("".join(f"{line}\n" for line in (*kept, *(f"{k}={v}" for k, v in settings.items()))))
 
 
-def ensemble_with(setup: Setup, make_lab: MakeLab, folder: Path, *, listed: bool = True) -> Zkprov:
-    """Three servers that were restarted with the settings. `listed`: whether the inventory has the settings too."""
+def ensemble_with(setup: Setup, make_lab: MakeLab, folder: Path) -> Zkprov:
+    """Three servers that run with the settings."""
+    if not setup.needs_second_start:
+        return Zkprov(make_lab(3, spares=1, tick_ms=TICK_MS, settings=setup.lines, **setup.lab), folder / "runs")
+
     lab = make_lab(3, spares=1, tick_ms=TICK_MS, **setup.lab)
     for host in lab.founders:
         kill(lab, host.id or 0)
         write_settings(host.config_dir, setup.lines)
-    variables = setup.prepare(lab)
-    settings = {**lab.hosts[0].settings, **(setup.lines if listed else {})}
+    variables = {name: value for prepare in setup.prepare for name, value in prepare(lab).items()}
+    settings = {**lab.hosts[0].settings, **setup.listed}
     if "zkprov_super_password" in variables:
         del settings[SUPER_DIGEST]
     inventory = edited_inventory(lab, folder / "inventory.yml", everywhere={"zkprov_settings": settings, **variables})
@@ -214,10 +229,7 @@ def changed(done: Done, *words: str) -> None:
         assert false_alarm not in done.said, repr(done)
 
 
-@pytest.mark.parametrize("name", SETUPS)
-def test_status_add_node_and_restart(name: str, make_lab: MakeLab, tmp_path: Path) -> None:
-    setup = SETUPS[name]
-    zkprov = ensemble_with(setup, make_lab, tmp_path, listed=setup.is_for_new_server)
+def check_status(zkprov: Zkprov, setup: Setup) -> None:
     assert healthy_status(zkprov)["ensemble"]["spare"] == 1
 
     cause_transactions(zkprov, DIGEST_EVERY + 2)
@@ -227,28 +239,51 @@ def test_status_add_node_and_restart(name: str, make_lab: MakeLab, tmp_path: Pat
     assert digests["verdict"] == ("unknown" if setup.digests else "pass"), digests
     assert setup.digests in digests["summary"]
 
+
+def add_server(zkprov: Zkprov, setup: Setup) -> None:
     changed(zkprov.add("zk4", "--role", setup.role), *setup.says)
     new_zoo_cfg = (Path(zkprov.lab.host(4).config_dir) / "zoo.cfg").read_text()
     for key, value in setup.lines.items():
-        assert (f"{key}={value}" in new_zoo_cfg) is setup.is_for_new_server, key
+        assert (f"{key}={value}" in new_zoo_cfg) is (f"{key}={value}" not in setup.not_inherited.split()), key
     if not {"leaderServes", "sessionRequireClientSASLAuth"} & set(setup.lines):
         with client(zkprov.lab.host(4), lab=zkprov.lab) as super_user:
             # only the super user may do this
             super_user.set_acls(CONFIG, super_user.get_acls(CONFIG)[0])
 
-    changed(zkprov("restart", *QUICK, timeout_s=300))
+
+def restart_leader(zkprov: Zkprov, setup: Setup) -> None:
+    """It hands over, and then restarts as a follower. An observer restarts before it."""
+    # with leaderServes=no, the leader reports no mode
+    leader = wait_for(lambda: [host.name for host in zkprov.lab.founders if mode(host) != "follower"])[0]
+    observers = ["zk4"] if setup.role == "observer" else []
+    changed(zkprov("restart", "--only", ",".join([*observers, leader]), *QUICK, timeout_s=300))
     assert healthy_status(zkprov)["ensemble"]["members"] == [1, 2, 3, 4]
+
+
+@pytest.mark.parametrize("name", SETUPS)
+def test_status_add_node_and_restart(name: str, make_lab: MakeLab, tmp_path: Path) -> None:
+    setup = SETUPS[name]
+    zkprov = ensemble_with(setup, make_lab, tmp_path)
+    check_status(zkprov, setup)
+    add_server(zkprov, setup)
+    restart_leader(zkprov, setup)
 
 
 def test_the_size_and_the_times_are_measured_with_the_provider_for_prometheus(
     make_lab: MakeLab, tmp_path: Path
 ) -> None:
-    zkprov = ensemble_with(SETUPS["Prometheus"], make_lab, tmp_path)
+    setup = PROMETHEUS_SHA256_AND_LOCAL_SESSIONS
+    zkprov = ensemble_with(setup, make_lab, tmp_path)
+    check_status(zkprov, setup)
+    add_server(zkprov, setup)
+    assert "AdminServer of" not in zkprov("status", "--timeout", "10").said
+
     with client(*zkprov.lab.founders) as session:
         for number in range(12):
             session.create(f"/large{number}", b"x" * 900_000)
     # a new leader writes a snapshot, and a start loads one
     changed(zkprov("restart", *QUICK, timeout_s=300))
+    assert [server["voting"] for server in healthy_status(zkprov)["servers"]] == [True] * 4
     with Ensemble(read_inventory(str(zkprov.inventory)), timeout_s=10) as ensemble:
         survey = ensemble.survey()
     reported = survey.by_name("zk1").mntr.value["zk_approximate_data_size"]
@@ -256,14 +291,6 @@ def test_the_size_and_the_times_are_measured_with_the_provider_for_prometheus(
     assert 10_800_000 < int(reported) < 10_900_000
     size = data_size(survey)
     assert size.written_in_s and size.written_within_s and size.loaded_in_s, size
-
-
-def test_a_new_server_takes_the_settings_of_the_adminservers(make_lab: MakeLab, tmp_path: Path) -> None:
-    zkprov = ensemble_with(Setup("admin.commandURL=/zk"), make_lab, tmp_path, listed=False)
-    healthy_status(zkprov)
-    changed(zkprov.add("zk4"), "admin.commandURL=/zk")
-    assert [server["voting"] for server in healthy_status(zkprov)["servers"]] == [True] * 4
-    assert "AdminServer of" not in zkprov("status", "--timeout", "10").said
 
 
 OBSTACLES = {
@@ -289,8 +316,9 @@ def test_a_setting_that_prevents_changes_is_named(name: str, make_lab: MakeLab, 
 
 
 def test_only_hosts_of_the_inventory_get_the_password(make_lab: MakeLab, tmp_path: Path) -> None:
-    zkprov = ensemble_with(SETUPS["password required"], make_lab, tmp_path)
-    healthy_status(zkprov)
+    setup = HTTPS_AND_PASSWORD_REQUIRED
+    zkprov = ensemble_with(setup, make_lab, tmp_path)
+    check_status(zkprov, setup)
 
     without = edited_inventory(zkprov.lab, tmp_path / "without.yml", everywhere={"zkprov_auth_file": None})
     zkprov.with_inventory(without).add("zk4").expect(4, "it demands authentication", "give zkprov credentials")
@@ -303,6 +331,9 @@ def test_only_hosts_of_the_inventory_get_the_password(make_lab: MakeLab, tmp_pat
         FactOutcome.OK,
         FactOutcome.DENIED,
     ]
+
+    add_server(zkprov, setup)
+    restart_leader(zkprov, setup)
 
 
 def test_resume_waits_for_a_lock_that_min_session_timeout_prolongs(make_lab: MakeLab, tmp_path: Path) -> None:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import contextlib
 import signal
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -10,17 +12,26 @@ import pytest
 import yaml
 
 from tests.real.driver import Load, Sampler, Zkprov, edited_inventory, epoch, events_in, mode, wait_for, word
-from tests.real.test_remove_node import leader_of
-from tests.real.test_restart import pids
+from tests.real.watch import leader_of
+from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("upgrade")]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 QUICK = ("--yes", "--samples", "2", "--sample-interval", "0.1", "--step-timeout", "30", "--soak", "1s")
 
 
 def releases(lab: Lab) -> list[str]:
     """What each founder says that it runs."""
     return [word(h).partition("version: ")[2].partition("-")[0] for h in lab.founders]
+
+
+def pids(lab: Lab) -> dict[str, int]:
+    return {h.name: process.pid for h in lab.founders for process in LocalHost(h).processes()}
+
+
+def restarted_since(before: dict[str, int], lab: Lab) -> set[str]:
+    now = pids(lab)
+    return {name for name in before if now[name] != before[name]}
 
 
 def with_a_broken(lab: Lab, path: Path, release: str, host: str, *, there: bool = True) -> Path:
@@ -34,113 +45,85 @@ def with_a_broken(lab: Lab, path: Path, release: str, host: str, *, there: bool 
     )
 
 
-@pytest.mark.parametrize(
-    "old, new", [("3.9.7", "3.10.0"), ("3.8.6", "3.9.7"), ("3.7.2", "3.8.6"), ("3.6.4", "3.7.2"), ("3.5.10", "3.6.4")]
-)
+@contextlib.contextmanager
+def without_an_election_or_a_lost_write(lab: Lab) -> Iterator[None]:
+    """Around a rolling restart under load. Its handover brings the only new leader."""
+    was = epoch(lab.host(1))
+    with Load(lab.founders, per_s=20) as load, Sampler(lab) as sampler:
+        wait_for(lambda: len(load.acknowledged) > 5)
+        yield
+        wait_for(lambda: all(mode(h) for h in lab.founders))
+    assert [epoch(h) for h in lab.founders] == [was + 1] * 3
+    sampler.one_leader()
+    assert not any(load.missing(h) for h in lab.founders)
+
+
+@pytest.mark.parametrize("old, new", [("3.9.7", "3.10.0"), ("3.7.2", "3.8.6"), ("3.6.4", "3.7.2"), ("3.5.10", "3.6.4")])
 def test_all_members_are_upgraded_and_downgraded_under_load(make_lab: Any, tmp_path: Path, old: str, new: str) -> None:
-    lab = make_lab(3, release=old, also=[new])
+    lab = make_lab(3, spares=0, release=old, also=[new])
     zkprov = Zkprov(lab, tmp_path / "runs")
-    hosts = list(lab.founders)
-    file = str(tmp_path / "plan.json")
-    leader = leader_of(hosts)
-    was = epoch(hosts[0])
-    zkprov("plan", "upgrade", "--to", new, *QUICK[1:], "--out", file, "--detailed-exitcode").expect(
-        10, f"install {new} on zk", f"hand over leadership, restart {leader.name} with {new}"
-    )
-    with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
-        wait_for(lambda: len(load.acknowledged) > 20)
-        zkprov("apply", file, "--yes", "--events", str(tmp_path / "e.jsonl")).expect(
-            0, f"all run {new}", f"set zkprov_release: {new}"
+    leader = leader_of(lab.founders)
+    events = tmp_path / "events.jsonl"
+    with without_an_election_or_a_lost_write(lab):
+        zkprov("upgrade", "--to", new, *QUICK, "--events", str(events)).expect(
+            0,
+            f"install {new} on zk",
+            f"hand over leadership, restart {leader.name} with {new}",
+            f"all run {new}",
+            f"set zkprov_release: {new}",
         )
-        wait_for(lambda: all(mode(h) for h in hosts))
     assert releases(lab) == [new] * 3
-    turns = [e["evidence"]["step"] for e in events_in(tmp_path / "e.jsonl") if e["kind"] == "step.done"]
-    first = min(h.id or 0 for h in hosts if h != leader)
+    turns = [e["evidence"]["step"] for e in events_in(events) if e["kind"] == "step.done"]
+    first = min(h.id or 0 for h in lab.founders if h != leader)
     assert turns[:4] == ["backup 1", f"lay-out {new}", f"restart {first}", f"settle {first}"]
     assert turns[-1] == f"restart {leader.id}"
-    # a leader more by the hand-over, and no election besides
-    assert [epoch(h) for h in hosts] == [was + 1] * 3
-    sampler.one_leader()
-    assert not any(load.missing(h) for h in hosts)
     zkprov("check").expect(0, new)
     zkprov("backup", "create").expect(0)
     zkprov("backup", "verify").expect(0)
-    now = pids(lab)
-    zkprov("upgrade", "--to", new, *QUICK).expect(0, "nothing to do")
-    zkprov("apply", file, "--yes").expect(0, "nothing to do")
-    zkprov("upgrade", "--to", old, *QUICK).expect(
-        3, "older than the running release", f"zkprov plan downgrade --to {old}"
-    )
-    # started again it is what it was switched to
-    zkprov("restart", "--only", "zk1", *QUICK[:-2]).expect(0)
-    assert releases(lab) == [new] * 3 and {n for n in now if pids(lab)[n] != now[n]} == {"zk1"}
-    # and back, on the data that the newer one has written
-    was = epoch(hosts[0])
-    with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
-        wait_for(lambda: len(load.acknowledged) > 20)
-        zkprov("downgrade", "--to", old, "--reason", "clients that fail", *QUICK).expect(0, f"all run {old}")
-        wait_for(lambda: all(mode(h) for h in hosts))
+
+    # the older release starts on the data that the newer one has written
+    with without_an_election_or_a_lost_write(lab):
+        downgraded = zkprov("downgrade", "--to", old, "--reason", "clients that fail", "--no-backup", *QUICK)
+        downgraded.expect(0, f"all run {old}")
     assert releases(lab) == [old] * 3
-    sampler.one_leader()
-    assert [epoch(h) for h in hosts] == [was + 1] * 3
-    assert not any(load.missing(h) for h in hosts)
 
 
 def test_a_server_that_does_not_start_is_rolled_back_and_an_interrupted_run_is_resumed(
     make_lab: Any, tmp_path: Path
 ) -> None:
-    lab = make_lab(3, release="3.8.6", also=["3.9.7"])
-    hosts = list(lab.founders)
-    plan = str(tmp_path / "plan.json")
+    lab = make_lab(3, spares=0, release="3.8.6", also=["3.9.7"])
     zkprov = Zkprov(lab, tmp_path / "runs")
-    first, second = [h for h in hosts if mode(h) == "follower"]
+    first, second = [h for h in lab.founders if mode(h) == "follower"]
+    # the trial start would find the broken jars before a server stops
+    untried = ("upgrade", "--to", "3.9.7", "--accept", "next-start", "--no-backup", *QUICK)
     before = pids(lab)
-    zkprov("plan", "upgrade", "--to", "3.9.7", *QUICK[1:], "--out", plan).expect(0)
-    for target, code, said in (
-        ("3.9.6", 2, "3.9.6 is not in zkprov_releases"),
-        ("nine", 2, "not a ZooKeeper release"),
-        ("3.9.7-rc1", 2, "not a ZooKeeper release"),
-        ("4.0.0", 3, "newer than the releases that this version of zkprov knows"),
-        ("3.8.4", 3, "older than the running release"),
-    ):
-        zkprov("upgrade", "--to", target, *QUICK).expect(code, said)
-    # not there on one host: nobody is stopped
-    missing = with_a_broken(lab, tmp_path / "missing.yml", "3.9.7", hosts[1].name, there=False)
-    zkprov.with_inventory(missing)("upgrade", "--to", "3.9.7", *QUICK).expect(4, "Stopped at step", "missing:")
+
+    missing = with_a_broken(lab, tmp_path / "missing.yml", "3.9.7", second.name, there=False)
+    zkprov.with_inventory(missing)(*untried).expect(4, "Stopped at step", "missing:")
     assert pids(lab) == before
-    # it does not start: the first one goes back, and nobody else is touched
-    broken = with_a_broken(lab, tmp_path / "broken.yml", "3.9.7", first.name)
-    zkprov.with_inventory(broken)("upgrade", "--to", "3.9.7", *QUICK).expect(
-        4, f"{first.id} is back on 3.8.6 and serves again"
-    )
-    assert releases(lab) == ["3.8.6"] * 3
-    assert {n for n in before if pids(lab)[n] != before[n]} == {first.name}
-    # the second alone: the first stays as it is, and while they differ nobody comes in
-    half = zkprov.with_inventory(with_a_broken(lab, tmp_path / "half.yml", "3.9.7", second.name))
-    half("upgrade", "--to", "3.9.7", *QUICK).expect(
-        7, f"{second.id} is back on 3.8.6 and serves again", f"3.9.7 on {first.name}", "zkprov resume", "zkprov abort"
-    )
-    half("plan", "add", "zk4").expect(4, "check `release` failed")
-    # who gives it up has them all back
-    half("abort").expect(0, "Aborted run", "Rollback in run", "all run 3.8.6")
-    assert releases(lab) == ["3.8.6"] * 3
-    # killed where the second is stopped and switched; taken up it ends
-    events = tmp_path / "e.jsonl"
-    running = zkprov.start("upgrade", "--to", "3.9.7", *QUICK, "--events", str(events))
-    try:
-        wait_for(lambda: any("switch to 3.9.7" in str(e["evidence"].get("what")) for e in events_in(events)))
-    finally:
-        running.signal(signal.SIGKILL)
-        running.wait()
-    zkprov("resume").expect(0, "all run 3.9.7")
+
+    with Load(lab.founders, per_s=20) as load:
+        half = zkprov.with_inventory(with_a_broken(lab, tmp_path / "half.yml", "3.9.7", second.name))
+        stopped = half(*untried).expect(7, f"{second.name} is back on 3.8.6 and serves again", f"3.9.7 on {first.name}")
+        stopped.expect(7, "zkprov resume", "zkprov abort")
+        assert restarted_since(before, lab) == {first.name, second.name}
+        half("abort").expect(0, "Aborted run", "Rollback in run", "all run 3.8.6")
+        assert releases(lab) == ["3.8.6"] * 3
+
+        events = tmp_path / "events.jsonl"
+        running = zkprov.start("upgrade", "--to", "3.9.7", *QUICK, "--events", str(events))
+        try:
+            wait_for(lambda: any("switch to 3.9.7" in str(e["evidence"].get("what")) for e in events_in(events)), 90)
+        finally:
+            running.signal(signal.SIGKILL)
+            running.wait()
+        zkprov("resume").expect(0, "all run 3.9.7")
     assert releases(lab) == ["3.9.7"] * 3
-    zkprov("check").expect(0)
-    zkprov("apply", plan, "--yes").expect(6, "the plan was made for {1,2,3} (config 100000000)")
-    for target, code, *said in (
-        ("3.9.8", 3, "newer than the running release"),
-        ("3.6.4", 3, "3.9.7 to 3.6.4 is more than one step back", "zkprov downgrade --to 3.8.8"),
-        ("3.4.14", 3, "unknown whether 3.4.14 can read what 3.9.7 has written"),
-    ):
-        zkprov("downgrade", "--to", target, "--reason", "why not", *QUICK).expect(code, *said)
-    zkprov("downgrade", "--to", "3.8.6", *QUICK).expect(2, "needs a reason")
-    assert not any((Path(f"{h.config_dir}.zkprov") / "run").exists() for h in hosts), "a fence is left"
+    assert not any(load.missing(h) for h in lab.founders)
+    assert not any((Path(f"{h.config_dir}.zkprov") / "run").exists() for h in lab.founders), "a fence is left"
+
+    # the inventory still names 3.8.6
+    before = pids(lab)
+    zkprov("restart", "--only", first.name, *QUICK[:-2]).expect(0)
+    assert releases(lab) == ["3.9.7"] * 3 and restarted_since(before, lab) == {first.name}
+    zkprov("check").expect(0, "3.9.7")

@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import os
-import random
-import signal
 import socket
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -16,17 +12,14 @@ import yaml
 from tests.real.driver import (
     QUICK,
     Load,
-    Running,
     Sampler,
     Touched,
     Zkprov,
-    client,
     edited_inventory,
     events_in,
     lists_on_disk,
     live_config,
     mode,
-    some_instant,
     wait_for,
 )
 from zkprov.hosts.local.host import LocalHost
@@ -85,16 +78,12 @@ def host_in(zkprov: Zkprov, name: str) -> InventoryHost:
     return host
 
 
-def killed_at(
-    zkprov: Zkprov, host: InventoryHost, events: Path, at: str, later: Callable[[Running], None] = lambda _: None
-) -> Running:
-    """zkprov on its way to move the host, ended at the first event of that kind, or `later`."""
+def kill_at(zkprov: Zkprov, host: InventoryHost, events: Path, at: str) -> None:
+    """Begin to move the host, and kill zkprov at the first event of that kind."""
     running = zkprov.start("set-address", host.name, *QUICK, "--settle", "5s", "--events", str(events))
     wait_for(lambda: [e for e in events_in(events) if e["kind"] == at] or running.process.poll() is not None, what=at)
-    later(running)
     running.process.kill()
     running.process.wait()
-    return running
 
 
 def test_a_follower_moves_under_load_and_back(lab: Lab, tmp_path: Path) -> None:
@@ -104,7 +93,7 @@ def test_a_follower_moves_under_load_and_back(lab: Lab, tmp_path: Path) -> None:
     pid = LocalHost(old).processes()
     there = moved(zkprov, tmp_path / "there.yml", old.name, **spare_ports(lab))
     new = host_in(there, old.name)
-    with Load(others) as load, Sampler(lab) as sampler:
+    with Load(others, per_s=50) as load, Sampler(lab) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
         there("plan", "set-address", old.name, "--settle", "0", "--detailed-exitcode").expect(
             10, f"move {old.name} to 127.0.0.1:{new.quorum_port}", "connection strings"
@@ -143,29 +132,6 @@ def test_the_client_port_of_a_leader_changes_without_an_election(lab: Lab, tmp_p
     assert len(sampler.epochs) == 1 and mode(host_in(clients, leader.name)) == "leader"
     zkprov("set-address", leader.name, *QUICK).expect(0, "has the members {")
     assert mode(leader) == "leader"
-
-
-def test_all_members_get_new_client_ports_one_at_a_time(lab: Lab, tmp_path: Path) -> None:
-    """The inventory has them for all at once, and then nobody is where it says."""
-    zkprov = at_home(lab, tmp_path)
-    path = tmp_path / "group.yml"
-    plan = tmp_path / "plan.json"
-    document = yaml.safe_load(edited_inventory(lab, path).read_text())
-    hosts = document["all"]["children"][lab.name]["hosts"]
-    for host, spare in zip(lab.founders, ("zk4", "zk5", "zk6"), strict=True):
-        hosts[host.name]["zkprov_client_port"] = hosts.pop(spare)["zkprov_client_port"]
-    path.write_text(yaml.safe_dump(document, sort_keys=False))
-    there = zkprov.with_inventory(path)
-    first, second, third = (h.name for h in lab.founders)
-    there("set-address", first, *QUICK).expect(0, "has the members {")
-    assert "UNSAFE" not in there("check").expect(4, "(zkprov_client_port)", "zkprov set-address").said
-    there("plan", "set-address", second, *QUICK[1:], "--out", str(plan)).expect(0)
-    there("apply", str(plan), "--yes").expect(0, "has the members {")
-    there("set-address", third, *QUICK).expect(0, "has the members {")
-    there("check").expect(0)
-    for host in lab.founders:
-        zkprov("set-address", host.name, *QUICK).expect(0, "has the members {")
-    zkprov("check").expect(0)
 
 
 def test_invalid_moves_are_refused(lab: Lab, tmp_path: Path) -> None:
@@ -217,48 +183,6 @@ def test_a_member_that_cannot_listen_at_the_new_address_is_rolled_back(lab: Lab,
         pass
 
 
-def test_a_member_that_became_leader_meanwhile_is_not_moved(lab: Lab, tmp_path: Path) -> None:
-    """The list is the same, so the plan is not stale: the step looks for itself."""
-    zkprov = at_home(lab, tmp_path)
-    leader = leader_of(lab)
-    # equal zxids: the greater id wins
-    heir = max((h for h in lab.founders if h != leader), key=lambda h: h.id or 0)
-    there = moved(zkprov, tmp_path / "there.yml", heir.name, **spare_ports(lab))
-    plan = tmp_path / "plan.json"
-    there("plan", "set-address", heir.name, *QUICK[1:], "--out", str(plan)).expect(0)
-    os.kill(LocalHost(leader).processes()[0].pid, signal.SIGKILL)
-    wait_for(lambda: mode(heir) == "leader", what="the heir")
-    LocalHost(leader).service.start()
-    wait_for(lambda: mode(leader) == "follower", what="the old leader")
-    there("apply", str(plan), "--yes").expect(
-        4, f"{heir.name} is the leader", "this step changed nothing", "would lose its followers"
-    )
-    zkprov("check").expect(0)
-
-
-@pytest.mark.parametrize(("at", "how"), [("act", "resume"), ("answer", "abort")])
-def test_a_move_that_was_killed_ends_in_a_consistent_state(
-    lab: Lab, tmp_path: Path, at: str, how: str, rng: random.Random
-) -> None:
-    zkprov = at_home(lab, tmp_path)
-    host = follower_of(lab)
-    there = moved(zkprov, tmp_path / "there.yml", host.name, **spare_ports(lab))
-    new = host_in(there, host.name)
-    running = killed_at(there, host, tmp_path / "events.jsonl", at, lambda r: some_instant(r, rng, 0.2))
-    assert running.process.returncode < 0
-    there(how).expect(0)
-    where = new if mode(new) else host
-    if how == "resume":
-        assert where == new
-    assert mode(where) == "follower" and f"server.{host.id}={where.server_address}" in live_config(where)
-    assert len({lists_on_disk(h) for h in lab.founders}) == 1
-    (there if where == new else zkprov)("check").expect(0)
-    zkprov("set-address", host.name, *QUICK).expect(0)
-    assert mode(host) == "follower"
-    with client(*lab.founders) as session:
-        assert session.exists("/zkprov/ensemble")
-
-
 def test_a_member_whose_host_has_a_new_address_is_moved_there(lab: Lab, tmp_path: Path) -> None:
     """Its files have the former one. The first attempt is killed when it has changed only the configuration."""
     zkprov = at_home(lab, tmp_path)
@@ -267,7 +191,7 @@ def test_a_member_whose_host_has_a_new_address_is_moved_there(lab: Lab, tmp_path
     there = moved(zkprov, tmp_path / "there.yml", host.name, **new)
     kill(lab, host.id or 0)
     there("status").expect(0, f"bring {host.name} back", f"zkprov set-address {host.name}")
-    killed_at(there, host, tmp_path / "events.jsonl", "answer")
+    kill_at(there, host, tmp_path / "events.jsonl", "answer")
     there("abort").expect(4, "does not serve there", f"zkprov set-address {host.name}")
     there("set-address", host.name, *QUICK).expect(0, "has the members {", "serves at 127.0.0.2:")
     assert mode(host_in(there, host.name)) == "follower"

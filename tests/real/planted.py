@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import copy
+import hashlib
 import os
 import re
 import secrets
@@ -37,16 +38,16 @@ MEMBERS_LINES = {
 """Lines that the members' zoo.cfg has, and the inventory only names."""
 
 
-def forms_of(secret: str) -> list[bytes]:
+def forms_of(secret: str) -> set[bytes]:
     """The secret, and what is always part of its base64, wherever it begins in the encoded text."""
     raw = secret.encode()
     whole_groups = [raw[skip:][: (len(raw) - skip) // 3 * 3] for skip in range(3)]
-    return [raw, *(encode(part) for part in whole_groups for encode in (base64.b64encode, base64.urlsafe_b64encode))]
+    return {raw, *(encode(part) for part in whole_groups for encode in (base64.b64encode, base64.urlsafe_b64encode))}
 
 
 def secrets_in(content: bytes, marked: Mapping[str, str]) -> list[str]:
     """The names of the secrets that `content` has: as they are, URL-encoded, in base64, or wrapped over lines."""
-    texts = (content, unquote_to_bytes(content), re.sub(rb"\s+", b"", content))
+    texts = {content, unquote_to_bytes(content), re.sub(rb"\s+", b"", content)}
     return [name for name, secret in marked.items() if any(form in text for form in forms_of(secret) for text in texts)]
 
 
@@ -99,6 +100,8 @@ class Planted:
         self.marked: dict[str, str] = {}
         self.commands: list[tuple[str, ...]] = []
         self._started = 0
+        self._absent_from: dict[bytes, set[str]] = {}
+        """The checksum of a content → the secrets that it does not have."""
         for made in (self.sources, *(self.written / name for name in ("tmp", "home", "cache/zkprov"))):
             made.mkdir(parents=True)
         downloads = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "zkprov"
@@ -156,8 +159,10 @@ class Planted:
             "zkprov_quorum_sasl_password": self.marked[QUORUM_FILE],
         }
 
-    def write_inventory(self, name: str, source: str = "files", *, only_founders: bool = False, **more: Any) -> None:
-        """Write the lab's inventory with secrets. `more`: variables of the group; a dictionary is added to."""
+    def write_inventory(
+        self, name: str, source: str = "files", *, only_founders: bool = False, host: str = "", **more: Any
+    ) -> None:
+        """Write the lab's inventory with secrets. `more`: variables of the group, or of `host`; a dictionary is added to."""
 
         def value(secret: str) -> str:
             return _Vaulted(self._vault.encrypt(secret).decode()) if source == "inline" else secret
@@ -177,8 +182,9 @@ class Planted:
         shared["zkprov_settings"]["vendor.license"] = value(self.mark("zkprov_settings"))
         shared["zkprov_jvm_flags"] = self._flags
         shared["zkprov_kept_settings"] = list(MEMBERS_LINES)
+        target = group["hosts"][host] if host else shared
         for variable, given in copy.deepcopy(more).items():
-            shared[variable] = shared.get(variable, {}) | given if isinstance(given, dict) else given
+            target[variable] = shared.get(variable, {}) | given if isinstance(given, dict) else given
         text = yaml.dump(document, Dumper=_Dumper, sort_keys=False)
         self.private_file(f"{name}.yml", self._vault.encrypt(text).decode() if source == "vaulted" else text)
 
@@ -227,9 +233,17 @@ class Planted:
         without_digests = {name: secret for name, secret in self.marked.items() if not name.endswith("its digest")}
         leaks = []
         for place, content in self._contents():
-            if names := secrets_in(content, without_digests if "/version-2/" in place else self.marked):
+            if names := self._search(content, without_digests if "/version-2/" in place else self.marked):
                 leaks.append(f"{place}: {', '.join(names)}")
         return leaks
+
+    def _search(self, content: bytes, marked: Mapping[str, str]) -> list[str]:
+        """Like `secrets_in`. Most files stay as they are from one search to the next, and are not searched again."""
+        absent = self._absent_from.setdefault(hashlib.sha256(content).digest(), set())
+        wanted = {name: secret for name, secret in marked.items() if secret not in absent}
+        names = secrets_in(content, wanted) if wanted else []
+        absent.update(secret for name, secret in wanted.items() if name not in names)
+        return names
 
     def _contents(self) -> Iterator[tuple[str, bytes]]:
         """The transaction logs of the lab are among the files, so znodes that were deleted are searched too."""

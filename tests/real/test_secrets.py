@@ -280,10 +280,10 @@ def replaces_a_disk(zkprov: Planted) -> None:
 
 @scenario("plan sync, sync")
 def syncs(zkprov: Planted) -> None:
-    """A secret setting changes, and changes back."""
+    """A secret setting of one member changes, and changes back."""
     rotated = {"vendor.license": zkprov.mark("a changed setting")}
     for name, variables in (("rotated", {"zkprov_settings": rotated}), ("former", {})):
-        zkprov.write_inventory(name, only_founders=True, **variables)
+        zkprov.write_inventory(name, only_founders=True, host="zk1", **variables)
         zkprov(f"plan sync {PLAN} --out {name}.plan --output markdown", inventory=name)
         assert "vendor.license" in zkprov(f"sync {RUN} {RECORDED}", inventory=name).out
 

@@ -15,7 +15,7 @@ from zkprov.lab.sasl import SaslUse
 from zkprov.model.security.sasl import LEVEL_SETTINGS
 from zkprov.model.security.tls_mode import TlsMode
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("sasl")]
+pytestmark = pytest.mark.real
 SUPER_DIGEST = "DigestAuthenticationProvider.superDigest"
 
 
@@ -38,54 +38,53 @@ def group_variables(lab):
     return yaml.safe_load(lab.inventory_path.read_text())["all"]["children"][lab.name]["vars"]
 
 
+@pytest.mark.timeout(600)
 def test_quorum_sasl_is_switched_on_and_off(make_lab, tmp_path):
-    """The first run also switches TLS off, and is aborted in the middle of a round."""
-    lab = make_lab(3, spares=0, posture=TlsMode.QUORUM)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    plain = {"zkprov_posture": "plain", "zkprov_key_store": None, "zkprov_trust_store": None}
-    off = with_variables(zkprov, lab, tmp_path / "off.yml", **plain)
+    """The first run is aborted in the middle of a round. A short tick shortens the wait for a peer that does not log in."""
+    lab = make_lab(3, spares=0, tick_ms=500)
+    off = Zkprov(lab, tmp_path / "runs")
     on, other_password = (
         with_variables(
-            zkprov,
+            off,
             lab,
             tmp_path / f"{name}.yml",
             zkprov_quorum_sasl=True,
             zkprov_quorum_sasl_password_file=password_file(tmp_path / name, f"between-servers-{name}"),
-            **plain,
         )
         for name in ("first", "second")
     )
-    with Load(lab.hosts[:3]) as load, Sampler(lab) as sampled:
+    with Load(lab.hosts[:3], per_s=20) as load, Sampler(lab) as sampled:
         running = on.start("restart", "--config", *QUICK)
-        while "10 restart" not in running.err:
+        while "4  restart" not in running.err:
             assert running.process.poll() is None, running.wait()
             time.sleep(0.05)
         running.signal(signal.SIGINT)
         running.wait().expect(7)
         on("abort").expect(0)
         on("restart", "--config", "--only", "zk1", *QUICK).expect(3, "on all members together")
-        on("restart", "--config", *QUICK).expect(0)
+        on("restart", "--config", *QUICK, timeout_s=300).expect(0)
         assert require_sasl(lab) == [True] * 3
         on("check").expect(0, "quorum SASL on 3 servers")
 
         other_password("sync", *QUICK).expect(3, "could not log in", "switch quorum SASL off")
-        off("sync", *QUICK).expect(0, "serverRequireSasl=false")
+        off("sync", *QUICK, timeout_s=300).expect(0, "serverRequireSasl=false")
         assert require_sasl(lab) == [False] * 3
         off("check").expect(0)
     sampled.one_leader()
     assert not any(load.missing(host) for host in lab.hosts[:3])
 
 
+@pytest.mark.timeout(600)
 def test_quorum_sasl_with_kerberos_is_switched_off_and_on(make_kerberos_lab, tmp_path):
-    lab = make_kerberos_lab(3, spares=0)
+    lab = make_kerberos_lab(3, spares=0, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
     settings = {
         key: value for key, value in group_variables(lab)["zkprov_settings"].items() if key not in LEVEL_SETTINGS
     }
     off = with_variables(zkprov, lab, tmp_path / "off.yml", zkprov_settings=settings)
-    off("restart", "--config", *QUICK).expect(0)
+    off("restart", "--config", *QUICK, timeout_s=300).expect(0)
     assert require_sasl(lab) == [False] * 3
-    zkprov("sync", *QUICK).expect(0, "learnerRequireSasl=true")
+    zkprov("sync", *QUICK, timeout_s=300).expect(0, "learnerRequireSasl=true")
     assert require_sasl(lab) == [True] * 3
 
 

@@ -12,7 +12,7 @@ from tests.real.driver import Load, Sampler, Zkprov, live_config, mode, wait_for
 from tests.real.test_remove_node import leader_of, ledger
 from zkprov.hosts.local.host import LocalHost
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("set role")]
+pytestmark = pytest.mark.real
 QUICK = ("--yes", "--settle", "0", "--samples", "1")
 
 

@@ -15,7 +15,7 @@ from tests.real.test_adopt import QUICK
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.inventory.hosts import InventoryHost
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("standalone")]
+pytestmark = pytest.mark.real
 
 
 class Standalone:

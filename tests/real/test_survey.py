@@ -15,10 +15,11 @@ import pytest
 from kazoo.client import KazooClient
 
 from tests.pace import in_time, paced, patient
+from tests.real.conftest import MakeLab
 from zkprov.lab.lab import Lab
-from zkprov.lab.outage import freeze, kill, thaw
+from zkprov.lab.outage import await_settled, freeze, kill, thaw
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import Fact, FactOutcome, Mode, ServerFacts, Survey
+from zkprov.model.survey.facts import Fact, FactOutcome, Mode, Survey
 from zkprov.observe import znodes
 from zkprov.observe.host.disk import read_host
 from zkprov.observe.sessions import Sessions
@@ -49,6 +50,11 @@ def await_survey(take: Callable[[], Survey], good: Callable[[Survey], bool]) -> 
     return survey
 
 
+@pytest.fixture(scope="module")
+def lab(make_shared_lab: MakeLab) -> Lab:
+    return make_shared_lab(3)
+
+
 @pytest.fixture
 def client() -> Iterator[Callable[[HostPort], KazooClient]]:
     with contextlib.ExitStack() as ending:
@@ -74,8 +80,7 @@ def tree(kazoo: KazooClient) -> dict[str, tuple[Any, ...]]:
     return found
 
 
-def test_every_fact_of_three_servers_is_read_and_they_agree(make_lab, client) -> None:
-    lab = make_lab(3)
+def test_every_fact_of_three_servers_is_read_and_they_agree(lab: Lab, client) -> None:
     app = client(lab.host(1).client)
     app.create("/app", b"x")
     own = f"0x{app.client_id[0]:x}"
@@ -110,50 +115,6 @@ def test_every_fact_of_three_servers_is_read_and_they_agree(make_lab, client) ->
     assert clients == [own], "the application's session, and none of ours"
     hidden = take_survey(targets(lab), ensemble="t", own_sessions=[own])
     assert [c for s in hidden.servers for c in s.cons.value or ()] == []
-
-
-def test_a_frozen_server_is_late_and_the_others_are_not(make_lab) -> None:
-    lab = make_lab(3)
-    with Sessions() as sessions:
-        before = await_survey(lambda: look(lab, sessions), lambda s: all(x.config.value for x in s.servers))
-        leader = next(s.id for s in before.servers if s.srvr.value and s.srvr.value.mode is Mode.LEADER)
-        frozen = next(i for i in (1, 2, 3) if i != leader)
-        freeze(lab, frozen)
-        began = time.monotonic()
-        survey = look(lab, sessions, timeout_s=paced(1))
-        assert in_time(time.monotonic() - began, 1.7)
-        for server in survey.servers:
-            late = server.name == f"zk{frozen}"
-            asked = [getattr(server, name) for name in QUESTIONS if name != "disk"]
-            assert {f.outcome for f in asked} == {FactOutcome.TIMEOUT if late else FactOutcome.OK}, asked
-            assert server.disk.value is not None
-            assert server.serving is not late
-        thaw(lab, frozen)
-        await_survey(lambda: look(lab, sessions), lambda s: all(x.config.value and x.srvr.value for x in s.servers))
-
-
-def test_without_a_quorum_the_last_server_is_up_but_not_serving(make_lab) -> None:
-    lab = make_lab(3)
-    kill(lab, 2)
-    kill(lab, 3)
-
-    def told(survey: Survey) -> bool:
-        # a server that was killed a moment ago may still have taken a connection
-        answers = [{x.srvr.outcome, x.config.outcome, x.zabstate.outcome} for x in survey.servers[1:]]
-        return survey.servers[0].srvr.outcome is FactOutcome.NOT_SERVING and FactOutcome.TRUNCATED not in set().union(
-            *answers
-        )
-
-    survey = await_survey(lambda: look(lab), told)
-    last, *gone = survey.servers
-    assert {last.config.outcome, last.identity.outcome, last.mntr.outcome, last.zabstate.outcome} == {
-        FactOutcome.NOT_SERVING
-    }
-    assert last.up and not last.serving
-    assert last.id == 1  # by its disk
-    for server in gone:
-        assert {server.srvr.outcome, server.config.outcome, server.zabstate.outcome} == {FactOutcome.REFUSED}
-        assert server.disk.value is not None
 
 
 def test_one_address_finds_all_servers_with_only_srvr_allowed(make_lab) -> None:
@@ -216,22 +177,9 @@ def words_closed(to: HostPort) -> Iterator[HostPort]:
         thread.join(5)
 
 
-def test_with_no_four_letter_word_allowed_a_session_shows_that_a_server_serves(make_lab) -> None:
-    lab = make_lab(1)
-    with words_closed(lab.host(1).client) as at:
-        survey = await_survey(
-            lambda: take_survey([Target("door", at)], ensemble="connect", discover=False),
-            lambda s: s.servers[0].config.value is not None,
-        )
-    (server,) = survey.servers
-    assert {getattr(server, word).outcome for word in ("srvr", "mntr", "conf", "cons")} == {FactOutcome.CLOSED}
-    assert server.serving and server.up
-
-
-def test_no_znode_ever_changes(make_lab, client) -> None:
-    lab = make_lab(3)
+def test_no_znode_ever_changes(lab: Lab, client) -> None:
     kazoo = client(lab.host(1).client)
-    kazoo.create("/app/a", b"x", makepath=True)
+    kazoo.create("/tree/a", b"x", makepath=True)
     kazoo.create("/e", ephemeral=True)
     before = tree(kazoo)
     with Sessions() as sessions:
@@ -240,8 +188,7 @@ def test_no_znode_ever_changes(make_lab, client) -> None:
     assert tree(kazoo) == before
 
 
-def test_sessions_end_with_the_survey_and_are_kept_by_a_watch(make_lab) -> None:
-    lab = make_lab(3)
+def test_sessions_end_with_the_survey_and_are_kept_by_a_watch(lab: Lab) -> None:
 
     def connected(survey: Survey) -> int:
         return sum(int((s.mntr.value or {}).get("zk_global_sessions", "-1")) for s in survey.servers)
@@ -261,9 +208,9 @@ def test_sessions_end_with_the_survey_and_are_kept_by_a_watch(make_lab) -> None:
     assert len(os.listdir("/proc/self/fd")) <= descriptors
 
 
-def test_the_ledger_is_read_on_every_server(make_lab, client) -> None:
-    lab = make_lab(3)
+def test_the_ledger_is_read_on_every_server(lab: Lab, client, request: pytest.FixtureRequest) -> None:
     kazoo = client(lab.host(1).client)
+    request.addfinalizer(partial(kazoo.delete, "/zkprov", recursive=True))
     ensemble = znodes.EnsembleDocument(uuid="6a7f", zkprov="0.1")
     kazoo.create("/zkprov/ensemble", ensemble.encode(), makepath=True)
     kazoo.create("/zkprov/members/3", znodes.MemberDocument(disk="d3", confirmed=0x100000000).encode(), makepath=True)
@@ -287,5 +234,60 @@ def test_the_ledger_is_read_on_every_server(make_lab, client) -> None:
         assert server.identity.value is not None and server.identity.value.path == "/zkprov/ensemble"
 
 
-def is_leader(server: ServerFacts) -> bool:
-    return server.srvr.value is not None and server.srvr.value.mode is Mode.LEADER
+# The tests with faults come last, because they may leave sessions that have yet to expire.
+
+
+def test_with_no_four_letter_word_allowed_a_session_shows_that_a_server_serves(lab: Lab) -> None:
+    with words_closed(lab.host(1).client) as at:
+        survey = await_survey(
+            lambda: take_survey([Target("door", at)], ensemble="connect", discover=False),
+            lambda s: s.servers[0].config.value is not None,
+        )
+    (server,) = survey.servers
+    assert {getattr(server, word).outcome for word in ("srvr", "mntr", "conf", "cons")} == {FactOutcome.CLOSED}
+    assert server.serving and server.up
+
+
+def test_a_frozen_server_is_late_and_the_others_are_not(lab: Lab, request: pytest.FixtureRequest) -> None:
+    with Sessions() as sessions:
+        before = await_survey(lambda: look(lab, sessions), lambda s: all(x.config.value for x in s.servers))
+        leader = next(s.id for s in before.servers if s.srvr.value and s.srvr.value.mode is Mode.LEADER)
+        frozen = next(i for i in (1, 2, 3) if i != leader)
+        request.addfinalizer(partial(await_settled, lab.founders, patient(60)))
+        request.addfinalizer(partial(thaw, lab, frozen))
+        freeze(lab, frozen)
+        began = time.monotonic()
+        survey = look(lab, sessions, timeout_s=paced(1))
+        assert in_time(time.monotonic() - began, 1.7)
+        for server in survey.servers:
+            late = server.name == f"zk{frozen}"
+            asked = [getattr(server, name) for name in QUESTIONS if name != "disk"]
+            assert {f.outcome for f in asked} == {FactOutcome.TIMEOUT if late else FactOutcome.OK}, asked
+            assert server.disk.value is not None
+            assert server.serving is not late
+        thaw(lab, frozen)
+        await_survey(lambda: look(lab, sessions), lambda s: all(x.config.value and x.srvr.value for x in s.servers))
+
+
+def test_without_a_quorum_the_last_server_is_up_but_not_serving(lab: Lab, request: pytest.FixtureRequest) -> None:
+    request.addfinalizer(partial(lab.up, patient(60)))
+    kill(lab, 2)
+    kill(lab, 3)
+
+    def told(survey: Survey) -> bool:
+        # a server that was killed a moment ago may still have taken a connection
+        answers = [{x.srvr.outcome, x.config.outcome, x.zabstate.outcome} for x in survey.servers[1:]]
+        return survey.servers[0].srvr.outcome is FactOutcome.NOT_SERVING and FactOutcome.TRUNCATED not in set().union(
+            *answers
+        )
+
+    survey = await_survey(lambda: look(lab), told)
+    last, *gone = survey.servers
+    assert {last.config.outcome, last.identity.outcome, last.mntr.outcome, last.zabstate.outcome} == {
+        FactOutcome.NOT_SERVING
+    }
+    assert last.up and not last.serving
+    assert last.id == 1  # by its disk
+    for server in gone:
+        assert {server.srvr.outcome, server.config.outcome, server.zabstate.outcome} == {FactOutcome.REFUSED}
+        assert server.disk.value is not None

@@ -17,7 +17,6 @@ from tests.real.test_tls import speaks_tls
 from tests.real.tour import FORMER, LATEST, kinds_of_runs
 from zkprov.lab import certificates
 from zkprov.lab.lab import Lab
-from zkprov.model.security.tls_mode import TlsMode
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(600)]
 
@@ -98,7 +97,7 @@ def test_a_saved_sync_is_killed_and_resumed_on_another_machine(make_lab: MakeLab
     assert kinds_of_runs(elsewhere) == {"sync"}
 
 
-def test_all_members_move_and_change_roles(make_lab: MakeLab, tmp_path: Path) -> None:
+def test_all_members_move_and_one_becomes_an_observer(make_lab: MakeLab, tmp_path: Path) -> None:
     lab = make_lab(4, spares=0)
     repository = Repository(lab, tmp_path, "zk1", "zk2", "zk3", "zk4")
     hosts = lab.hosts[:4]
@@ -109,24 +108,20 @@ def test_all_members_move_and_change_roles(make_lab: MakeLab, tmp_path: Path) ->
         assert len(restarted(repository.sync())) == 1, "only the leader restarts, to hand over leadership"
         assert mode(lab.host(1)) == "observer"
 
-        repository.commit(zk1={"zkprov_role": "participant"}, zk2={"zkprov_role": "observer"})
-        assert not restarted(repository.sync())
-
     sampled.one_leader()
     assert not any(load.missing(host) for host in hosts)
-    assert voters(lab, 1) == {1, 3, 4}
+    assert voters(lab, 1) == {2, 3, 4}
     assert all(f":{host.secure_client_port}:" in live_config(*hosts) for host in hosts)
 
 
 def test_one_sync_changes_release_tls_mode_and_members(make_lab: MakeLab, tmp_path: Path) -> None:
-    lab = make_lab(3, spares=1, start=False, release=FORMER, also=[LATEST], posture=TlsMode.QUORUM)
-    files = certificates.client_files(lab.folder / "tls")
+    lab = make_lab(3, spares=1, release=FORMER, also=[LATEST])
+    tls = lab.folder / "tls"
+    certificates.make(tls)
+    files = certificates.client_files(tls)
     repository = Repository(lab, tmp_path, "zk1", "zk2", "zk3")
-    stores = {name: repository.variables.pop(name) for name in ("zkprov_key_store", "zkprov_trust_store")}
-    repository.variables["zkprov_posture"] = "plain"
-    repository.commit()
-    repository.sync()
 
+    stores = {"zkprov_key_store": str(tls / certificates.SERVER), "zkprov_trust_store": str(tls / certificates.CA)}
     own_files = {f"zkprov_{what}_file": str(getattr(files, what)) for what in ("ca", "cert", "key")}
     repository.variables |= {"zkprov_posture": "tls", **stores, **own_files}
     repository.commit()

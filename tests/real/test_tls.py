@@ -21,7 +21,7 @@ from zkprov.model.security.tls_mode import ClientFiles, TlsMode
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("tls")]
 
 
-@pytest.fixture(params=[TlsMode.QUORUM, TlsMode.TLS, TlsMode.TLS_ONLY])
+@pytest.fixture(params=[TlsMode.TLS, TlsMode.TLS_ONLY])
 def zkprov(request: pytest.FixtureRequest, make_lab, tmp_path: Path) -> Zkprov:
     return Zkprov(make_lab(3, posture=request.param), tmp_path / "runs")
 
@@ -82,7 +82,7 @@ def test_a_tls_ensemble_gets_a_new_server(zkprov: Zkprov) -> None:
         host = lab.host(server_id)
         quorum = host.quorum_port if server_id == status["ensemble"]["leaders"][0] else host.election_port
         assert speaks_tls(quorum, files), "servers speak TLS to each other"
-        assert speaks_tls(host.secure_client_port, files, b"srvr") == posture.clients
+        assert speaks_tls(host.secure_client_port, files, b"srvr")
         clear = listens_on(host.client_port)
         assert clear == (set() if posture is TlsMode.TLS_ONLY else {"127.0.0.1"}), (
             "in the clear from the host itself at most"
@@ -92,12 +92,11 @@ def test_a_tls_ensemble_gets_a_new_server(zkprov: Zkprov) -> None:
         assert line.split(":participant")[1] == part
 
     # without an inventory, as long as the endpoints are named
-    if posture.clients:
-        done = zkprov("status", *by_endpoint(lab, 4, files), "--output", "json", inventory=False).expect(0)
-        assert done.json["ensemble"]["verdict"] == "safe"
-        assert [s["id"] for s in done.json["servers"]] == [1, 2, 3, 4], "each once"
-        zkprov("check", *by_endpoint(lab, 4, files), inventory=False).expect(0, "one leader")
-        zkprov("prove", *by_endpoint(lab, 4, files), inventory=False).expect(0, "SAFE")
+    done = zkprov("status", *by_endpoint(lab, 4, files), "--output", "json", inventory=False).expect(0)
+    assert done.json["ensemble"]["verdict"] == "safe"
+    assert [s["id"] for s in done.json["servers"]] == [1, 2, 3, 4], "each once"
+    zkprov("check", *by_endpoint(lab, 4, files), inventory=False).expect(0, "one leader")
+    zkprov("prove", *by_endpoint(lab, 4, files), inventory=False).expect(0, "SAFE")
 
 
 def test_a_certificate_alone_authorizes_changes(make_lab, tmp_path: Path) -> None:

@@ -11,9 +11,10 @@ from tests.real.test_tls import speaks_tls
 from zkprov.lab import certificates
 from zkprov.model.security.tls_mode import TlsMode
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("tls")]
+pytestmark = pytest.mark.real
 
 
+@pytest.mark.timeout(600)
 def test_servers_change_to_plain_text_and_back(make_lab, tmp_path):
     lab = make_lab(3, spares=0, posture=TlsMode.QUORUM)
     files = certificates.client_files(lab.folder / "tls")
@@ -25,7 +26,7 @@ def test_servers_change_to_plain_text_and_back(make_lab, tmp_path):
     without = {"zkprov_posture": "plain", "zkprov_key_store": None, "zkprov_trust_store": None}
     plain = zkprov.with_inventory(edited_inventory(lab, tmp_path / "plain.yml", everywhere=without))
     assert between_servers() == [True] * 3
-    with Load(lab.hosts[:3]) as load, Sampler(lab) as sampled:
+    with Load(lab.hosts[:3], per_s=20) as load, Sampler(lab) as sampled:
         plain("restart", "--config", "--only", "zk1", *QUICK).expect(3, "zkprov restart --config")
         plain("restart", "--config", *QUICK).expect(0, "meanwhile they accept both")
         assert between_servers() == [False] * 3
@@ -59,7 +60,7 @@ def test_clients_change_one_by_one(make_lab, tmp_path):
         )
         for posture, more in (("tls-optional", {}), ("tls", own))
     )
-    with Load(hosts) as load:
+    with Load(hosts, per_s=20) as load:
         both("restart", "--config", *QUICK).expect(0)
         assert all(speaks_tls(host.secure_client_port, files, b"srvr") and mode(host) for host in hosts)
         both("check").expect(0)

@@ -31,6 +31,11 @@ DIGEST = "org.apache.zookeeper.server.auth.DigestLoginModule"
 NETTY = "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory"
 
 
+@pytest.fixture(scope="module")
+def lab(make_shared_lab) -> Lab:
+    return make_shared_lab(3, spares=1)
+
+
 def read(host: InventoryHost, change: StartChange) -> StartFacts:
     fact = real_machines(host).reader(host).next_start(change)
     assert fact.value is not None, fact
@@ -53,8 +58,7 @@ def trial_processes(mark: str) -> list[int]:
 
 
 @pytest.mark.timeout(900)
-def test_flags_and_settings_are_judged_by_java_and_zookeeper(make_lab, tmp_path: Path) -> None:
-    lab = make_lab(3, spares=1)
+def test_flags_and_settings_are_judged_by_java_and_zookeeper(lab: Lab, tmp_path: Path) -> None:
     host = lab.host(1)
     gc_log = tmp_path / "gc.log"
     with_effects = (
@@ -89,8 +93,7 @@ def test_flags_and_settings_are_judged_by_java_and_zookeeper(make_lab, tmp_path:
 
 
 @pytest.mark.timeout(900)
-def test_a_jaas_file_is_judged_by_java(make_lab, tmp_path: Path) -> None:
-    lab = make_lab(3, spares=0)
+def test_a_jaas_file_is_judged_by_java(lab: Lab, tmp_path: Path) -> None:
     path = tmp_path / "jaas.conf"
 
     def with_jaas(text: str, *lines: str) -> str:
@@ -214,8 +217,7 @@ def test_nothing_remains_of_a_trial_after_kill_9(make_lab, tmp_path: Path, victi
 
 
 @pytest.mark.timeout(600)
-def test_a_bad_flag_of_the_inventory_stops_and_adds_no_server(make_lab, tmp_path: Path) -> None:
-    lab = make_lab(3, spares=1)
+def test_a_bad_flag_of_the_inventory_stops_and_adds_no_server(lab: Lab, tmp_path: Path) -> None:
     flags = {"zkprov_jvm_flags": [*lab.host(1).jvm_flags, "-XX:+UseConcMarkSweepGC"]}
     zkprov = Zkprov(lab, tmp_path / "runs", edited_inventory(lab, tmp_path / "bad.yml", everywhere=flags))
     before = [LocalHost(host).processes() for host in lab.founders]

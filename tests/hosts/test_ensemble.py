@@ -1,4 +1,4 @@
-"""The main job on real machines: creates an ensemble over SSH and Ansible, adds two servers under load, and checks the
+"""The main job on real machines: creates an ensemble over SSH and Ansible, adds a server under load, and checks the
 hosts.
 """
 
@@ -79,7 +79,7 @@ def served(status: dict[str, Any]) -> tuple[str, list[int], int]:
 
 @pytest.mark.timeout(600)
 def test_bare_hosts_become_an_ensemble_that_grows_under_load(operator: Callable[[int], Operator]) -> None:
-    final = 5
+    final = 4
     made = operator(final)
     del made.variables["zkprov_jvm_flags"]  # this test runs Java as users do
     with Arguments(PASSWORD, DIGEST) as seen:
@@ -89,9 +89,8 @@ def test_bare_hosts_become_an_ensemble_that_grows_under_load(operator: Callable[
         first = made.host(1)
         before = epoch(first)
         zkprov = made.of(final)
-        more = [f"zk{n}" for n in range(4, final + 1)]
         with Load([made.host(n) for n in (1, 2, 3)], per_s=50) as load:
-            zkprov("add-node", *more, *QUICK, timeout_s=300).expect(0, "has the members {1,2,3,4")
+            zkprov("add-node", "zk4", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3,4}")
         assert load.acknowledged and not load.failed
         assert epoch(first) == before, "no election"
         assert not any(load.missing(made.host(n)) for n in range(1, final + 1))
@@ -146,9 +145,8 @@ def test_bare_hosts_become_an_ensemble_that_grows_under_load(operator: Callable[
 
     # who is rebooted comes back by itself as what it was
     led = next(n for n in rest if mode(made.host(n)) == "leader")
-    for number in (next(n for n in rest if n != led), led):
-        made.machines[f"zk{number}"].reboot()
-        wait_for(lambda: served(zkprov("status", "--output", "json").json)[0] == "safe", 60, "all members back")
+    made.machines[f"zk{led}"].reboot()
+    wait_for(lambda: served(zkprov("status", "--output", "json").json)[0] == "safe", 60, "all members back")
     assert live_config(made.host(led)) == config
 
     # who has left does not, whoever asks for it

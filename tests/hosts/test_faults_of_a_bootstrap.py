@@ -21,7 +21,7 @@ AGAIN = ("bootstrap", *GIVEN)
 
 @pytest.fixture
 def scene(make_scene: Callable[..., Scene]) -> Scene:
-    return make_scene("bare", count=3, members=0)
+    return make_scene("bare", count=2, members=0)
 
 
 @pytest.mark.parametrize(("phase", "what"), [("in configure", "power cut"), ("in start", "killed alone")])

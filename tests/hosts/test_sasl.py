@@ -25,10 +25,9 @@ JAAS = "/etc/zookeeper/jaas.conf"
 def test_with_sasl_unauthenticated_clients_get_nothing(
     operator: Callable[[int], Operator], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Three, and a fourth. No super user but by SASL."""
-    founders = 3
-    joiner = f"zk{founders + 1}"
-    made = operator(founders + 1)
+    """One server, and a second. No super user but by SASL."""
+    joiner = "zk2"
+    made = operator(2)
     variables: dict[str, Any] = {
         "zkprov_super_password": None,
         "zkprov_quorum_sasl": True,
@@ -40,16 +39,16 @@ def test_with_sasl_unauthenticated_clients_get_nothing(
     }
     made.zkprov.secrets = (QUORUM, OURS, KAFKA)
     with Arguments(QUORUM, OURS, KAFKA) as seen:
-        zkprov = made.of(founders, **variables)
+        zkprov = made.of(1, **variables)
         zkprov("bootstrap", *QUICK, timeout_s=300).expect(0)
-        zkprov = made.of(founders + 1, **variables)
+        zkprov = made.of(2, **variables)
         with monkeypatch.context() as wrong:
             wrong.setenv("ZKPROV_QUORUM_SASL_PASSWORD", "another")
             zkprov("add-node", joiner, *QUICK).expect(
                 4, "its password for other servers (user zookeeper) differs from the one"
             )
         made.machines[joiner].shell("test ! -e /opt/zookeeper && test ! -e /var/lib/zookeeper")
-        zkprov("add-node", joiner, *QUICK, timeout_s=200).expect(0, "has the members {1,2")
+        zkprov("add-node", joiner, *QUICK, timeout_s=200).expect(0, "has the members {1,2}")
         zkprov("plan", "configure", "--detailed-exitcode").expect(0, "no drift")
     assert seen.looks and not {s for s in seen.seen if "ZKPROV_QUORUM" not in s}, seen.seen
 

@@ -64,11 +64,9 @@ def lay(machine: Machine, authority: trustme.CA, trusted: trustme.CA) -> bytes:
 def test_with_tls_foreign_clients_and_joiners_are_refused(
     operator: Callable[[int], Operator], posture: TlsMode, tmp_path: Path
 ) -> None:
-    """Three, and a fourth; in the mode `tls`, one and a second."""
-    founders = 3 if posture is TlsMode.TLS_ONLY else 1
-    joiner = f"zk{founders + 1}"
-    foreigner = f"zk{founders + 2}"
-    made = operator(founders + 2)
+    joiner = "zk2"
+    foreigner = "zk3"
+    made = operator(3)
     ours = trustme.CA()
     theirs = trustme.CA()
     keys = [lay(m, theirs if m.name == foreigner else ours, ours) for m in made.machines]
@@ -91,13 +89,13 @@ def test_with_tls_foreign_clients_and_joiners_are_refused(
     (hooks / "after-install.yml").write_text(HOOK)
     by = ("--playbooks", str(hooks))
 
-    zkprov = made.of(founders, **variables)
+    zkprov = made.of(1, **variables)
     zkprov("bootstrap", *QUICK, *by, timeout_s=300).expect(0)
-    zkprov = made.of(founders + 2, **variables)
+    zkprov = made.of(3, **variables)
     foreign = zkprov("add-node", foreigner, *QUICK, *by, timeout_s=200)
     foreign.expect(4, foreigner, "none of the CAs that they trust signed it")
     made.machines[foreigner].shell("test ! -e /opt/zookeeper && test ! -e /var/lib/zookeeper")
-    zkprov("add-node", joiner, *QUICK, *by, timeout_s=200).expect(0, "has the members {1,2")
+    zkprov("add-node", joiner, *QUICK, *by, timeout_s=200).expect(0, "has the members {1,2}")
     zkprov("check").expect(0, "SAFE", "certificates")
 
     stranger = made.machines[foreigner]

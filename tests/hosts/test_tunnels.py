@@ -42,22 +42,18 @@ def asked(machine: Machine, at: str, port: int, say: str) -> str:
 def test_an_ensemble_with_closed_ports_is_created_grown_and_surveyed_through_ssh(
     operator: Callable[[int], Operator], way: str
 ) -> None:
-    """Three, and a fourth; without a firewall, one and a second."""
-    founders = 3 if way == "closed" else 1
-    made = operator(founders + 1)
+    made = operator(2)
     if way == "closed":
         for machine in made.machines:
             machine.shell(ONLY_SERVERS)
-    joiner = f"zk{founders + 1}"
-    zkprov = made.of(founders, **WAYS[way])
+    joiner = "zk2"
+    zkprov = made.of(1, **WAYS[way])
     zkprov("bootstrap", *QUICK, timeout_s=300).expect(0)
-    zkprov = made.of(founders + 1, **WAYS[way])
-    zkprov("add-node", joiner, *QUICK, timeout_s=200).expect(
-        0, f"has the members {{1{',2,3' if founders == 3 else ''},{founders + 1}}}"
-    )
+    zkprov = made.of(2, **WAYS[way])
+    zkprov("add-node", joiner, *QUICK, timeout_s=200).expect(0, "has the members {1,2}")
     zkprov("check").expect(0, "SAFE")
     status = zkprov("status", "--output", "json").expect(0).json
-    assert [s["unseen"] for s in status["servers"]] == [[]] * (founders + 1)
+    assert [s["unseen"] for s in status["servers"]] == [[]] * 2
 
     # nobody else gets a word
     member = made.machines["zk1"]

@@ -141,6 +141,14 @@ class Scene:
         if isinstance(phase, Instant) and running.process.poll() is None:
             running.process.send_signal(signal.SIGSTOP)
 
+    def resume_until(self, instant: Instant) -> Running:
+        """Resumes a run that was killed before `instant`, and stops it there until `go`."""
+        # the lock of the killed run ends with its session
+        options = ("--lock-timeout", "120s", "--timeout", "5", "--events", str(self.events))
+        running = self.zkprov.start("resume", *options, *self._playbooks)
+        self.reach(running, instant)
+        return running
+
     def go(self, running: Running) -> None:
         """The run goes on from where it was met."""
         self.release()

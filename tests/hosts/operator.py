@@ -8,7 +8,7 @@ import os
 from pathlib import Path
 from typing import Any, cast
 
-from tests.hosts.machines import Machines
+from tests.hosts.machines import Machine, Machines
 from tests.real.driver import Zkprov
 from zkprov.inventory.read import read_inventory
 from zkprov.lab.lab import Lab
@@ -52,3 +52,7 @@ class Operator:
 
     def hosts(self) -> list[InventoryHost]:
         return list(read_inventory(str(self.inventory)).hosts)
+
+    def listed_machines(self) -> list[Machine]:
+        """The machines that are in the inventory."""
+        return [self.machines[host.name] for host in self.hosts()]

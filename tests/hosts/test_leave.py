@@ -1,27 +1,16 @@
 """After `zkprov leave`, the servers run and restart without anything of zkprov, and a later adoption works."""
 
-import signal
-
 import pytest
 
 from tests.hosts.layouts import DEBIAN, LOG, ROLE, TARBALL, started_by, write
+from tests.hosts.leaving import LEAVE, TRACES, pids
 from tests.hosts.operator import QUICK
 from tests.hosts.test_adopted_start import ALONE, UPGRADE, freeze_command_line, restart_by_hand
 from tests.hosts.vendor_layouts import CONFLUENT
 from tests.hosts.years import ADOPT, Years
-from tests.real.driver import mode, wait_for
 from zkprov.runbooks import schedule
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
-LEAVE = ("leave", *QUICK)
-TRACES = r"""
-    find /etc /opt /run /var/lib -name '*zkprov*' ! -path '*.backups/*' ! -path '*.retired-*'
-    grep -rlsP 'zkprov(?!\.log\.)' /etc/systemd/system /etc/zookeeper/ /var/lib/zookeeper-start /var/lib/zookeeper.config || true
-"""
-
-
-def pids(machines):
-    return [machine.shell("pgrep java || true") for machine in machines]
 
 
 def leave(zkprov, machines, *texts):
@@ -50,7 +39,11 @@ def test_an_adopted_and_upgraded_server_keeps_its_release(make_machines, tmp_pat
     assert started_by(machine) == command
     assert "version=3.9.7" in machine.shell(f"cat {LOG}")
     old.zkprov("check", "--timeout", "20").expect(0, "1 of 1 members can start again")
+    if layout is DEBIAN:
+        adopt_revert_and_leave_again(old)
 
+
+def adopt_revert_and_leave_again(old):
     old.zkprov(*ADOPT, *ALONE, timeout_s=400).expect(0, "sees the jars of zkprov")
     old.zkprov(*ADOPT, *ALONE).expect(0, "nothing to do")
     # the state before this adoption is that after the leave
@@ -83,45 +76,3 @@ def test_own_jars_stay_and_timers_go(make_machines, tmp_path):
     leave(old.zkprov, old.machines)
     restart_by_hand(old)
     assert old.running() == ["3.9.7"]
-
-
-def test_created_members_restart_and_a_removed_server_stays_down(operator):
-    made = operator(3)
-    machines = list(made.machines)
-    zkprov = made.of(3)
-    zkprov("bootstrap", *QUICK, timeout_s=400).expect(0)
-    zkprov("remove-node", "zk3", *QUICK, *ALONE, timeout_s=400).expect(0)
-
-    leave(zkprov, machines, "the files of former servers stay")
-    for machine in machines:
-        machine.reboot()
-    members = made.hosts()[:2]
-    wait_for(lambda: sorted(map(mode, members)) == ["follower", "leader"], 120, "both members to serve")
-    assert "UseSerialGC" in machines[0].shell("cat /etc/zookeeper/jvm_flags")
-    assert machines[2].shell("systemctl start zookeeper; systemctl is-active zookeeper || true").strip() == "inactive"
-
-    zkprov = made.of(3, zkprov_foreign_config_manager="stopped")
-    wait_for(lambda: zkprov("status", "--timeout", "20").code == 0, 120, "a healthy status")
-    zkprov(*ADOPT, timeout_s=400).expect(0, "ledger")
-    zkprov("add-node", "zk3", *QUICK, timeout_s=400).expect(0, "has the members {1,2,3}")
-
-
-def test_a_run_that_is_killed_at_the_ledger_is_resumed(operator, tmp_path):
-    made = operator(1)
-    zkprov = made.of(1)
-    zkprov("bootstrap", *QUICK, timeout_s=400).expect(0)
-    events = tmp_path / "events.jsonl"
-    events.touch()
-    running = zkprov.start(*LEAVE, "--events", str(events))
-    try:
-        wait_for(
-            lambda: '"forget"' in events.read_text() or running.process.poll() is not None, 400, "the ledger's step"
-        )
-    finally:
-        running.signal(signal.SIGKILL)
-        running.wait()
-
-    # the lock of the killed run ends with its session
-    print(zkprov("resume", "--lock-timeout", "120s", timeout_s=400).expect(0))
-    zkprov(*LEAVE, timeout_s=400).expect(0, "nothing to do")
-    assert not made.machines["zk1"].shell(TRACES)

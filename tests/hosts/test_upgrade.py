@@ -71,7 +71,7 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     # not to be had for one of them: the others get it all the same, and no server was stopped
     first, second = (h for h in hosts if mode(h) == "follower")
     missing = old.with_another(second.name, {"archive": f"{tmp_path}/none.tar.gz", "sha512": "0" * 128})
-    done = missing(*UPGRADE, timeout_s=200)
+    done = missing(*UPGRADE, "--no-backup", timeout_s=200)
     done.expect(4, "Stopped at step", f"{tmp_path}/none.tar.gz is not on this machine", "zkprov_releases")
     assert old.pids() == before and old.running() == ["3.8.6"] * 3
     there = old.on_each(f"test -e {NINE} && echo there || true")
@@ -83,14 +83,14 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     broken = old.with_another(
         first.name, {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}
     )
-    done = broken(*UPGRADE, "--step-timeout", "30", timeout_s=200)
+    done = broken(*UPGRADE, "--no-backup", "--step-timeout", "30", timeout_s=200)
     done.expect(4, f"{first.name} fails in a trial start", "zookeeper.jar is damaged")
     assert old.pids() == before
 
     # if the operator overrules that check, the first server is rolled back, and no other is touched
     done = broken(*UPGRADE, "--accept", "next-start", "--step-timeout", "30", timeout_s=200)
     done.expect(4, "the server exited after its start", "is back on 3.8.6 and serves again")
-    done.expect(4, f"{first.name}: its log says: ", "QuorumPeerMain")
+    done.expect(4, f"{first.name}: its log says: ClassNotFoundException", "QuorumPeerMain")
     after = old.pids()
     assert {name for name in before if after[name] != before[name]} == {first.name}
     all_run(old, "3.8.6")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
@@ -11,8 +11,8 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from tests.hosts.machines import Machines
-from tests.hosts.operator import QUICK, Operator
+from tests.hosts.machines import Machine
+from tests.hosts.operator import Operator
 from tests.real.driver import Load, Sampler, epoch, events_in, mode, wait_for, word
 from zkprov.model.inventory.hosts import InventoryHost
 
@@ -28,7 +28,7 @@ EOF
 systemctl enable --quiet --now boots"""
 
 
-def boots(machines: Machines) -> dict[str, list[str]]:
+def boots(machines: list[Machine]) -> dict[str, list[str]]:
     """Machine → the id of each boot that it was in, as it wrote them down itself."""
     return {m.name: m.shell("cat /root/boots").split() for m in machines}
 
@@ -67,18 +67,17 @@ class Down:
 
 
 @pytest.mark.timeout(600)
-def test_machines_are_patched_and_rebooted(operator: Callable[[int], Operator]) -> None:
-    made = operator(3)
-    zkprov = made.of(3)
-    zkprov("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
-    for machine in made.machines:
+def test_machines_are_patched_and_rebooted(prepared: Operator) -> None:
+    zkprov = prepared.zkprov
+    machines = prepared.listed_machines()
+    for machine in machines:
         machine.shell(COUNTED)
-    hosts = made.hosts()
-    before = boots(made.machines)
+    hosts = prepared.hosts()
+    before = boots(machines)
     leader = next(h for h in hosts if mode(h) == "leader")
     was = epoch(hosts[0])
-    playbooks = patching(made.folder / "playbooks")
-    events = made.folder / "roll.jsonl"
+    playbooks = patching(prepared.folder / "playbooks")
+    events = prepared.folder / "roll.jsonl"
     down = Down(hosts)
     command = ("restart", *ROLL, *playbooks)
     with Load(hosts, per_s=50) as load, Sampler(SimpleNamespace(hosts=hosts)) as sampler, down.watched():
@@ -87,9 +86,9 @@ def test_machines_are_patched_and_rebooted(operator: Callable[[int], Operator]) 
     told = events_in(events)
     order = [e["evidence"]["step"] for e in told if e["kind"] == "step.done"]
     assert len(order) == 3 and order[-1] == f"reboot {leader.name.removeprefix('zk')}", order
-    after = boots(made.machines)
+    after = boots(machines)
     assert all(after[n][:-1] == before[n] and after[n][-1] not in before[n] for n in after), "each once"
-    patched = {m.name: m.shell("cat /root/patched").split() for m in made.machines}
+    patched = {m.name: m.shell("cat /root/patched").split() for m in machines}
     assert all(set(patched[n]) == set(before[n]) for n in before), "patched before its reboot"
     assert all(len(names) <= 1 for names in down.together), f"two down at once: {down.together}"
     said = {e["evidence"]["host"]: e["evidence"] for e in told if e["kind"] == "rebooted"}

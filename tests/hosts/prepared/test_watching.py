@@ -15,7 +15,8 @@ import pytest
 from tests.hosts.conftest import ending_connections
 from tests.hosts.machine import Machine
 from tests.hosts.machines import Machines
-from tests.hosts.operator import BRIEF, QUICK, Operator
+from tests.hosts.operator import Operator
+from tests.hosts.prepared.conftest import boot_members
 from tests.real.driver import Load, mode, wait_for
 from tests.real.watch import Watch, leader_of, up_again
 from zkprov.model.inventory.hosts import InventoryHost
@@ -34,10 +35,8 @@ class Watched:
 
     def __init__(self, made: Operator, folder: Path) -> None:
         self.machines = made.machines
-        zkprov = made.of(3)
-        zkprov("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
         self.hosts = made.hosts()
-        self.watch = Watch(zkprov, folder, interval_s=0.3, timeout_s=2)
+        self.watch = Watch(made.zkprov, folder, interval_s=0.3, timeout_s=2)
         self.watch.after(0, "safe")
 
     def leader_first(self) -> list[InventoryHost]:
@@ -51,14 +50,16 @@ class Watched:
 
 @pytest.fixture(scope="module")
 def watched(
-    can_have_machines: None, zookeeper_archive: tuple[Path, str], tmp_path_factory: pytest.TempPathFactory
+    machines_to_cut: Machines,
+    three_members: str,
+    zookeeper_archive: tuple[Path, str],
+    tmp_path_factory: pytest.TempPathFactory,
 ) -> Iterator[Watched]:
     folder = tmp_path_factory.mktemp("watched")
     with ExitStack() as ending:
         patch = ending.enter_context(pytest.MonkeyPatch.context())
         ending.enter_context(ending_connections(patch))
-        machines = ending.enter_context(Machines(folder / "machines", 3))
-        found = Watched(Operator(machines, zookeeper_archive, folder, BRIEF), folder)
+        found = Watched(boot_members(machines_to_cut, three_members, zookeeper_archive, folder), folder)
         yield found
         found.watch.end()
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import pytest
 
 from tests.hosts.operator import QUICK, Operator
@@ -13,14 +11,12 @@ pytestmark = pytest.mark.real
 
 
 @pytest.mark.timeout(600)
-def test_a_machine_without_power_leaves_and_comes_back(operator: Callable[[int], Operator]) -> None:
+def test_a_machine_without_power_leaves_and_comes_back(prepared: Operator) -> None:
     """What it left behind is named until it is attested; back again it elects nobody, and is named still."""
-    made = operator(3)
-    zkprov = made.of(3)
-    zkprov("bootstrap", *QUICK, timeout_s=300).expect(0, "has the members {1,2,3}")
-    dead = next(n for n in (1, 2, 3) if mode(made.host(n)) == "follower")
-    rest = [made.host(n) for n in (1, 2, 3) if n != dead]
-    machine = made.machines[f"zk{dead}"]
+    zkprov = prepared.zkprov
+    dead = next(n for n in (1, 2, 3) if mode(prepared.host(n)) == "follower")
+    rest = [prepared.host(n) for n in (1, 2, 3) if n != dead]
+    machine = prepared.machines[f"zk{dead}"]
     machine.power_cut()
     zkprov("status").expect(0, "DEGRADED")
     command = ("remove-node", f"zk{dead}", *QUICK)
@@ -36,5 +32,5 @@ def test_a_machine_without_power_leaves_and_comes_back(operator: Callable[[int],
     wait_for(lambda: machine.shell("pgrep -f [Q]uorumPeerMain || true").strip(), 60, "its server")
     for _ in range(3):
         zkprov("status").expect(0, "SAFE", owed)
-    assert sum(mode(h) == "leader" for h in made.hosts()) == 1
+    assert sum(mode(h) == "leader" for h in prepared.hosts()) == 1
     zkprov("prove").expect(0)

@@ -86,7 +86,7 @@ class Search:
         try:
             sides = self._find()
         except GaveUp:
-            self._gave_up = True
+            pass
         else:
             if sides or not self._gave_up:
                 return sides

@@ -29,6 +29,12 @@ def test_the_plan_of_a_fourth_voter():
     assert lines[-1].startswith("Summary for main: 3 → 4 voters, no restart, about ")
 
 
+@pytest.mark.parametrize(("host", "is_promised"), [("zk3", False), ("zk1", True)])
+def test_no_restart_is_promised_only_if_the_demoted_server_does_not_lead(host, is_promised):
+    shown = words(Scene("healthy 3").play(f"zkprov plan set-role {host} observer --override R4 --reason test"))
+    assert "Summary for main: 3 → 2 voters" in shown and ("no restart" in shown) is is_promised
+
+
 def test_a_fifth_voter_has_neither_that_warning_nor_that_risk():
     shown = words(Scene("healthy 4", "spare zk5").play("zkprov plan add-node zk5"))
     assert "odd number" not in shown and "risk" not in shown

@@ -127,7 +127,9 @@ def summary_text(plan: Plan) -> str:
     restarts = sum(
         len(step.hosts) if step.kind is StepKind.REUNITE else step.kind is StepKind.RESTART for step in plan.steps
     )
-    if plan.split is None and plan.base.servers:
+    # the run decides whether a leader hands over or restarts
+    demotes_leader = any(step.kind is StepKind.DEMOTE and step.server == plan.leader for step in plan.steps)
+    if plan.split is None and plan.base.servers and (restarts or not demotes_leader):
         parts.append(counted(restarts, "restart") if restarts else "no restart")
     if plan.forecast is not None:
         parts.append(about(plan.forecast))

@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 from tests.faults.scene import QUICK, Scene, admin
-from tests.real.driver import Done, Running, Zkprov, live_config, wait_for
+from tests.real.driver import Done, Running, Zkprov, live_config
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
@@ -27,10 +27,7 @@ class Departure(Scene):
         return [h for h in self.lab.founders if h.id != self.new.id]
 
     def remove(self, *more: str) -> Running:
-        command = ("remove-node", self.new.name, *QUICK, "--drain", "0", *more, "--events", str(self.events))
-        running = self.zkprov.start(*command)
-        self._running.append(running)
-        return running
+        return self.start(self.zkprov, "remove-node", self.new.name, *QUICK, "--drain", "0", *more)
 
     def line(self) -> str:
         """Of the one that leaves, as the rest has it; empty when it is out."""
@@ -83,6 +80,3 @@ class Departure(Scene):
         else:
             self.planned()
         return done
-
-    def elected(self) -> None:
-        wait_for(self.leader, what="a leader")

@@ -6,13 +6,16 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import time
 import urllib.request
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from types import TracebackType
 from typing import Any, NamedTuple
+
+from kazoo.exceptions import NoNodeError
 
 from tests.pace import patient
 from tests.real.driver import (
@@ -27,7 +30,9 @@ from tests.real.driver import (
     live_config,
     mode,
     wait_for,
+    word,
 )
+from zkprov.ensemble.ledger.store import LOCK
 from zkprov.hosts.local.processes import ServerProcess, await_end, running_servers
 from zkprov.lab.lab import Lab
 from zkprov.model.cluster.members import Seat
@@ -50,10 +55,6 @@ class Instant(NamedTuple):
         return f"{self.step}-{self.kind or 'planning'}" + (f"-{self.nth}" if self.nth > 1 else "")
 
 
-def instants(text: str) -> tuple[Instant, ...]:
-    return tuple(Instant(int(p[0]), p[1], int(p[2]) if len(p) > 2 else 1) for p in map(str.split, text.splitlines()))
-
-
 class Scene:
     """`zkprov` is this machine; `elsewhere` another one, with the same inventory and no journal of the run."""
 
@@ -65,12 +66,13 @@ class Scene:
         self.elsewhere = Zkprov(lab, folder / "elsewhere")
         self.new = lab.host(NEW)
         self.events = folder / "events.jsonl"
+        """Those of the command that was started last."""
         self._ending = ExitStack()
         self._running: list[Running] = []
         self.woken: set[str] = set()
 
     def __enter__(self) -> Scene:
-        self.load = self._ending.enter_context(Load(self.lab.founders, per_s=50))
+        self.load = self._ending.enter_context(Load(self.lab.founders, per_s=20))
         self.sampler = self._ending.enter_context(Sampler(self.lab))
         return self
 
@@ -89,10 +91,29 @@ class Scene:
 
     # -- what is done
 
-    def add(self, *more: str) -> Running:
-        running = self.zkprov.start("add-node", "zk4", *QUICK, *more, "--events", str(self.events))
+    def start(self, machine: Zkprov, *arguments: str) -> Running:
+        """Starts a command whose instants `reach` finds."""
+        self.events = self.folder / f"events-{len(self._running)}.jsonl"
+        running = machine.start(*arguments, "--events", str(self.events))
         self._running.append(running)
         return running
+
+    def add(self, *more: str) -> Running:
+        return self.start(self.zkprov, "add-node", "zk4", *QUICK, *more)
+
+    def kill_at(self, running: Running, instant: Instant, *, late: bool = False) -> Done:
+        self.reach(running, instant, late=late)
+        running.process.kill()
+        return running.wait()
+
+    def resume_and_kill_at(self, machine: Zkprov, instant: Instant, *, late: bool = False) -> None:
+        """Fails if `resume` ends with an error before the instant."""
+        done = self.kill_at(self.start(machine, "resume"), instant, late=late)
+        assert done.code in (0, -signal.SIGKILL), done
+
+    def lose_journal(self) -> None:
+        shutil.rmtree(self.zkprov.journal.parent)
+        self.zkprov.journal.parent.mkdir()
 
     def reach(self, running: Running, instant: Instant, *, late: bool = False) -> None:
         """Returns at the instant, or when the command ended before; `late`: some chance time after it."""
@@ -130,6 +151,18 @@ class Scene:
         found = wait_for(lambda: [h.id for h in self.lab.founders if mode(h) == "leader"], what="a leader")
         assert len(found) == 1
         return int(found[0])
+
+    def server_of_the_run(self) -> int:
+        """The server that has the session of the run."""
+        return int(wait_for(self._server_of_the_lock, what="the run's session"))
+
+    def _server_of_the_lock(self) -> int | None:
+        """None while the run is taking its lock again."""
+        with client(*self.lab.founders) as session, suppress(NoNodeError, ValueError):
+            (lock,) = session.get_children(LOCK)
+            (_, stat) = session.get(f"{LOCK}/{lock}")
+            return next((h.id for h in self.lab.founders if f"sid=0x{stat.ephemeralOwner:x}" in word(h, "cons")), None)
+        return None
 
     # -- what must hold
 

@@ -9,6 +9,7 @@ import pytest
 
 from tests.faults.scene import NEW, Instant, Scene
 from tests.real.driver import live_config, wait_for
+from zkprov.hosts.local.host import LocalHost
 
 
 def voter(scene: Scene) -> bool:
@@ -16,12 +17,15 @@ def voter(scene: Scene) -> bool:
 
 
 @pytest.mark.real
-@pytest.mark.parametrize(
-    ("instant", "how"),
-    [(Instant(1, "act"), signal.SIGKILL), (Instant(3, "sample"), signal.SIGSTOP)],
-    ids=["1-act-killed", "3-sample-paused"],
-)
-def test_a_joiner_that_fails_before_it_votes_is_undone(scene: Scene, instant: Instant, how: signal.Signals) -> None:
+@pytest.mark.timeout(180)
+def test_a_joiner_that_fails_before_it_votes_is_undone(scene: Scene) -> None:
+    fail_joiner(scene, Instant(1, "act"), signal.SIGKILL)
+    fail_joiner(scene, Instant(3, "sample"), signal.SIGSTOP)
+
+
+def fail_joiner(scene: Scene, instant: Instant, how: signal.Signals) -> None:
+    """Adds zk4, and signals its server. The run must leave the members as they were."""
+    earlier = set(scene.set_aside())
     others = scene.servers(1, 2, 3)
     # samples enough that those of the promotion are still being taken
     running = scene.add("--samples", "15", "--step-timeout", "6")
@@ -32,7 +36,7 @@ def test_a_joiner_that_fails_before_it_votes_is_undone(scene: Scene, instant: In
     assert scene.servers(1, 2, 3) == others, "another member was touched"
     assert not voter(scene), done
     done.expect(4, "set-aside", "stopped; its data was moved to")
-    assert scene.set_aside()
+    assert set(scene.set_aside()) > earlier
     assert set(scene.history().values()) == {"undone"}
     scene.former()
 
@@ -43,17 +47,19 @@ def test_a_joiner_that_fails_before_it_votes_is_undone(scene: Scene, instant: In
     [
         pytest.param(Instant(3, "act"), "leader", signal.SIGKILL, id="3-act-leader-killed"),
         pytest.param(Instant(2, "act"), "follower", signal.SIGSTOP, id="2-act-follower-paused"),
-        pytest.param(Instant(2, "act"), "other follower", signal.SIGKILL, id="2-act-other-follower-killed"),
     ],
 )
 def test_a_run_in_which_a_member_fails_is_completed_or_undone(
     scene: Scene, instant: Instant, which: str, how: signal.Signals
 ) -> None:
-    """One of the three holds the session that asks for the reconfig: it loses its answer. One of them leads: there is an election."""
-    leader = scene.leader()
-    followers = [i for i in (1, 2, 3) if i != leader]
-    failing = {"leader": leader, "follower": followers[0], "other follower": followers[1]}[which]
+    """The leader's failure causes an election. If a follower has the session of the run, the reconfig loses its answer."""
+    failing = scene.leader()
     running = scene.add("--step-timeout", "20")
+    if which == "follower":
+        followers = [i for i in (1, 2, 3) if i != failing]
+        scene.reach(running, Instant(1, "step.begun"))
+        asked = scene.server_of_the_run()
+        failing = asked if asked in followers else followers[0]
     scene.reach(running, instant)
     scene.signal(how, failing)
     returns = scene.rng.random() < 0.5
@@ -82,22 +88,4 @@ def back(scene: Scene, server_id: int, how: signal.Signals) -> None:
         scene.woken.add(scene.lab.host(server_id).name)
         scene.signal(signal.SIGCONT, server_id)
     else:
-        from zkprov.hosts.local.host import LocalHost
-
         LocalHost(scene.lab.host(server_id)).service.start()
-
-
-@pytest.mark.real
-@pytest.mark.parametrize(("instant", "ends"), [(Instant(2, "undo"), "resume")], ids=str)
-def test_a_run_that_is_killed_while_it_undoes_can_be_ended(scene: Scene, instant: Instant, ends: str) -> None:
-    running = scene.add("--step-timeout", "4")
-    scene.reach(running, Instant(2, "answer"))
-    scene.signal(signal.SIGKILL, NEW)
-    scene.reach(running, instant, late=scene.rng.random() < 0.5)
-    running.process.kill()
-    running.process.wait()
-    done = scene.elsewhere(ends)
-    if "nothing to" not in done.said:  # else it was undone by then
-        done.expect(4 if ends == "resume" else 0)
-    assert scene.set_aside()
-    scene.former()

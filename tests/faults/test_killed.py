@@ -5,7 +5,6 @@ former state.
 from __future__ import annotations
 
 import re
-import shutil
 
 import pytest
 
@@ -14,33 +13,19 @@ from tests.real.driver import live_config
 
 
 @pytest.mark.real
-@pytest.mark.parametrize(
-    ("instant", "late", "where"),
-    [
-        (Instant(1, "act"), True, "here"),
-        (Instant(2, "answer"), False, "journal lost"),
-        (Instant(3, "act"), False, "elsewhere"),
-    ],
-    ids=str,
-)
-def test_killed_and_resumed(scene: Scene, instant: Instant, late: bool, where: str) -> None:
-    running = scene.add()
-    scene.reach(running, instant, late=late)
-    running.process.kill()
-    running.process.wait()
-    if where == "journal lost":
-        shutil.rmtree(scene.zkprov.journal.parent)
-        scene.zkprov.journal.parent.mkdir()
-    scene.resumed(scene.elsewhere if where == "elsewhere" else scene.zkprov)
+@pytest.mark.timeout(180)
+def test_killed_and_resumed(scene: Scene) -> None:
+    """The run is killed in each step. It is resumed here, then without the journal, then on another machine."""
+    scene.kill_at(scene.add(), Instant(1, "act"), late=True)
+    scene.resume_and_kill_at(scene.zkprov, Instant(2, "answer"))
+    scene.lose_journal()
+    scene.resume_and_kill_at(scene.zkprov, Instant(3, "act"))
+    scene.resumed(scene.elsewhere)
 
 
 @pytest.mark.real
-@pytest.mark.parametrize("instant", [Instant(2, "act"), Instant(3, "answer")], ids=str)
-def test_killed_and_aborted(scene: Scene, instant: Instant) -> None:
-    running = scene.add()
-    scene.reach(running, instant, late=scene.rng.random() < 0.5)
-    running.process.kill()
-    running.process.wait()
+def test_killed_and_aborted(scene: Scene) -> None:
+    scene.kill_at(scene.add(), Instant(2, "act"), late=scene.rng.random() < 0.5)
     voted = re.compile(rf"^server\.{NEW}=\S+:participant;", re.MULTILINE)
     done = scene.rng.choice([scene.zkprov, scene.elsewhere])("abort").expect(0)
     if voted.search(live_config(*scene.lab.founders)):

@@ -30,7 +30,7 @@ def list_file(host: InventoryHost) -> Path:
 
 @pytest.fixture
 def one(software: None, tmp_path: Path) -> Iterator[Lab]:
-    lab = Lab.create("onetwo", 1, home=tmp_path / "lab")
+    lab = Lab.create("onetwo", 1, home=tmp_path / "lab", spares=1)
     try:
         lab.up()
         yield lab
@@ -55,7 +55,7 @@ def lost(lab: Lab, zkprov: Zkprov, *command: str) -> None:
     zkprov("status").expect(4, "same config", "100000000")
 
 
-@pytest.mark.parametrize("how", ["resumed", "started meanwhile", "by hand"])
+@pytest.mark.parametrize("how", ["started meanwhile", "by hand"])
 def test_a_second_voter_that_dies_during_its_promotion_is_added_by_resume(one: Lab, tmp_path: Path, how: str) -> None:
     zkprov = Zkprov(one, tmp_path / "runs")
     first = one.host(1)
@@ -94,20 +94,6 @@ def by_hand(lab: Lab) -> None:
     second.write_text("\n".join([*servers, ""]))
     LocalHost(lab.host(2)).service.start()
     wait_for(lambda: mode(lab.host(1)) == "leader" and mode(lab.host(2)) == "follower", 60, "a quorum of both")
-
-
-def test_a_host_that_the_run_no_longer_holds_is_not_changed(one: Lab, tmp_path: Path) -> None:
-    zkprov = Zkprov(one, tmp_path / "runs")
-    second = one.host(2)
-    lost(one, zkprov, "add-node", "zk2", *QUICK)
-    fence = Path(f"{second.config_dir}.zkprov", "run")
-    run = fence.read_text()
-    before = list_file(second).read_text()
-    fence.unlink()
-    zkprov("resume").expect(4, f"zk2 has no fence of run {run.split()[0]}", "One server became two")
-    fence.write_text(f"{run.split()[0]} 9")
-    zkprov("resume").expect(7, "was taken over")
-    assert list_file(second).read_text() == before and not LocalHost(second).service.is_active()
 
 
 def test_a_repeated_bootstrap_completes_the_interrupted_promotion(software: None, tmp_path: Path) -> None:

@@ -5,19 +5,16 @@ The joiner's acknowledgement does not count before it votes; who wakes votes by 
 
 from __future__ import annotations
 
-import contextlib
 import random
 import signal
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from kazoo.exceptions import NoNodeError
 
 from tests.faults.scene import LISTS, Instant, Scene
 from tests.real.conftest import MakeLab
 from tests.real.driver import Running, client, events_in, mode, wait_for, word
-from zkprov.ensemble.ledger.store import LOCK
 from zkprov.hosts.local.host import LocalHost
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(240)]
@@ -27,23 +24,14 @@ MENDED = "waits to be committed"
 @pytest.fixture
 def quick(make_lab: MakeLab, tmp_path: Path, rng: random.Random) -> Iterator[Scene]:
     """As `scene`, of servers that give each other up after 2.5 s."""
-    with Scene(make_lab(3, seats=rng.choice(LISTS), tick_ms=500), tmp_path, rng) as found:
+    with Scene(make_lab(3, spares=2, seats=rng.choice(LISTS), tick_ms=500), tmp_path, rng) as found:
         yield found
 
 
 def without_the_run(scene: Scene) -> int:
     """A follower that has no session of the run's: what is asked for is asked of others."""
-    held = wait_for(lambda: _session_of_the_run(scene), what="the run's session")
+    held = scene.server_of_the_run()
     return next(h.id for h in scene.lab.founders if h.id not in (held, scene.leader()) and h.id)
-
-
-def _session_of_the_run(scene: Scene) -> int | None:
-    """The server that the run's session is on; None while the run is taking its lock again."""
-    with client(*scene.lab.founders) as session, contextlib.suppress(NoNodeError, ValueError):
-        (lock,) = session.get_children(LOCK)
-        (_, stat) = session.get(f"{LOCK}/{lock}")
-        return next((h.id for h in scene.lab.founders if f"sid=0x{stat.ephemeralOwner:x}" in word(h, "cons")), None)
-    return None
 
 
 def stuck(scene: Scene, *, wakes: bool = True) -> tuple[Running, int]:

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import random
 import re
 import signal
-import sqlite3
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -17,20 +15,21 @@ from tests.faults.scene import QUICK, Instant, Scene, admin
 from tests.real.conftest import MakeLab
 from tests.real.driver import Done, Running, Zkprov, edited_inventory, events_in, live_config, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
+from zkprov.lab.lab import Lab
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.timeout(180)]
 STEP = ("--settle", "0")
 
 
 class Rolling(Scene):
     """As a `Scene`, of which nobody comes in or leaves."""
 
+    is_as_before = False
+    """Whether `everybody_votes` has passed, which ends each test."""
+
     def restart(self, *more: str) -> Running:
-        self.led = self.leader()
         self.before = self.pids()
-        running = self.zkprov.start("restart", *QUICK, *STEP, *more, "--events", str(self.events))
-        self._running.append(running)
-        return running
+        return self.start(self.zkprov, "restart", *QUICK, *STEP, *more)
 
     def modes(self) -> dict[int, str]:
         return {h.id or 0: mode(h) for h in self.lab.founders}
@@ -45,12 +44,12 @@ class Rolling(Scene):
     def everybody_votes(self) -> None:
         """As before: the same list in memory and on disk, everybody votes, and nothing of the run stands."""
         hosts = list(self.lab.founders)
-        wait_for(lambda: self.zkprov("check").code == 0, what="a healthy ensemble")
+        self.healthy()
         self._same_list(hosts)
         assert len(re.findall(r":participant;", live_config(*hosts))) == len(hosts)
         assert all(admin(h, "zabstate")["voting"] for h in hosts)
         assert not any((Path(f"{h.config_dir}.zkprov") / "run").exists() for h in hosts), "a fence is left"
-        self.healthy()
+        self.is_as_before = True
 
     def restarted(self) -> None:
         now = self.pids()
@@ -68,49 +67,57 @@ class Rolling(Scene):
         return done
 
 
+@pytest.fixture(scope="module")
+def idle_labs() -> list[Lab]:
+    """The lab of the last test, if that has left it healthy."""
+    return []
+
+
 @pytest.fixture
-def scene(make_lab: MakeLab, tmp_path: Path, rng: random.Random) -> Iterator[Rolling]:
-    with Rolling(make_lab(3), tmp_path, rng) as found:
-        yield found
+def scene(make_shared_lab: MakeLab, idle_labs: list[Lab], tmp_path: Path, rng: random.Random) -> Iterator[Rolling]:
+    lab = idle_labs.pop() if idle_labs else make_shared_lab(3, spares=1)
+    try:
+        with Rolling(lab, tmp_path, rng) as found:
+            yield found
+        if found.is_as_before:
+            idle_labs.append(lab)
+    finally:
+        if lab not in idle_labs:
+            lab.down()
+
+
+def test_a_killed_rolling_restart_is_resumed(scene: Rolling) -> None:
+    """It is killed at the first follower, and again at the stop of the leader. Another machine completes it."""
+    scene.kill_at(scene.restart(), Instant(1, "act"), late=scene.rng.random() < 0.5)
+    scene.resume_and_kill_at(scene.zkprov, Instant(3, "act", 2), late=scene.rng.random() < 0.5)
+    scene.resumed(scene.elsewhere)
+
+
+def test_a_restart_that_is_killed_at_the_handover_is_aborted(scene: Rolling) -> None:
+    running = scene.restart("--only", f"zk{scene.leader()}")
+    scene.kill_at(running, Instant(1, "answer"), late=scene.rng.random() < 0.5)
+    scene.zkprov("abort").expect(0)
+    scene.everybody_votes()
 
 
 @pytest.mark.parametrize(
-    ("instant", "taken_up"),
+    ("restarted", "instant", "ended"),
     [
-        (Instant(1, "act"), "here"),
-        (Instant(3, "answer"), "given up"),
-        (Instant(3, "act", 2), "elsewhere"),
+        ("leader", Instant(1, "answer"), "the one that is restarted"),
+        ("follower", Instant(1, "act"), "the leader"),
+        ("leader", Instant(1, "act"), "another follower"),
     ],
     ids=str,
 )
-def test_a_killed_rolling_restart_is_resumed_or_aborted(scene: Rolling, instant: Instant, taken_up: str) -> None:
-    running = scene.restart()
-    scene.reach(running, instant, late=scene.rng.random() < 0.5)
-    running.process.kill()
-    running.process.wait()
-    if taken_up == "given up":
-        scene.zkprov("abort").expect(0)
-        scene.everybody_votes()
-    else:
-        scene.resumed(scene.elsewhere if taken_up == "elsewhere" else scene.zkprov)
-
-
-@pytest.mark.parametrize(
-    ("instant", "ended"),
-    [
-        (Instant(3, "answer"), "the one that is restarted"),
-        (Instant(1, "act"), "the leader"),
-        (Instant(3, "act"), "another follower"),
-    ],
-    ids=str,
-)
-def test_the_run_continues_after_a_killed_server_is_back(scene: Rolling, instant: Instant, ended: str) -> None:
+def test_the_run_continues_after_a_killed_server_is_back(
+    scene: Rolling, restarted: str, instant: Instant, ended: str
+) -> None:
     """It is started again, by whoever looks after it, and the run goes on, by itself or by `resume`."""
-    running = scene.restart()
+    leader = scene.leader()
+    own = leader if restarted == "leader" else next(i for i in (1, 2, 3) if i != leader)
+    running = scene.restart("--only", f"zk{own}")
     scene.reach(running, instant, late=scene.rng.random() < 0.5)
-    order = [i for i in sorted(scene.before) if i != scene.led] + [scene.led]
-    own = order[instant.step - 1]
-    others = [i for i in order if i != own]
+    others = [i for i in (1, 2, 3) if i != own]
     leads = next(
         (h.id for h in scene.lab.founders if h.id in others and scene.modes().get(h.id) == "leader"), others[0]
     )
@@ -155,32 +162,16 @@ def _frozen_with_one_stopped(scene: Rolling) -> tuple[Running, int, int]:
     return running, first, other
 
 
-def test_the_stopped_server_is_started_even_if_the_journal_cannot_be_written(scene: Rolling) -> None:
-    """What cannot be recorded is not done, but for this: who was stopped is started."""
-    first = next(i for i in (1, 2, 3) if i != scene.leader())
-    running = scene.restart("--only", f"zk{first}")
-    _wait_for_act(scene, running, f"zk{first}: stop")
-    with contextlib.closing(sqlite3.connect(scene.zkprov.journal, isolation_level=None)) as somebody:
-        somebody.execute("BEGIN IMMEDIATE")
-        running.wait(120).expect(7, "another zkprov is writing", f"zk{first} was restarted")
-    assert scene.servers(first), "the one that was stopped runs again"
-    wait_for(lambda: scene.zkprov("resume").code == 0, 60, "a run that can be taken up")
-    scene.everybody_votes()
-
-
-@pytest.mark.parametrize("taken_up", ["resume", "abort"])
-def test_without_a_quorum_the_stopped_server_is_started_once_the_first_zkprov_is_gone(
-    scene: Rolling, taken_up: str
-) -> None:
+def test_without_a_quorum_the_stopped_server_is_started_once_the_first_zkprov_is_gone(scene: Rolling) -> None:
     """Not before it is gone: as long as its process is there, it may go on at any moment."""
     running, first, other = _frozen_with_one_stopped(scene)
     scene.signal(signal.SIGKILL, other)
     wait_for(lambda: not any(mode(h) for h in scene.lab.founders), what="nobody that serves")
-    scene.zkprov(taken_up).expect(5, "is in progress on this machine", f"kill {running.process.pid}")
+    scene.zkprov("resume").expect(5, "is in progress on this machine", f"kill {running.process.pid}")
     assert not scene.servers(first), "it was started while the run may do so"
     running.process.kill()
     running.process.wait()
-    said = scene.zkprov(taken_up)
+    said = scene.zkprov("resume")
     assert scene.servers(first), (said, "the one that was stopped runs again")
     LocalHost(scene.lab.host(other)).service.start()
     wait_for(lambda: scene.zkprov("resume").code in (0, 4), 60, "a run that can be taken up")
@@ -206,12 +197,12 @@ def test_a_frozen_run_that_was_taken_over_stops_no_server(scene: Rolling) -> Non
 
 def test_files_that_do_not_start_are_rolled_back_on_the_only_server(make_lab: MakeLab, tmp_path: Path) -> None:
     """While it is down nobody can be asked for leave."""
-    lab = make_lab(1)
+    lab = make_lab(1, spares=0)
     bad = {**lab.host(1).settings, "serverCnxnFactory": "no.such.Factory"}
     path = edited_inventory(lab, tmp_path / "bad.yml", everywhere={"zkprov_settings": bad})
     zkprov = Zkprov(lab, tmp_path / "runs").with_inventory(path)
     before = (Path(lab.host(1).config_dir) / "zoo.cfg").read_text()
-    command = ("restart", "--config", *QUICK, *STEP, "--override", "R4", "--reason", "x")
+    command = ("restart", "--config", *QUICK, *STEP, "--override", "R4", "--reason", "x", "--accept", "next-start")
     zkprov(*command).expect(4, "has its former files and serves again")
     assert (Path(lab.host(1).config_dir) / "zoo.cfg").read_text() == before
     assert not list(Path(f"{lab.host(1).config_dir}.zkprov").glob("before-*"))

@@ -28,32 +28,46 @@ def stop(running: Running, number: signal.Signals, *, again: bool = True) -> Don
 
 
 @pytest.mark.real
-@pytest.mark.parametrize(
-    ("instant", "number"),
-    [(Instant(0, ""), signal.SIGTERM), (Instant(2, "act"), signal.SIGINT)],
-    ids=["planning-term", "2-act-int"],
-)
-def test_a_signal_at_any_instant_stops_the_run_cleanly(scene: Scene, instant: Instant, number: signal.Signals) -> None:
+def test_a_signal_during_the_planning_stops_the_command_cleanly(scene: Scene) -> None:
     running = scene.add()
     # before that Python itself is still starting, and ends as the system has it
     wait_for(lambda: hears(running.process.pid, signal.SIGTERM))
-    scene.reach(running, instant, late=scene.rng.random() < 0.5)
-    done = stop(running, number)
-    if done.code == 0:  # it was done before the signal was heard
-        assert "has the members {1,2,3,4}" in done.said
-        scene.planned()
-        return
-    done.expect(7)
+    scene.reach(running, Instant(0, ""))
+    stop(running, signal.SIGTERM).expect(7)
     states = set(scene.history().values())
     assert states <= {"stopped", "aborted"}, states
     scene.resumed(scene.rng.choice([scene.zkprov, scene.elsewhere]))
 
 
 @pytest.mark.real
-@pytest.mark.parametrize("instant", [Instant(3, "act")], ids=str)
-def test_a_signal_stops_the_run_while_the_ensemble_hangs(scene: Scene, instant: Instant) -> None:
-    running = scene.add()
-    scene.reach(running, instant)
+@pytest.mark.timeout(180)
+def test_a_signal_stops_a_run_cleanly_whatever_it_waits_for(scene: Scene) -> None:
+    scene.kill_at(scene.add(), Instant(1, "act"))
+    stop_while_it_waits_for_the_lock(scene)
+    stop_at_a_reconfig(scene)
+    stop_while_the_ensemble_hangs(scene)
+    scene.resumed()
+
+
+def stop_while_it_waits_for_the_lock(scene: Scene) -> None:
+    """The session of a killed run still has the lock."""
+    resuming = scene.start(scene.zkprov, "resume")
+    # before that Python itself is still starting, and ends as the system has it
+    wait_for(lambda: hears(resuming.process.pid, signal.SIGTERM) or resuming.process.poll() is not None)
+    time.sleep(scene.rng.uniform(0, 3))  # chance is the point
+    stop(resuming, signal.SIGTERM).expect(7)
+
+
+def stop_at_a_reconfig(scene: Scene) -> None:
+    running = scene.start(scene.zkprov, "resume")
+    scene.reach(running, Instant(2, "act"))
+    stop(running, signal.SIGINT).expect(7)
+    assert set(scene.history().values()) == {"stopped"}
+
+
+def stop_while_the_ensemble_hangs(scene: Scene) -> None:
+    running = scene.start(scene.zkprov, "resume")
+    scene.reach(running, Instant(3, "act"))
     scene.signal(signal.SIGSTOP, 1, 2, 3)
     time.sleep(scene.rng.uniform(0, 3))  # chance is the point: whatever it waits for by now
     done = stop(running, scene.rng.choice([signal.SIGINT, signal.SIGTERM]))
@@ -61,19 +75,4 @@ def test_a_signal_stops_the_run_while_the_ensemble_hangs(scene: Scene, instant: 
     done.expect(7)
     assert set(scene.history().values()) == {"stopped"}
     wait_for(scene.leader, what="a leader")
-    wait_for(lambda: scene.zkprov("check").code == 0 or scene.servers(4), what="a healthy ensemble")
-    scene.resumed()
-
-
-@pytest.mark.real
-def test_a_signal_stops_resume_while_it_waits_for_the_lock(scene: Scene) -> None:
-    running = scene.add()
-    scene.reach(running, Instant(1, "act"))
-    running.process.kill()
-    running.process.wait()
-    resuming = scene.zkprov.start("resume")
-    # before that Python itself is still starting, and ends as the system has it
-    wait_for(lambda: hears(resuming.process.pid, signal.SIGTERM) or resuming.process.poll() is not None)
-    time.sleep(scene.rng.uniform(0, 3))  # chance is the point
-    stop(resuming, signal.SIGTERM).expect(7)
-    scene.resumed()
+    wait_for(lambda: scene.servers(4) or scene.zkprov("check").code == 0, what="a healthy ensemble")

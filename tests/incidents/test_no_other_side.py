@@ -15,6 +15,7 @@ import pytest
 
 from tests.incidents import outcomes
 from tests.incidents.conftest import Broken
+from tests.incidents.descriptions import matches_its_description
 from tests.incidents.ways_out import nothing_is_lost, one_ensemble
 from tests.pace import patient
 from tests.real.driver import QUICK, Zkprov, mode, wait_for
@@ -31,9 +32,10 @@ class Told:
 
     def __init__(self, zkprov: Zkprov, shape: str) -> None:
         began = time.monotonic()
-        document = zkprov("status", "--output", "json").json
+        status = zkprov("status", "--output", "json")
         self.seen_s = time.monotonic() - began
-        (incident,) = document["incidents"]
+        self.exit_code = status.code
+        (incident,) = status.json["incidents"]
         assert incident["shape"] == shape and incident["evidence"], incident
         self.steps: list[str] = incident["next"]
         refused = zkprov("heal", "--yes").expect(4, f"{shape}: ", "there is no other side to fence")
@@ -67,7 +69,7 @@ def well_again(lab: Lab, zkprov: Zkprov) -> tuple[float, dict[str, int]]:
         assert time.monotonic() < deadline, repr(checked)
     well = time.monotonic()
     stop_writers(lab.folder)
-    one_ensemble(lab, zkprov, list(lab.founders))
+    one_ensemble(lab, zkprov, list(lab.founders), is_checked=True)
     there, letters, rest = nothing_is_lost(lab, list(lab.founders), [], ())
     assert there and not letters and not rest, rest
     return well, {"there": there, "letters": letters, "gone": len(rest)}
@@ -81,7 +83,8 @@ def make_room(host: InventoryHost) -> None:
 
 
 def test_the_advice_for_a_full_disk_repairs_the_ensemble(broken: Broken, tmp_path: Path) -> None:
-    lab, _ = broken("full-disk-leader")
+    lab, incident = broken("full-disk-leader")
+    matches_its_description(lab, incident, "full-disk-leader")
     zkprov = Zkprov(lab, tmp_path / "runs")
     told = Told(zkprov, "full-disk")
     began = time.monotonic()
@@ -113,9 +116,11 @@ def test_a_leader_whose_disk_cannot_be_freed_is_stopped(broken: Broken, tmp_path
 def test_the_advice_for_a_leader_that_cannot_resolve_its_name_repairs_the_ensemble(
     broken: Broken, tmp_path: Path
 ) -> None:
-    lab, _ = broken("unresolvable-name")
+    lab, incident = broken("unresolvable-name")
+    matches_its_description(lab, incident, "unresolvable-name")
     zkprov = Zkprov(lab, tmp_path / "runs")
     told = Told(zkprov, "cannot-commit")
+    assert told.exit_code in (3, 4)
     began = time.monotonic()
     leader = told.stop(lab)
     assert any(s.startswith("getent hosts") and f" on {leader.name}: " in s for s in told.steps)
@@ -126,9 +131,11 @@ def test_the_advice_for_a_leader_that_cannot_resolve_its_name_repairs_the_ensemb
 
 def test_the_advice_for_a_promotion_that_cannot_commit_repairs_the_ensemble(broken: Broken, tmp_path: Path) -> None:
     """By hand: it is no run of zkprov's."""
-    lab, _ = broken("pending-promotion")
+    lab, incident = broken("pending-promotion")
+    matches_its_description(lab, incident, "pending-promotion")
     zkprov = Zkprov(lab, tmp_path / "runs")
     told = Told(zkprov, "cannot-commit")
+    assert told.exit_code in (3, 4)
     began = time.monotonic()
     zkprov("resume").expect(4, "no server opened a session")
     promoted = told.stop(lab)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +11,8 @@ import pytest
 
 from tests.incidents import outcomes
 from tests.incidents.conftest import Broken
+from tests.incidents.descriptions import matches_its_description
+from tests.incidents.leader_logs import AT_INFO, logs_report_no_loss
 from tests.incidents.ways_out import (
     QUICK,
     history_of,
@@ -21,14 +24,15 @@ from tests.incidents.ways_out import (
     salvaged,
     to_keep,
 )
-from tests.real.driver import Zkprov, wait_for
+from tests.real.driver import Done, Zkprov, wait_for
+from zkprov.engine.journal.store import Journal
 from zkprov.lab.incident import Incident
 from zkprov.lab.lab import Lab
 from zkprov.lab.shapes.registry import SHAPES
 from zkprov.lab.writers import acknowledged, stop_writers
 from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.timeout(180)]
 
 NAMED = {
     "outage": "second-leader",
@@ -51,17 +55,23 @@ OTHER_KEPT = ("merged", "captured")
 """Shapes of which somebody may keep the second ensemble: what servers had before they went over to it lies on the kept side then."""
 
 
-@pytest.mark.parametrize("name", NAMED)
+@pytest.mark.parametrize("name", [name for name in NAMED if name != "outage"])
 def test_each_split_is_detected_and_healed_without_a_loss(broken: Broken, tmp_path: Path, name: str) -> None:
     lab, incident = broken(name)
     zkprov = Zkprov(lab, tmp_path / "runs")
-    began = time.monotonic()
-    seen_by_name(zkprov, NAMED[name])
-    seen_s = time.monotonic() - began
-    if NAMED[name] == "second-leader":
-        zkprov("recover", "--yes").expect(3, "Refused (R1)", "but is unsafe: second-leader", "zkprov heal --plan")
-    row = led_out(lab, incident, zkprov, tmp_path, to_keep(lab, incident))
+    seen_s = detected(lab, incident, zkprov, name)
+    _, row = led_out(lab, incident, zkprov, tmp_path, to_keep(lab, incident))
     outcomes.keep(shape=name, named=NAMED[name], seen_s=seen_s, **row)
+
+
+def test_the_outage_is_refused_by_recover_and_healed_without_a_truncation(broken: Broken, tmp_path: Path) -> None:
+    lab, incident = broken("outage", AT_INFO)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    seen_s = detected(lab, incident, zkprov, "outage")
+    zkprov("recover", "--yes").expect(3, "Refused (R1)", "but is unsafe: second-leader", "zkprov heal --plan")
+    healed, row = led_out(lab, incident, zkprov, tmp_path, to_keep(lab, incident))
+    logs_report_no_loss(lab, zkprov, healed, tmp_path)
+    outcomes.keep(shape="outage", named=NAMED["outage"], seen_s=seen_s, **row)
 
 
 @pytest.mark.parametrize("name", OTHER_KEPT)
@@ -74,21 +84,33 @@ def test_nothing_is_lost_when_the_other_side_is_kept(broken: Broken, tmp_path: P
         what_only_a_kept_server_has_left(lab, zkprov, tmp_path)
 
 
-def led_out(lab: Lab, incident: Incident, zkprov: Zkprov, home: Path, keep: str) -> dict[str, Any]:
-    """Healed, and every acknowledged write is on the kept side, in a file of dead letters, or named as cut off. For the table."""
-    shown = zkprov("plan", "heal", "--keep", keep, *QUICK, "--output", "json").expect(0).json["plan"]
+def detected(lab: Lab, incident: Incident, zkprov: Zkprov, name: str) -> float:
+    """The split is as its scenario describes it, and `status` names it. Returns the seconds that `status` needed."""
+    matches_its_description(lab, incident, name)
+    began = time.monotonic()
+    seen_by_name(zkprov, NAMED[name])
+    return time.monotonic() - began
+
+
+def led_out(lab: Lab, incident: Incident, zkprov: Zkprov, home: Path, keep: str) -> tuple[Done, dict[str, Any]]:
+    """Healed, and every acknowledged write is on the kept side, in a file of dead letters, or named as cut off.
+
+    Returns the heal, and its columns of the table.
+    """
     gone = on_no_disk(lab)
     healed = zkprov("heal", "--keep", keep, "--yes", *QUICK, timeout_s=240).expect(0, "Done:")
     stop_writers(lab.folder)
-    members = [lab.host(s["id"]) for s in shown["base"]["servers"]]
+    with closing(Journal(zkprov.journal)) as journal:
+        (run,) = journal.runs()
+    members = [lab.host(server.id) for server in run.plan.base.servers]
     one_ensemble(lab, zkprov, members)
     zkprov("heal", "--yes").expect(0, "nothing to heal")
     files = salvaged(zkprov, healed.out, home)
-    assert len(files) == len(shown["split"]["sides"]) - 1
+    assert run.plan.split and len(files) == len(run.plan.split.sides) - 1
     there, letters, rest = nothing_is_lost(lab, members, files, gone)
     assert all(is_named(lost, incident, lab, files) for lost in rest), "what lies on no disk is named"
     assert there and (letters or len(incident.writers) == 1)
-    return {"healed_s": healed.took_s, "there": there, "letters": letters, "gone": len(rest)}
+    return healed, {"healed_s": healed.took_s, "there": there, "letters": letters, "gone": len(rest)}
 
 
 def what_only_a_kept_server_has_left(lab: Lab, zkprov: Zkprov, home: Path) -> None:
@@ -109,15 +131,18 @@ def what_only_a_kept_server_has_left(lab: Lab, zkprov: Zkprov, home: Path) -> No
 def seen_by_name(zkprov: Zkprov, shape: str) -> None:
     """By one command; of data that differ once both have noted a digest at one zxid: each that 128 divides (`DataTree.logZxidDigest`)."""
 
-    def seen() -> list[str]:
+    def status() -> Done:
         # the members in an epoch loop keep all cores busy
-        document = zkprov("status", "--timeout", "20", "--output", "json").json
-        return [found["shape"] for found in document["incidents"]]
+        return zkprov("status", "--timeout", "20", "--output", "json")
+
+    def shapes_in(done: Done) -> list[str]:
+        return [found["shape"] for found in done.json["incidents"]]
 
     if shape == "merged":
-        wait_for(lambda: shape in seen(), 60, "a digest")
+        wait_for(lambda: shape in shapes_in(status()), 60, "a digest")
     else:
-        assert shape in seen()
+        done = status()
+        assert shape in shapes_in(done) and done.code in (3, 4), done
 
 
 def test_every_scenario_has_an_expected_incident() -> None:

@@ -115,11 +115,12 @@ def nothing_is_lost(
     return len(there), len(written) - len(there) - len(rest), rest
 
 
-def one_ensemble(lab: Lab, zkprov: Zkprov, members: list[InventoryHost]) -> None:
-    """One leader, whom all members follow; equal trees; a write through each; R1."""
+def one_ensemble(lab: Lab, zkprov: Zkprov, members: list[InventoryHost], *, is_checked: bool = False) -> None:
+    """One leader, whom all members follow; equal trees; a write through each; R1. `is_checked`: `check` has just passed."""
     wait_for(lambda: all(mode(h) for h in members), what="all serve")
     assert len(leaders(lab.hosts)) == 1
-    zkprov("check").expect(0)
+    if not is_checked:
+        zkprov("check").expect(0)
     zkprov("prove").expect(0)
     found: list[Any] = []
     for number, host in enumerate(members):

@@ -21,6 +21,7 @@ SHELL = "org.apache.bookkeeper.bookie.BookieShell"
 
 class BookKeeper(System):
     preset = "bookkeeper"
+    write_every_s = 8.0  # each write starts a JVM
 
     def prepare(self, ports: Iterator[int]) -> None:
         wanted = [line for line in JARS.read_text().splitlines() if not line.startswith("#")]

@@ -1,4 +1,4 @@
-"""The two changes under which the real systems are tested."""
+"""The changes under which the real systems are tested."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from tests.real.driver import Zkprov, events_in
 QUICK = ("--yes", "--timeout", "3", "--step-timeout", "40", "--settle", "0", "--samples", "1")
 RESTART = ("restart", *QUICK)
 REPLACE = ("replace-node", "zk1", "zk4", *QUICK, "--drain", "0", "--season", "3s", "--reason", "a lab", "--no-backup")
+REMOVE = ("remove-node", "zk2", *QUICK, "--drain", "0", "--override", "R4", "--reason", "a lab", "--no-backup")
 RUN_S = 240
 
 

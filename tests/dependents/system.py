@@ -24,6 +24,8 @@ class System(ABC):
     """
 
     preset: str
+    write_every_s = 3.0
+    """The pause between two writes during a change."""
 
     def __init__(self, folder: Path, ports: Iterator[int], session_s: int) -> None:
         self.folder = folder

@@ -14,13 +14,12 @@ from tests.dependents.bookkeeper import BookKeeper
 from tests.dependents.clickhouse import ClickHouse
 from tests.dependents.kafka_cluster import Kafka
 from tests.dependents.patroni import Patroni
-from tests.dependents.runs import REPLACE, RESTART, RUN_S, run_quietly
+from tests.dependents.runs import REMOVE, REPLACE, RESTART, RUN_S, run_quietly
 from tests.dependents.system import System
 from tests.real.driver import Zkprov, edited_inventory
 from zkprov.lab.lab import Lab
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(450)]
-WRITE_EVERY_S = 3.0
 
 
 def each(*kinds: type[System]):
@@ -39,7 +38,7 @@ def busy(system: System) -> Iterator[None]:
     ended = threading.Event()
 
     def write() -> None:
-        while not ended.wait(WRITE_EVERY_S):
+        while not ended.wait(system.write_every_s):
             system.works()
 
     writer = threading.Thread(target=write)
@@ -59,30 +58,46 @@ def change_under_load(zkprov: Zkprov, system: System, *arguments: str) -> None:
     system.wait_until_it_works()
 
 
-@each(BookKeeper, ClickHouse, Kafka, Patroni)
-def test_a_healthy_system_causes_no_alarm(kind: type[System], lab: Lab, make_system, tmp_path: Path) -> None:
-    system = make_system(kind)
-    system.start(lab.founders, lab.founders)
-    zkprov = declaring(lab, tmp_path, system.declared())
+def causes_no_alarm(zkprov: Zkprov, system: System) -> None:
+    """A rolling restart, and the replacement of zk1 with zk4."""
     zkprov("check").expect(0)
     change_under_load(zkprov, system, *RESTART)
     change_under_load(zkprov, system, *REPLACE)
     zkprov("check").expect(0)
 
 
-@each(BookKeeper, ClickHouse, Kafka, Patroni)
-def test_a_member_that_knows_only_the_removed_server_stops_the_run(
+def stops_for_the_second_member(zkprov: Zkprov, system: System, *arguments: str) -> None:
+    stopped = zkprov(*arguments, timeout_s=RUN_S).expect(7)
+    assert system.name_of(2) in stopped.err and system.name_of(1) not in stopped.err, stopped
+
+
+@each(BookKeeper, ClickHouse, Patroni)
+def test_only_the_removal_of_a_members_last_server_stops_a_run(
     kind: type[System], lab: Lab, make_system, tmp_path: Path
 ) -> None:
+    """The second member knows only zk2. That server comes back after its restart, which does no lasting harm."""
     system = make_system(kind)
+    system.start(lab.founders, [lab.host(2)])
+    zkprov = declaring(lab, tmp_path, system.declared())
+    causes_no_alarm(zkprov, system)
+    stops_for_the_second_member(zkprov, system, *REMOVE)
+
+
+def test_healthy_brokers_cause_no_alarm(lab: Lab, make_system, tmp_path: Path) -> None:
+    """zkprov asks the brokers for their servers, so each must know all of them."""
+    system = make_system(Kafka)
+    system.start(lab.founders, lab.founders)
+    causes_no_alarm(declaring(lab, tmp_path, system.declared()), system)
+
+
+def test_a_broker_that_knows_only_the_removed_server_stops_the_run(lab: Lab, make_system, tmp_path: Path) -> None:
+    system = make_system(Kafka)
     system.start(lab.founders, [lab.host(1)])
     entry = system.declared()
-    if "brokers" in entry:
-        refused = declaring(lab, tmp_path / "asked", entry)(*REPLACE).expect(3, "Refused (R13)", system.name_of(2))
-        assert system.name_of(1) not in refused.said
-        del entry["brokers"]
+    refused = declaring(lab, tmp_path / "asked", entry)(*REPLACE).expect(3, "Refused (R13)", system.name_of(2))
+    assert system.name_of(1) not in refused.said
+    del entry["brokers"]
     zkprov = declaring(lab, tmp_path, entry)
     # its only server comes back, so a restart does no lasting harm
-    change_under_load(zkprov, system, *RESTART)
-    stopped = zkprov(*REPLACE, timeout_s=RUN_S).expect(7)
-    assert system.name_of(2) in stopped.err and system.name_of(1) not in stopped.err, stopped
+    change_under_load(zkprov, system, *RESTART, "--only", "zk1")
+    stops_for_the_second_member(zkprov, system, *REPLACE)

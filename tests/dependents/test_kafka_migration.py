@@ -13,7 +13,7 @@ from tests.dependents.kafka_cluster import takes_writes
 from tests.dependents.runs import REPLACE, RESTART, run_quietly
 from tests.dependents.system import START_S, connect_string, free_ports
 from tests.pace import paced, patient
-from tests.real.driver import Zkprov, client, edited_inventory, wait_for
+from tests.real.driver import Zkprov, client, edited_inventory, mode, wait_for
 from tests.real.kafka_brokers import KafkaBroker, classpath
 from tests.support.authorities import lay
 from zkprov.lab.lab import Lab
@@ -66,6 +66,11 @@ class Migration:
         node.stop(patient(30))
         node.settings = {**node.settings, **changed}
         node.start(self.lab.founders)
+
+    def move_to_kraft(self, broker: KafkaBroker) -> None:
+        self.restart(broker, {"process.roles": "broker", MIGRATES: "", "zookeeper.connect": ""})
+        self.wait_until_healthy()
+        self.asking(controllers=True)("check").expect(0)
 
     def wait_until_healthy(self) -> None:
         wait_for(lambda: takes_writes(str(self.brokers[0])), START_S, "a write to Kafka")
@@ -139,11 +144,13 @@ def test_each_stage_of_the_migration_is_judged_correctly(migration: Migration) -
     migration.wait_until_healthy()
     named(*REMOVAL).expect(0, f"controller {migration.voter} know 3 members")
 
-    for broker in migration.brokers:
-        migration.restart(broker, {"process.roles": "broker", MIGRATES: "", "zookeeper.connect": ""})
-        migration.wait_until_healthy()
-        named("check").expect(0)
-        run_quietly(named, *RESTART)
+    first, second = migration.brokers
+    migration.move_to_kraft(first)
+    run_quietly(named, *RESTART)
+    migration.move_to_kraft(second)
+    # only the controller still uses ZooKeeper, and a change of the leader ends its connection on any server
+    leader = wait_for(lambda: next((h for h in migration.lab.founders if mode(h) == "leader"), None), what="a leader")
+    run_quietly(named, *RESTART, "--only", leader.name)
     unnamed(*REMOVAL).expect(4, "Refused (R13)", migration.voter)
     named(*REMOVAL).expect(0, f"controller {migration.voter} knows 3 members")
 

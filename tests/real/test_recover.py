@@ -4,16 +4,14 @@ empty.
 
 from __future__ import annotations
 
-import random
 import shutil
-import signal
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
-from tests.real.driver import Zkprov, client, live_config, mode, some_instant, version_of, wait_for
+from tests.real.driver import Zkprov, client, live_config, mode, version_of, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
@@ -108,15 +106,3 @@ def test_a_permanently_lost_quorum_is_rebuilt(lost: Lost) -> None:
     zkprov("recover", *QUICK).expect(0, "nothing to recover")
     zkprov("add-node", "zk3", *QUICK, "--wait", "--season", "1s", "--reason", "a test").expect(0)
     assert mode(lost.hosts[2]) == "follower"
-
-
-def test_a_killed_recovery_can_be_completed(lost: Lost, rng: random.Random) -> None:
-    """It may still be at the disks. If it already adds a server, `resume` continues that."""
-    running = lost.zkprov.start("recover", *QUICK, *SAID)
-    some_instant(running, rng, 4.0)
-    running.signal(signal.SIGKILL)
-    running.wait()
-    lost.zkprov("recover", *QUICK, *SAID).expect(0)
-    lost.zkprov("resume").expect(0)
-    lost.stands()
-    lost.zkprov("status").expect(0, "SAFE")

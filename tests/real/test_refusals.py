@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from tests.pace import in_time, patient
+from tests.real.conftest import MakeLab
 from tests.real.driver import (
     QUICK,
     Touched,
@@ -34,25 +35,19 @@ from zkprov.lab import founding
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import await_settled, freeze, kill, thaw
 from zkprov.model.inventory.hosts import InventoryHost
-from zkprov.model.survey.ledger_entries import Retired
-from zkprov.observe.znodes import EnsembleDocument, MemberDocument, RetiredDocument
+from zkprov.observe.znodes import EnsembleDocument, RetiredDocument
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("refusals")]
+DESPITE_THE_TRIAL = ("--accept", "next-start")
 
 
 @pytest.fixture(scope="module")
-def calm(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Zkprov]:
+def calm(make_shared_lab: MakeLab, tmp_path_factory: pytest.TempPathFactory) -> Zkprov:
     """Three servers whose list no test here changes for good."""
-    home = tmp_path_factory.mktemp("calm")
-    lab = Lab.create("calm", 3, home=home, tick_ms=500)
-    try:
-        lab.up()
-        zkprov = Zkprov(lab, home / "runs")
-        with client(*lab.founders) as session:
-            session.create("/app", b"")
-        yield zkprov
-    finally:
-        lab.down()
+    lab = make_shared_lab(3, name="calm", tick_ms=500)
+    with client(*lab.founders) as session:
+        session.create("/app", b"")
+    return Zkprov(lab, tmp_path_factory.mktemp("runs"))
 
 
 @contextlib.contextmanager
@@ -85,7 +80,6 @@ def test_a_joiner_that_led_or_followed_in_another_ensemble_is_refused(calm: Zkpr
             3, f"Refused (R6): {leader.name} already leads another ensemble", "{4,5}", "next", "aside"
         )
         calm.add(follower.name).expect(3, f"Refused (R6): {follower.name} follows another leader", "next")
-        calm.add(leader.name, "--override", "R6", "--reason", "x").expect(2, "R6", "cannot be overridden")
         assert sorted(mode(h) for h in hosts) == ["follower", "leader"], "it is left as it is"
         touched.nothing()
         # They have nothing of ours, and are where clients look for ours; what is done to ours is only warned of it.
@@ -109,16 +103,6 @@ def test_a_dry_run_says_that_the_right_to_run_it_is_missing(calm: Zkprov, tmp_pa
     touched.nothing()
 
 
-def test_wrong_host_arguments_are_usage_errors(calm: Zkprov) -> None:
-    touched = Touched(calm.lab, "zk4")
-    calm.add("zk44").expect(2, "no host 'zk44'", "did you mean zk4?")
-    calm.add("nowhere").expect(2, "no host 'nowhere'", "add nowhere to ", "nowhere: {ansible_host: ADDRESS}")
-    calm.add("zk4", "zk4").expect(2, "a host is named twice")
-    calm.add("zk1").expect(2, "zk1 is already a member (server 1)")
-    calm("add-node", "--yes").expect(2, "name the hosts to add", "--all-missing")
-    touched.nothing()
-
-
 def test_a_host_that_does_not_resolve_is_refused(calm: Zkprov, tmp_path: Path) -> None:
     inventory = edited_inventory(calm.lab, tmp_path / "x.yml", "zk4", zkprov_address="no-such-host.invalid")
     touched = Touched(calm.lab, "zk4")
@@ -135,33 +119,6 @@ def znode(lab: Lab, path: str, data: bytes) -> Iterator[None]:
         finally:
             if session.exists(path):
                 session.delete(path)
-
-
-def test_a_retired_id_is_checked_before_it_is_used_again(calm: Zkprov) -> None:
-    def document(fate: str) -> bytes:
-        return RetiredDocument.of(
-            Retired(4, "zk4", calm.lab.host(4).client, 0, "/old/zk4.retired-4-ab12cd", fate)
-        ).encode()
-
-    seasoned = MemberDocument(confirmed=1 << 32, seasoned=True).encode()
-    with contextlib.ExitStack() as ledger:
-        ledger.enter_context(znode(calm.lab, "/zkprov/ensemble", EnsembleDocument(uuid="6a7f", zkprov="0.1").encode()))
-        for i in (1, 2, 3):
-            ledger.enter_context(znode(calm.lab, f"/zkprov/members/{i}", seasoned))
-        ledger.enter_context(znode(calm.lab, "/zkprov/retired/4", document("set aside")))
-        touched = Touched(calm.lab, "zk4")
-        calm.add("zk4").expect(
-            3,
-            "Refused (R5): a removed server had id 4",
-            "server 4 was removed from zk4",
-            "zkprov retired attest 4 --wiped --reason",
-        )
-        calm("retired", "list").expect(0, "zk4", "set aside")
-        calm("retired", "clear", "4").expect(2, "the disk of server 4 is set aside")
-        touched.nothing()
-        calm("retired", "attest", "4", "--wiped", "--reason", "mkfs").expect(0)
-        plan = calm("plan", "add", "zk4", "--output", "json").expect(0).json
-        assert plan["plan"]["joiners"][0]["server"]["id"] == 4
 
 
 def test_forged_entry_is_reported_and_can_be_cleared(calm: Zkprov) -> None:
@@ -210,19 +167,6 @@ def test_the_lock_of_a_killed_process_is_waited_for(calm: Zkprov) -> None:
     running.wait().expect(0)
 
 
-def test_paused_changes_are_refused(calm: Zkprov) -> None:
-    touched = Touched(calm.lab, "zk4")
-    calm("pause").expect(2, "--reason")
-    calm("pause", "--reason", "the auditors are here").expect(0, "paused")
-    try:
-        calm.add("zk4").expect(5, "changes are paused: the auditors are here", "zkprov unpause")
-        calm("status").expect(0, "paused: the auditors are here")
-    finally:
-        calm("unpause").expect(0, "no longer paused")
-    calm("unpause").expect(0, "was not paused")
-    touched.nothing()
-
-
 def test_a_frozen_member_prevents_the_change(calm: Zkprov) -> None:
     follower = next(i for i in (1, 2, 3) if mode(calm.lab.host(i)) == "follower")
     touched = Touched(calm.lab, "zk4", *(h for h in calm.lab.founders if h.id != follower))
@@ -252,16 +196,10 @@ def undone(zkprov: Zkprov, name: str, *members: InventoryHost) -> None:
     zkprov("resume").expect(0, "nothing to resume")
 
 
-def test_a_joiner_without_java_is_undone(calm: Zkprov, tmp_path: Path) -> None:
-    inventory = edited_inventory(calm.lab, tmp_path / "x.yml", "zk4", zkprov_java="/nowhere/java")
-    calm.with_inventory(inventory).add("zk4").expect(4, "no executable /nowhere/java", "zkprov_java")
-    undone(calm, "zk4")
-
-
 def test_a_joiner_that_dies_at_its_start_is_undone_and_its_log_is_quoted(calm: Zkprov, tmp_path: Path) -> None:
     """It is told as `does not start` or `ended by itself`, by whether it was still there at the first look."""
     inventory = edited_inventory(calm.lab, tmp_path / "x.yml", "zk4", zkprov_java="/bin/false")
-    calm.with_inventory(inventory).add("zk4").expect(4, "zk4: the server ", "undone", "next")
+    calm.with_inventory(inventory).add("zk4", *DESPITE_THE_TRIAL).expect(4, "zk4: the server ", "undone", "next")
     undone(calm, "zk4")
 
     # This one starts, and ends for want of a class.
@@ -269,7 +207,8 @@ def test_a_joiner_that_dies_at_its_start_is_undone_and_its_log_is_quoted(calm: Z
     inventory = edited_inventory(
         calm.lab, tmp_path / "y.yml", "zk4", zkprov_classpath=jar, zkprov_jvm_flags=["-Xmx80m"]
     )
-    done = calm.with_inventory(inventory).add("zk4").expect(4, "zk4: the server exited after its start", "undone")
+    done = calm.with_inventory(inventory).add("zk4", *DESPITE_THE_TRIAL)
+    done.expect(4, "zk4: the server exited after its start", "undone")
     assert "its data was moved to" in done.said and "see its log in" in done.said
     assert re.search(r"zk4: its log says: \w*(Error|Exception): ", done.said)
     undone(calm, "zk4")

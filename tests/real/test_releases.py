@@ -31,33 +31,33 @@ def test_a_release_with_log4j_writes_a_log(make_lab) -> None:
 
 
 @pytest.mark.parametrize("release", ["3.10.0", "3.6.4"])
-def test_a_fourth_server_is_added_without_an_election_or_a_lost_write(make_lab, tmp_path: Path, release: str) -> None:
-    lab = make_lab(3, release=release, tick_ms=1000)
+def test_a_server_is_added_without_an_election_or_a_lost_write(make_lab, tmp_path: Path, release: str) -> None:
+    lab = make_lab(2, release=release, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
     with Load(lab.founders) as load, Sampler(lab) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
         before = epoch(lab.host(1))
         sampler.epochs.clear()
-        done = zkprov.add("zk4").expect(0, "has the members {1,2,3,4}")
+        done = zkprov.add("zk3").expect(0, "has the members {1,2,3}")
     assert "note R5" not in done.said and "note R8" not in done.said, "this release has all protections"
     assert set(map(len, sampler.leaders)) == {1} and sampler.epochs == {before}
-    members = lab.hosts[:4]
-    assert load.failed == 0 and [load.missing(h) for h in members] == [set()] * 4
+    members = lab.hosts[:3]
+    assert load.failed == 0 and [load.missing(h) for h in members] == [set()] * 3
     assert {lists_on_disk(h)[-1] for h in members} == {version_of(live_config(h)) for h in members}
     zkprov("check").expect(0, "SAFE", release)
 
 
 def test_the_plan_notes_that_a_release_has_no_digests_and_no_autocreate(make_lab, tmp_path: Path) -> None:
-    lab = make_lab(3, release="3.5.10", tick_ms=1000)
+    lab = make_lab(2, release="3.5.10", tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
     with client(*lab.founders) as session:
         session.create("/app", b"")
-    plan = zkprov("plan", "add", "zk4", "--output", "json").expect(0).json["plan"]
+    plan = zkprov("plan", "add", "zk3", "--output", "json").expect(0).json["plan"]
     assert [note[:2] for note in plan["notes"][:2]] == ["R5", "R8"], "the missing protections are named"
     (vulnerable,) = plan["notes"][2:]
     assert vulnerable.startswith("warning: 3.5.10 has the")
-    zkprov.add("zk4").expect(0, "has the members {1,2,3,4}", "no db.autocreate", "no digests")
-    assert "db.autocreate" not in (Path(lab.host(4).config_dir) / "zoo.cfg").read_text()
+    zkprov.add("zk3").expect(0, "has the members {1,2,3}", "no db.autocreate", "no digests")
+    assert "db.autocreate" not in (Path(lab.host(3).config_dir) / "zoo.cfg").read_text()
     zkprov("status").expect(0, "SAFE", "3.5.10")
 
 

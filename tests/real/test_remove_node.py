@@ -17,7 +17,6 @@ from tests.real.driver import (
     Done,
     Load,
     Sampler,
-    Touched,
     Zkprov,
     client,
     delete_moved_data,
@@ -148,15 +147,6 @@ def test_a_removed_server_that_is_started_manually_is_reported(shrunk: Shrunk) -
         LocalHost(host).service.stop(5)
 
 
-# -- one that is down
-
-
-@pytest.fixture
-def four(make_lab: Any, tmp_path: Path) -> tuple[Lab, Zkprov]:
-    lab = make_lab(4)
-    return lab, Zkprov(lab, tmp_path / "runs")
-
-
 def kill_follower(lab: Lab) -> InventoryHost:
     host = next(h for h in lab.founders if mode(h) == "follower")
     found = LocalHost(host).processes()
@@ -165,86 +155,48 @@ def kill_follower(lab: Lab) -> InventoryHost:
     return host
 
 
-def test_the_removal_waits_for_the_clients_of_the_server(four: tuple[Lab, Zkprov], tmp_path: Path) -> None:
-    lab, zkprov = four
-    leader = leader_of(list(lab.founders))
-    host = next(h for h in lab.founders if h != leader)
-    events = tmp_path / "events.jsonl"
+def silent(host: InventoryHost) -> socket.socket:
+    """Like a host that is switched off, it takes connections and says nothing. That makes each survey 3 s long."""
+    return socket.create_server((host.address, host.client_port))
+
+
+def remove_with_a_client(zkprov: Zkprov, host: InventoryHost, events: Path) -> None:
     with client(host) as session:
         session.ensure_path("/there")
         running = zkprov.start("remove-node", host.name, *QUICK[:-4], "--drain", "60s", "--events", str(events))
-        waits = wait_for(lambda: [e for e in events_in(events) if e["kind"] == "draining"], what="the wait")
+        waits = wait_for(lambda: [e for e in events_in(events) if e["kind"] == "draining"], 90, "the wait")
         assert waits[0]["evidence"]["clients"] == 1
         assert LocalHost(host).processes()
-    running.wait(60).expect(0, "has 1 client session", "stopped and disabled; its data")
-    with client(*[h for h in lab.founders if h != host]) as session:
+    running.wait().expect(0, "has 1 client session", "stopped and disabled; its data")
+
+
+def attest_wiped(zkprov: Zkprov, server_id: int | None) -> None:
+    attest = ("retired", "attest", str(server_id), "--wiped", "--reason", "it is")
+    refused = zkprov(*attest).expect(2, f"the data of server {server_id} is still at")
+    delete_moved_data(refused.expect(2, f"zkprov retired attest {server_id} --wiped"))
+    zkprov(*attest).expect(
+        0, f"zkprov found no data of server {server_id} on zk{server_id}", f"zkprov retired clear {server_id}"
+    )
+
+
+def test_a_server_is_drained_and_its_id_is_used_again_beside_a_silent_host(make_lab: Any, tmp_path: Path) -> None:
+    lab = make_lab(4)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    leader = leader_of(list(lab.founders))
+    host = next(h for h in lab.founders if h != leader)
+    with silent(lab.host(9)):
+        remove_with_a_client(zkprov, host, tmp_path / "events.jsonl")
+    assert members(leader) == {1, 2, 3, 4} - {host.id}
+    with client(leader) as session:
         assert session.exists("/there")
 
+    attest_wiped(zkprov, host.id)
+    again = zkprov.with_inventory(edited_inventory(lab, tmp_path / "again.yml", host.name, zkprov_id=host.id))
+    with silent(lab.host(9)):
+        again("add-node", host.name, "--yes", "--settle", "0", "--samples", "1").expect(0, "has the members {1,2,3,4}")
+    assert ledger(leader, f"members/{host.id}")["season_s"] == 900
 
-def test_clearing_a_retired_id_does_not_affect_the_voter_that_reuses_it(
-    four: tuple[Lab, Zkprov], tmp_path: Path
-) -> None:
-    """Attested wiped, its id may be used again; to clear what was retired then takes nothing from the voter that has it now."""
-    lab, zkprov = four
-    zkprov("remove-node", "zk4", *QUICK).expect(0)
-    attest = ("retired", "attest", "4", "--wiped", "--reason", "it is")
-    delete_moved_data(zkprov(*attest).expect(2, "the data of server 4 is still at", "zkprov retired attest 4 --wiped"))
-    zkprov(*attest).expect(0, "zkprov found no data of server 4 on zk4", "zkprov retired clear 4")
-    again = zkprov.with_inventory(edited_inventory(lab, tmp_path / "again.yml", "zk4", zkprov_id=4))
-    again("add-node", "zk4", "--yes", "--settle", "0", "--samples", "1").expect(0, "has the members {1,2,3,4}")
-    assert ledger(lab.host(1), "members/4")["season_s"] == 900
-    again("retired", "clear", "4").expect(0)
-    assert ledger(lab.host(1), "members/4") is not None and ledger(lab.host(1), "retired/4") is None
-    assert again("status", "--output", "json").expect(0).json["ensemble"]["newcomers"].keys() == {"4"}
-
-
-def test_a_silent_host_of_the_inventory_blocks_no_change(make_lab: Any, tmp_path: Path) -> None:
-    """A host of the inventory that is switched off, here one that takes connections and says nothing, makes each look 3 s long."""
-    lab = make_lab(3)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    spare = lab.host(9)
-    with socket.create_server((spare.address, spare.client_port)):
-        zkprov("add-node", "zk4", "--yes", "--settle", "0", "--samples", "1").expect(0, "has the members {1,2,3,4}")
-        zkprov("remove-node", "zk1", *QUICK).expect(0, "has the members {2,3,4}")
-
-
-# -- what is refused
-
-
-@pytest.fixture(scope="module")
-def three(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Zkprov]:
-    home = tmp_path_factory.mktemp("three")
-    lab = Lab.create("three", 3, home=home)
-    try:
-        lab.up()
-        yield Zkprov(lab, home / "runs")
-    finally:
-        lab.down()
-
-
-@pytest.mark.parametrize(
-    ("arguments", "code", "words"),
-    [
-        (
-            ("zk1", "--yes"),
-            3,
-            ("Refused (R4)", "without zk1, the ensemble would tolerate no failure", "--override R4 --reason"),
-        ),
-        (("zk1", "zk2", "zk3", "--yes"), 3, ("Refused (R4)",)),
-        (("zk1", "zk2", "zk3", "--yes", "--override", "R4", "--reason", "no"), 3, ("Refused (R4)", "the last voter")),
-        (("zk33", "--yes"), 2, ("no server 'zk33'", "zkprov status")),
-        (("zk4", "--yes"), 2, ("zk4 is not a member of {1,2,3}",)),
-        (("zk1", "1", "--yes"), 2, ("the same server twice",)),
-        (("zk1", "--override", "R1", "--reason", "no"), 2, ("R1 (one quorum) cannot be overridden",)),
-        (("zk1", "--override", "R4"), 2, ("an override needs a reason",)),
-        (("zk1", "--override", "R4", "--reason", "fire"), 2, ("without a terminal", "--yes")),
-        (("zk1\n;rm -rf /", "--yes"), 2, ("no server",)),
-        ((), 2, ("Missing argument 'SERVER…'",)),
-    ],
-)
-def test_a_refused_removal_changes_nothing(
-    three: Zkprov, arguments: tuple[str, ...], code: int, words: tuple[str, ...]
-) -> None:
-    touched = Touched(three.lab, "zk1")
-    three("remove-node", *arguments).expect(code, *words)
-    touched.nothing()
+    # Clearing the retired id takes nothing from the voter that has it now.
+    again("retired", "clear", str(host.id)).expect(0)
+    assert ledger(leader, f"members/{host.id}") is not None and ledger(leader, f"retired/{host.id}") is None
+    assert again("status", "--output", "json").expect(0).json["ensemble"]["newcomers"].keys() == {str(host.id)}

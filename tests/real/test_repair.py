@@ -17,7 +17,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("repair")]
+pytestmark = pytest.mark.real
 Hosts = Sequence[InventoryHost]
 TAKEN = re.compile(r"(?m)^(dynamicConfigFile|reconfigEnabled|standaloneEnabled|db\.auto|4lw|Digest|clientPort).*\n")
 
@@ -64,9 +64,8 @@ def is_repaired(zkprov: Zkprov, hosts: Hosts) -> None:
     zkprov("adopt", *QUICK).expect(0, "nothing to do")
 
 
-def test_outdated_files_are_repaired_under_the_dynamic_leader(make_lab: Any, tmp_path: Path) -> None:
+def repair_outdated_files_under_the_dynamic_leader(lab: Lab, hosts: Hosts, zkprov: Zkprov) -> None:
     """Two of the three could elect a second leader. Only the member that was restarted meanwhile restarts."""
-    lab, hosts, zkprov = adopted(make_lab, tmp_path, 5)
     follower = next(h for h in hosts[:3] if mode(h) == "follower")
     overwrite(hosts[:3], hosts[:3], "DigestAuthenticationProvider.superDigest=super:b3RoZXI=\n")
     restart_at_once([follower])
@@ -80,8 +79,7 @@ def test_outdated_files_are_repaired_under_the_dynamic_leader(make_lab: Any, tmp
     is_repaired(zkprov, hosts)
 
 
-def test_a_static_ensemble_with_all_members_becomes_dynamic_again(make_lab: Any, tmp_path: Path) -> None:
-    lab, hosts, zkprov = adopted(make_lab, tmp_path, 3)
+def repair_a_static_ensemble_with_all_members(lab: Lab, hosts: Hosts, zkprov: Zkprov) -> None:
     overwrite(hosts, hosts)
     restart_at_once(hosts)
     await_leader(hosts)
@@ -93,9 +91,8 @@ def test_a_static_ensemble_with_all_members_becomes_dynamic_again(make_lab: Any,
     is_repaired(zkprov, hosts)
 
 
-def test_single_lines_are_restored(make_lab: Any, tmp_path: Path) -> None:
+def repair_single_lines(hosts: Hosts, zkprov: Zkprov) -> None:
     """The program has left `dynamicConfigFile`, but removed `reconfigEnabled` and changed the digest."""
-    _, hosts, zkprov = adopted(make_lab, tmp_path, 3)
     for zoo_cfg in (Path(h.zoo_cfg) for h in hosts):
         text = zoo_cfg.read_text().replace("reconfigEnabled=true\n", "")
         zoo_cfg.write_text(re.sub(r"(?<=superDigest=).*", "super:b3RoZXI=", text))
@@ -107,9 +104,8 @@ def test_single_lines_are_restored(make_lab: Any, tmp_path: Path) -> None:
     is_repaired(zkprov, hosts)
 
 
-def test_members_that_were_left_out_return(make_lab: Any, tmp_path: Path) -> None:
+def repair_an_ensemble_that_left_members_out(lab: Lab, hosts: Hosts, zkprov: Zkprov) -> None:
     """zk4 and zk5 would be a quorum with any of the three, also with one that lacks their last writes."""
-    lab, hosts, zkprov = adopted(make_lab, tmp_path, 5)
     overwrite(hosts[:3], hosts[:3])
     restart_at_once(hosts[:3])
     await_leader(hosts[:3])
@@ -120,6 +116,18 @@ def test_members_that_were_left_out_return(make_lab: Any, tmp_path: Path) -> Non
     assert all(len(names) <= 1 for names in sampler.leaders)
     assert load.acknowledged and not any(load.missing(h) for h in hosts)
     is_repaired(zkprov, hosts)
+
+
+def test_the_files_of_all_members_are_repaired(make_lab: Any, tmp_path: Path) -> None:
+    lab, hosts, zkprov = adopted(make_lab, tmp_path, 3)
+    repair_single_lines(hosts, zkprov)
+    repair_a_static_ensemble_with_all_members(lab, hosts, zkprov)
+
+
+def test_the_files_of_three_members_of_five_are_repaired(make_lab: Any, tmp_path: Path) -> None:
+    lab, hosts, zkprov = adopted(make_lab, tmp_path, 5)
+    repair_outdated_files_under_the_dynamic_leader(lab, hosts, zkprov)
+    repair_an_ensemble_that_left_members_out(lab, hosts, zkprov)
 
 
 def split(make_lab: Any, tmp_path: Path) -> tuple[list[InventoryHost], Zkprov]:
@@ -137,18 +145,13 @@ def split(make_lab: Any, tmp_path: Path) -> tuple[list[InventoryHost], Zkprov]:
     return hosts, zkprov
 
 
-def test_a_second_ensemble_is_left_to_heal(make_lab: Any, tmp_path: Path) -> None:
-    hosts, zkprov = split(make_lab, tmp_path)
-    assert "zkprov adopt" not in zkprov("check").expect(3, "zkprov heal").said
-    zkprov("adopt", *QUICK).expect(3, "zkprov heal")
-    zkprov("heal", "--keep", "zk5", *QUICK, timeout_s=300).expect(0)
-    is_repaired(zkprov, hosts)
-
-
 def test_the_writes_of_a_stopped_second_ensemble_are_kept(make_lab: Any, tmp_path: Path) -> None:
-    """The commands of the refusal move its data aside, and find its writes."""
+    """While it serves, it is left to `heal`. Then the commands of the refusal move its data aside, and find its writes."""
     hosts, zkprov = split(make_lab, tmp_path)
     files = [Path(h.zoo_cfg).read_text() for h in hosts]
+    assert "zkprov adopt" not in zkprov("check").expect(3, "zkprov heal").said
+    zkprov("adopt", *QUICK).expect(3, "zkprov heal")
+
     for host in hosts[:2]:
         LocalHost(host).service.stop(0)
     refused = zkprov("adopt", *QUICK).expect(3, "a member has writes that the others lack")

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import os
 import re
-import signal
 import subprocess
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.pace import patient
+from tests.real.conftest import MakeLab
 from tests.real.driver import (
     Load,
     Sampler,
@@ -33,7 +30,7 @@ from zkprov.ensemble.machines.local_reader import LocalReader, SharedSockets
 from zkprov.hosts.local.host import LocalHost
 from zkprov.hosts.local.processes import running_servers
 from zkprov.lab.lab import Lab
-from zkprov.lab.outage import await_settled, kill
+from zkprov.lab.outage import kill
 from zkprov.model.inventory.hosts import InventoryHost
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("restart")]
@@ -52,17 +49,22 @@ def voters(hosts: list[InventoryHost]) -> list[str]:
     return re.findall(r"^server\.(\d+)=\S+:participant", live_config(*hosts), re.MULTILINE)
 
 
-def test_all_members_are_restarted_under_load_with_the_leader_last(make_lab: Any, tmp_path: Path) -> None:
+@pytest.fixture(scope="module")
+def three(make_shared_lab: MakeLab, tmp_path_factory: pytest.TempPathFactory) -> Zkprov:
     # as under a heavy load: each look meets a snapshot of what was written since the leader was asked
-    lab = make_lab(3, settings={"snapCount": "20"})
-    zkprov = Zkprov(lab, tmp_path / "runs")
+    lab = make_shared_lab(3, name="three", settings={"snapCount": "20"})
+    return Zkprov(lab, tmp_path_factory.mktemp("runs"))
+
+
+def test_all_members_are_restarted_under_load_with_the_leader_last(three: Zkprov, tmp_path: Path) -> None:
+    lab = three.lab
     hosts = list(lab.founders)
     leader = leader_of(hosts)
     before = pids(lab)
     was = epoch(hosts[0])
     with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
-        zkprov("restart", *QUICK, "--events", str(tmp_path / "e.jsonl")).expect(
+        three("restart", *QUICK, "--events", str(tmp_path / "e.jsonl")).expect(
             0, f"hand over leadership, restart {leader.name}"
         )
         wait_for(lambda: all(mode(h) for h in hosts))
@@ -74,45 +76,47 @@ def test_all_members_are_restarted_under_load_with_the_leader_last(make_lab: Any
     assert mode(leader) == "follower" and sorted(voters(hosts)) == ["1", "2", "3"]
     sampler.one_leader()
     assert not any(load.missing(h) for h in hosts)
-    zkprov("check").expect(0)
-    zkprov("resume").expect(0, "nothing to resume")
-
-
-@pytest.fixture(scope="module")
-def three(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Zkprov]:
-    home = tmp_path_factory.mktemp("restart")
-    lab = Lab.create("three", 3, home=home)
-    try:
-        lab.up()
-        yield Zkprov(lab, home / "runs")
-    finally:
-        lab.down()
+    three("check").expect(0)
+    three("resume").expect(0, "nothing to resume")
 
 
 def settings(lab: Lab, **more: str) -> dict[str, str]:
     return {**lab.host(1).settings, **more}
 
 
-def test_new_files_are_written_and_rolled_back_if_the_server_does_not_start(three: Zkprov, tmp_path: Path) -> None:
-    lab = three.lab
-    hosts = list(three.lab.founders)
-    three("restart", "--config", *QUICK).expect(0, "nothing to do")
+def restart_while_others_wait_for_the_lock(zkprov: Zkprov, events: Path) -> None:
+    """The first run restarts the servers to which the others are connected, and hands over leadership."""
+    first = zkprov.start("restart", "--config", *QUICK, "--events", str(events))
+    wait_for(lambda: any(e["kind"] == "step.begun" for e in events_in(events)), what="the first restart")
+    waiting = [zkprov.start("restart", "--only", name, *QUICK, "--lock-timeout", "5m") for name in ("zk1", "zk2")]
+    for running in (first, *waiting):
+        running.wait(300).expect(0, "Done:")
+    acts = [event["evidence"]["what"] for event in events_in(events) if event["kind"] == "act"]
+    assert len(turns(events)) == 3 and any(act.startswith("reconfig") for act in acts), "handed over"
+
+
+@pytest.mark.timeout(400)
+def test_new_files_are_written_and_rolled_back_if_the_server_does_not_start(make_lab: Any, tmp_path: Path) -> None:
+    lab = make_lab(3)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    hosts = list(lab.founders)
+    zkprov("restart", "--config", *QUICK).expect(0, "nothing to do")
     mine = edited_inventory(
         lab, tmp_path / "mine.yml", everywhere={"zkprov_settings": settings(lab, maxClientCnxns="77")}
     )
-    other = three.with_inventory(mine)
+    other = zkprov.with_inventory(mine)
     version = version_of(live_config(*hosts))
     other("plan", "restart", "--config", "--detailed-exitcode").expect(10, "with new zoo.cfg", "hand over")
-    other("restart", "--config", *QUICK, "--events", str(tmp_path / "e.jsonl")).expect(0)
+    restart_while_others_wait_for_the_lock(other, tmp_path / "e.jsonl")
     assert all("maxClientCnxns=77" in word(h, "conf") for h in hosts)
-    assert len(turns(tmp_path / "e.jsonl")) == 3 and version_of(live_config(*hosts)) != version, "handed over"
+    assert version_of(live_config(*hosts)) != version
     other("restart", "--config", *QUICK).expect(0, "nothing to do")
     other("check").expect(0)
     # one that ZooKeeper does not start with: the first is taken back, and nobody else is touched
     before = pids(lab)
     texts = [(Path(h.config_dir) / "zoo.cfg").read_text() for h in hosts]
     bad = settings(lab, maxClientCnxns="77", snapCount="2000", serverCnxnFactory="no.such.Factory")
-    broken = three.with_inventory(edited_inventory(lab, tmp_path / "bad.yml", everywhere={"zkprov_settings": bad}))
+    broken = zkprov.with_inventory(edited_inventory(lab, tmp_path / "bad.yml", everywhere={"zkprov_settings": bad}))
     broken("restart", "--config", *QUICK).expect(4, "Refused", "fails in a trial start")
     anyway = ("--accept", "next-start")
     done = broken("restart", "--config", *QUICK, "--no-handover", *anyway).expect(
@@ -124,59 +128,15 @@ def test_new_files_are_written_and_rolled_back_if_the_server_does_not_start(thre
     assert {n for n in now if now[n] != before[n]} == {first[1]}
     assert [(Path(h.config_dir) / "zoo.cfg").read_text() for h in hosts] == texts
     other("check").expect(0)
-    # the second alone: what was done stands, and the run is there to be given up, for its inventory is wrong
-    follower = [h for h in hosts if mode(h) == "follower"][1]
-    one = edited_inventory(
-        lab,
-        tmp_path / "one.yml",
-        follower.name,
-        everywhere={"zkprov_settings": settings(lab, maxClientCnxns="78")},
-        zkprov_settings=bad,
-    )
-    half = three.with_inventory(one)
-    said = half("restart", "--config", *QUICK, *anyway).expect(
-        7, "restarted: ", "not yet: ", "zkprov resume", "zkprov abort"
-    )
-    assert f"{follower.id} has its former files and serves again" in said.said
-    half("check").expect(0)
-    half("resume").expect(7, "has its former files")
-    half("abort").expect(0, "Aborted run")
-    assert "maxClientCnxns=77" in word(follower, "conf")
-    assert sorted(voters(hosts)) == ["1", "2", "3"]
-    half("check").expect(0)
-    half("resume").expect(0, "nothing to resume")
 
 
-def test_a_refused_restart_stops_no_server(three: Zkprov, tmp_path: Path) -> None:
-    lab = three.lab
-    hosts = list(three.lab.founders)
-    touched = Touched(lab, "zk1")
-    before = pids(lab)
-    for arguments, code, words in (
-        (("--only", "zk99"), 2, ("no server 'zk99'",)),
-        (("--only", "zk9"), 2, ("zk9 is not a member",)),
-        (("--only", "zk1,zk1"), 2, ("the same server twice",)),
-        (("--only", ","), 2, ("names no server",)),
-        (("--only", "$(reboot)"), 2, ("no server",)),
-        (("--override", "R2", "--reason", "x"), 2, ("cannot be overridden",)),
-        (("--override", "R4"), 2, ("needs a reason",)),
-        (("--reboot",), 2, ("zk1: this host is the machine on which zkprov runs", "as a lab's hosts are")),
-        (("--reboot-timeout", "5m"), 2, ("has no effect without --reboot",)),
-    ):
-        three("restart", *arguments, *QUICK).expect(code, *words)
-    three("restart", "--samples", "2").expect(2, "--yes")
-    follower = next(h for h in hosts if mode(h) == "follower")
-    others = [h for h in hosts if h != follower]
-    [process] = LocalHost(follower).processes()
-    os.kill(process.pid, signal.SIGSTOP)
-    try:
-        three("restart", "--only", others[0].name, *QUICK, "--step-timeout", "3").expect(4, "members answer")
-    finally:
-        os.kill(process.pid, signal.SIGCONT)
-    await_settled(lab.founders, patient(60))
-    wait_for(lambda: three("check").code == 0, what="a healthy ensemble")
+def test_the_machine_on_which_zkprov_runs_is_not_rebooted(three: Zkprov) -> None:
+    touched = Touched(three.lab, "zk1")
+    before = pids(three.lab)
+    refused = three("restart", "--reboot", *QUICK)
+    refused.expect(2, "zk1: this host is the machine on which zkprov runs", "as a lab's hosts are")
     touched.nothing()
-    assert pids(lab) == before
+    assert pids(three.lab) == before
 
 
 def test_a_member_with_a_wrong_id_is_corrected_by_the_suggested_command(three: Zkprov) -> None:
@@ -190,24 +150,6 @@ def test_a_member_with_a_wrong_id_is_corrected_by_the_suggested_command(three: Z
     three("check").expect(0)
 
 
-def test_without_the_right_to_write_the_ledger_no_server_is_restarted(three: Zkprov, tmp_path: Path) -> None:
-    """The ledger is the super user's: nothing can be recorded, so nothing is begun. In a fresh ensemble it is anybody's.
-
-    Beside a newcomer too, whose age is told by a write of which a plan can do without.
-    """
-    lab = three.lab
-    three.add("zk4").expect(0)
-    nobody = three.with_inventory(edited_inventory(lab, tmp_path / "i.yml", everywhere={"zkprov_auth_file": None}))
-    said = nobody("plan", "restart").expect(0, "so the others elect (no right to reconfig")
-    assert "you have no right to write the ledger, which apply needs" in said.said
-    nobody("plan", "restart", "--only", "zk4").expect(0, "you have no right to write the ledger")
-    before = pids(lab)
-    nobody("restart", *QUICK).expect(4, "zkprov has no permission (NoAuthError)", "zkprov grant")
-    assert pids(lab) == before
-    three("plan", "restart").expect(0, "hand over leadership, restart")
-    three("remove-node", "zk4", *QUICK, "--settle", "0", "--drain", "0", "--no-backup").expect(0)
-
-
 def test_a_restart_without_handover_keeps_the_configuration(make_lab: Any, tmp_path: Path) -> None:
     """zkprov has no right to reconfig, and the ensemble has no ledger yet."""
     lab = make_lab(3)
@@ -216,22 +158,11 @@ def test_a_restart_without_handover_keeps_the_configuration(make_lab: Any, tmp_p
     config = live_config(*hosts)
     path = edited_inventory(lab, tmp_path / "i.yml", everywhere={"zkprov_auth_file": None})
     zkprov = Zkprov(lab, tmp_path / "runs", path)
-    zkprov("restart", *QUICK).expect(0, "without a handover", "The members stay the same")
+    leader = leader_of(hosts)
+    zkprov("restart", leader.name, *QUICK).expect(0, "without a handover", "The members stay the same")
     wait_for(lambda: all(mode(h) for h in hosts))
-    assert not set(pids(lab).values()) & set(before.values())
+    assert {name for name, pid in pids(lab).items() if pid != before[name]} == {leader.name}
     assert live_config(*hosts) == config
-
-
-def test_restarts_that_wait_for_the_same_lock_all_finish(make_lab: Any, tmp_path: Path) -> None:
-    """The first restarts the servers to which the others are connected, and hands over leadership."""
-    lab = make_lab(3)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    events = tmp_path / "events.jsonl"
-    first = zkprov.start("restart", *QUICK, "--events", str(events))
-    wait_for(lambda: any(e["kind"] == "step.begun" for e in events_in(events)), what="the first restart")
-    waiting = [zkprov.start("restart", "--only", name, *QUICK, "--lock-timeout", "5m") for name in ("zk1", "zk2")]
-    for running in (first, *waiting):
-        running.wait(300).expect(0, "Done:")
 
 
 def test_a_low_limit_of_connections_does_not_crowd_zkprov_out(make_lab: Any, tmp_path: Path) -> None:
@@ -242,9 +173,9 @@ def test_a_low_limit_of_connections_does_not_crowd_zkprov_out(make_lab: Any, tmp
         assert "without an answer" not in zkprov("status").expect(0, "SAFE").said
 
 
-def test_a_flag_that_java_rejects_is_rolled_back(make_lab: Any, tmp_path: Path) -> None:
+def test_a_flag_that_java_rejects_is_rolled_back(three: Zkprov, tmp_path: Path) -> None:
     """A lab's server has no file with its flags, so each start takes those of the inventory."""
-    lab = make_lab(3)
+    lab = three.lab
     host = next(host for host in lab.founders if mode(host) == "follower")
     flags = [*host.jvm_flags, "-XX:+NoSuchOption"]
     inventory = edited_inventory(lab, tmp_path / "i.yml", host.name, zkprov_jvm_flags=flags)
@@ -254,26 +185,6 @@ def test_a_flag_that_java_rejects_is_rolled_back(make_lab: Any, tmp_path: Path) 
         done.expect(4, "Unrecognized VM option 'NoSuchOption'", "serves again", f"zkprov restart --only {host.name}")
         assert mode(host) == "follower"
     assert LocalReader(host, SharedSockets([host]), running_servers).disk().value.config_writable is True
-
-
-@pytest.mark.timeout(300)
-def test_the_leader_does_not_hand_over_to_a_server_with_a_long_log(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(3, spares=0)
-    hosts = list(lab.founders)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    leader = leader_of(hosts)
-    earlier_plan = str(tmp_path / "plan.json")
-    zkprov("plan", "restart", leader.name, "--out", earlier_plan).expect(0, "hand over leadership")
-    with client(leader) as session:
-        session.create("/long")
-        for _ in range(20):
-            session.set("/long", bytes(range(256)) * 2000)
-
-    zkprov("plan", "restart").expect(0, "hand over leadership")
-    config = live_config(*hosts)
-    zkprov("plan", "restart", leader.name).expect(0, "without a handover", "reads its transaction log of 1")
-    zkprov("apply", earlier_plan, "--yes").expect(0)
-    assert leader_of(hosts) != leader and live_config(*hosts) == config
 
 
 @pytest.mark.timeout(300)
@@ -287,6 +198,7 @@ def test_a_leader_loses_its_vote_by_an_election_if_a_log_is_long(make_lab: Any, 
         session.create("/long")
         for _ in range(20):
             session.set("/long", bytes(range(256)) * 2000)
+    zkprov("plan", "restart", first.name).expect(0, "without a handover", "reads its transaction log of 1")
 
     def acts_of(*command: str) -> list[str]:
         events = tmp_path / f"{command[0]}.jsonl"

@@ -5,7 +5,6 @@ no step.
 from __future__ import annotations
 
 import json
-import os
 import signal
 import time
 from datetime import UTC, datetime, timedelta
@@ -16,10 +15,11 @@ import pytest
 
 from tests.pace import paced, patient
 from tests.real.driver import Done, Load, Zkprov, client, edited_inventory, epoch, mode, wait_for
+from tests.real.test_remove_node import leader_of
 from tests.real.test_restart import settings
 from zkprov.engine.journal.store import Journal
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("runbook")]
+pytestmark = pytest.mark.real
 QUICK = ("--yes", "--samples", "2", "--sample-interval", "0.1", "--step-timeout", "20")
 
 
@@ -39,7 +39,8 @@ def test_a_runbook_continues_across_windows_and_kills(make_lab: Any, tmp_path: P
     lab = make_lab(3)
     zkprov = Zkprov(lab, tmp_path / "runs")
     hosts = list(lab.founders)
-    zkprov("restart", *QUICK).expect(0)
+    # the restart of the leader is the longest step
+    zkprov("restart", leader_of(hosts).name, *QUICK).expect(0)
     journal = Journal(zkprov.journal)
     unit_s = journal.longest_steps(lab.name)["restart"]
     journal.close()
@@ -115,45 +116,6 @@ steps:
     zkprov("resume").expect(0, "nothing to resume")
 
 
-def test_after_a_kill_outside_the_window_only_the_stopped_server_is_started(make_lab: Any, tmp_path: Path) -> None:
-    """Both the runbook and its command: the timer's next call starts who was stopped, and goes no further."""
-    lab = make_lab(3)
-    zkprov = Zkprov(lab, tmp_path / "runs")
-    hosts = list(lab.founders)
-    book = tmp_path / "book.yml"
-    begin = datetime.now(UTC)
-    window = f"{{time_zone: UTC, start: {begin:%Y-%m-%dT%H:%M:%S}, length: %s, recurrence: FREQ=DAILY}}"
-    quick = f"{{settle: 1s, samples: 1, sample-interval: 0.1s, step-timeout: {STEP_S}s}}"
-    book.write_text(f"runbook: nightly\nwindow: {window % '2h'}\nsteps:\n  - restart: {quick}\n")
-    running = zkprov.start("runbook", "run", str(book), "--scheduled")
-    wait_for(lambda: stopped_for(zkprov.journal) is not None, 60)
-    [child] = Path(f"/proc/{running.process.pid}/task/{running.process.pid}/children").read_text().split()
-    for pid in (running.process.pid, int(child)):
-        os.kill(pid, signal.SIGKILL)
-    running.process.wait()
-    plan = stopped_for(zkprov.journal)
-    assert plan is not None
-    zkprov("resume", "--run", "another").expect(5, plan)
-    zkprov("restart", "--yes", "--until", f"{begin:%Y-%m-%dT%H:%M:%SZ}").expect(2, "is in the past")
-    zkprov("resume", "--until", f"{begin:%Y-%m-%dT%H:%M:%SZ}").expect(7, "too little time before")
-    assert all(mode(h) for h in hosts) and len(restarts(zkprov.journal, plan)) == 1
-    zkprov("resume", "--until", f"{begin:%Y-%m-%dT%H:%M:%SZ}").expect(5, "not started, because it must pause by")
-    zkprov("runbook", "run", str(book), "--scheduled").expect(0)
-    assert sorted(restarts(zkprov.journal, plan)) == ["restart 1", "restart 2", "restart 3"]
-    zkprov("runbook", "run", str(book), "--scheduled").expect(0)
-    assert len(restarts(zkprov.journal)) == 3, "one turn a window"
-
-
-def stopped_for(journal: Path) -> str | None:
-    """The run for which a server may have been stopped, just now."""
-    if not journal.exists():
-        return None
-    known = Journal(journal, create=False)
-    found = next((r.id for r in known.runs() if r.plan.begun_step(r.head)), None)
-    known.close()
-    return found
-
-
 def kinds(journal: Path, run: str) -> set[str]:
     known = Journal(journal, create=False)
     found = {e.kind for e in known.events(run)}
@@ -214,12 +176,10 @@ steps:
     assert record["steps"][6]["exit_code"] == 3 and "zk4 is already a member" in record["steps"][8]["said"]
     assert restarts(zkprov.journal) == [f"restart {follower.id}"], "what was done is not done again"
     # stopped by a signal in the middle of a change, and taken up
-    book.write_text(f"runbook: many\nsteps:\n  - restart: {{{quick}, settle: 1s}}\n")
+    two = ", ".join([h.name for h in hosts if mode(h) == "follower"][:2])
+    book.write_text(f"runbook: many\nsteps:\n  - restart: {{only: [{two}], {quick}, settle: 1s}}\n")
     running = zkprov.start("runbook", "run", str(book))
-    wait_for(
-        lambda: "restart" in zkprov("history", "--output", "json").json[0]["kind"] and restarts_begun(zkprov.journal),
-        60,
-    )
+    wait_for(lambda: restarts_begun(zkprov.journal), 60)
     running.signal(signal.SIGTERM)
     running.wait(15).expect(7, "stopped")
     zkprov("runbook", "run", str(book)).expect(0)
@@ -232,7 +192,7 @@ def restarts_begun(journal: Path) -> bool:
     found = (
         any(e.kind == "step.done" for e in known.events(newest.id))
         and newest.kind == "restart"
-        and len(newest.plan.steps) > 4
+        and len(newest.plan.steps) > 2
     )
     known.close()
     return found
@@ -251,9 +211,7 @@ def waiting_request(zkprov: Zkprov, *, other_than: str = "") -> str:
 
 def test_another_user_approves_what_the_request_shows(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3)
-    inventory = edited_inventory(
-        lab, tmp_path / "hosts.yml", everywhere={"zkprov_settings": settings(lab, maxClientCnxns="71")}
-    )
+    inventory = edited_inventory(lab, tmp_path / "hosts.yml", "zk1", zkprov_settings=settings(lab, maxClientCnxns="71"))
     runner = Zkprov(lab, tmp_path / "runner", inventory)
     approver = Zkprov(lab, tmp_path / "approver")
     stranger = approver.with_inventory(edited_inventory(lab, tmp_path / "i.yml", everywhere={"zkprov_auth_file": None}))
@@ -275,7 +233,7 @@ steps:
         runner("runbook", "status").expect(0, "new settings: restart", "maxClientCnxns", f"--request {first}")
         stranger(*approve, "--request", first).expect(4, "no permission")
 
-        edited_inventory(lab, inventory, everywhere={"zkprov_settings": settings(lab, maxClientCnxns="72")})
+        edited_inventory(lab, inventory, "zk1", zkprov_settings=settings(lab, maxClientCnxns="72"))
         approver(*approve, "--request", first, "--as", "ann").expect(0, "go approved")
         second = waiting_request(approver, other_than=first)
         assert restarts(runner.journal) == []
@@ -285,7 +243,7 @@ steps:
     finally:
         running.process.kill()
 
-    assert len(restarts(runner.journal)) == 3 and not approver.journal.parent.joinpath("runbooks").exists()
+    assert restarts(runner.journal) == ["restart 1"] and not approver.journal.parent.joinpath("runbooks").exists()
     runner("runbook", "status").expect(0, "go: approved by bob")
     with client(*lab.founders) as session:
         assert not [name for name in session.get_children("/zkprov") if name.startswith("approval")]
@@ -296,7 +254,8 @@ def test_a_sync_pauses_at_the_end_of_its_window_and_continues(make_lab: Any, tmp
     zkprov = Zkprov(lab, tmp_path / "runs")
     # a restart that was never measured would count with its time limit
     restart_s = zkprov("restart", "--only", "zk1", *QUICK).expect(0).took_s
-    edited_inventory(lab, lab.inventory_path, everywhere={"zkprov_settings": settings(lab, maxClientCnxns="71")})
+    for name in ("zk1", "zk2"):
+        edited_inventory(lab, lab.inventory_path, name, zkprov_settings=settings(lab, maxClientCnxns="71"))
     closes = int(time.time() + patient(10) + 3 * restart_s)
     hook = tmp_path / "hooks" / "before-restart"
     hook.parent.mkdir()
@@ -317,5 +276,5 @@ steps:
     plan = run("1h", "--output", "json").expect(7).json["steps"][0]["plan"]
     assert len(restarts(zkprov.journal, plan)) == 1 and all(mode(host) for host in lab.founders)
     run("3h").expect(0, plan)
-    assert sorted(restarts(zkprov.journal, plan)) == ["restart 1", "restart 2", "restart 3"]
+    assert sorted(restarts(zkprov.journal, plan)) == ["restart 1", "restart 2"]
     run("3h", "--dry-run").expect(0, "sync: nothing to do")

@@ -55,25 +55,26 @@ def who_may_read(folder: Path, secrets: tuple[str, ...]) -> dict[Path, int]:
 
 
 @pytest.mark.parametrize(
-    ("secured", "posture"),
+    ("secured", "posture", "ids"),
     [
-        (SaslUse.BOTH, TlsMode.TLS_ONLY),
-        (SaslUse.QUORUM, TlsMode.QUORUM),
-        (SaslUse.CLIENTS, TlsMode.PLAIN),
+        (SaslUse.BOTH, TlsMode.TLS_ONLY, "1,2,3"),
+        (SaslUse.QUORUM, TlsMode.QUORUM, "1,2"),
+        (SaslUse.CLIENTS, TlsMode.PLAIN, "1,2"),
     ],
 )
 def test_a_sasl_ensemble_is_bootstrapped_and_grown(
-    make_lab, tmp_path: Path, secured: SaslUse, posture: TlsMode
+    make_lab, tmp_path: Path, secured: SaslUse, posture: TlsMode, ids: str
 ) -> None:
     """Bootstrapped and grown; the right to do so comes by SASL where clients have it, and passwords lie nowhere that others read."""
-    lab: Lab = make_lab(2, start=False, spares=1, secured=secured, posture=posture)
+    count = len(ids.split(","))
+    lab: Lab = make_lab(count - 1, start=False, spares=1, secured=secured, posture=posture)
     changed = {"zkprov_auth_file": None, "zkprov_enforce_auth": True} if secured.clients else {}
     if secured.clients and posture.clients:
         changed |= {"zkprov_super_dn": None}
     inventory = edited_inventory(lab, tmp_path / "sasl.yml", everywhere=changed)
     zkprov = operator(lab, tmp_path / "runs", inventory)
-    zkprov("bootstrap", *(x for x in QUICK if x not in ("--settle", "0"))).expect(0, "has the members {1,2,3}")
-    zkprov("check").expect(0, "SAFE", "SASL on 3 servers")
+    zkprov("bootstrap", *(x for x in QUICK if x not in ("--settle", "0"))).expect(0, f"has the members {{{ids}}}")
+    zkprov("check").expect(0, "SAFE", f"SASL on {count} servers")
     zkprov("plan", "configure", "--detailed-exitcode").expect(0, "no drift")
     one = lab.host(1)
     jaas = Path(one.config_dir, "jaas.conf")
@@ -230,6 +231,15 @@ def known_by_none_but_the_digest(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(founding, "_properties", lambda s: usual({k: v for k, v in s.items() if not k.endswith("superUser")}))
 
 
+def one_grant_is_recorded(zkprov: Zkprov) -> None:
+    (run,) = zkprov("history", "--kind", "grant", "--output", "json", inventory=False).expect(0).json
+    assert (run["who"], run["state"], run["plan"]["steps"]) == ("ann", "done", [])
+    assert run["plan"]["notes"][0].startswith("ACL of /zookeeper/config: world:anyone r becomes world:anyone r, ")
+    told = zkprov("history", run["id"], inventory=False).expect(0, "ACL of /zookeeper/config: world:anyone r becomes")
+    assert told.out.index("run.begun") < told.out.index(" act ") < told.out.index("run.ended")
+    zkprov("report", "last", inventory=False).expect(0, "Done: grant on", "planned by ann")
+
+
 @pytest.mark.parametrize(
     ("kind", "made"),
     [
@@ -263,21 +273,15 @@ def test_after_grant_changes_need_no_super_user(
             f"{kind}:",
             *(["znodes of the ledger"] if kind == "digest" else []),
         )
-        zkprov("grant").expect(2, "--yes")
+        if kind == "digest":
+            zkprov("grant").expect(2, "--yes")
+            zkprov("grant", "--to", "digest:a:plain").expect(2, "never the password")
         zkprov("grant", "--yes", "--as", "ann").expect(0, "may now change members", "without the super user")
-        (run,) = zkprov("history", "--kind", "grant", "--output", "json", inventory=False).expect(0).json
-        assert (run["who"], run["state"], run["plan"]["steps"]) == ("ann", "done", [])
-        assert run["plan"]["notes"][0].startswith("ACL of /zookeeper/config: world:anyone r becomes world:anyone r, ")
-        told = zkprov("history", run["id"], inventory=False).expect(
-            0, "ACL of /zookeeper/config: world:anyone r becomes"
-        )
-        assert told.out.index("run.begun") < told.out.index(" act ") < told.out.index("run.ended")
-        zkprov("report", "last", inventory=False).expect(0, "Done: grant on", "planned by ann")
         zkprov("grant", "--yes").expect(
             0, "is already allowed to change members; nothing to do", "without the super user"
         )
-        assert len(zkprov("history", "--kind", "grant", "--output", "json", inventory=False).json) == 1
+        if kind == "digest":
+            one_grant_is_recorded(zkprov)
         zkprov("grant", "--to", "sasl:other", "--replace", "--dry-run").expect(0, f"removed {kind}:")
-        zkprov("grant", "--to", "digest:a:plain").expect(2, "never the password")
     zkprov("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")
     zkprov("status").expect(0, "SAFE")

@@ -9,18 +9,37 @@ import pytest
 from tests.real.driver import (
     QUICK,
     Zkprov,
+    edited_inventory,
     mode,
     wait_for,
 )
+from tests.real.test_restart import pids
 from zkprov.lab.outage import kill, wipe
 
 pytestmark = pytest.mark.real
+
+
+def refuse_a_restart_without_the_right_to_write_the_ledger(zkprov: Zkprov, inventory: Path) -> None:
+    """The ledger is the super user's: nothing can be recorded, so nothing is begun.
+
+    A plan is still made, although zkprov normally finds out the age of a newcomer by a write.
+    """
+    lab = zkprov.lab
+    nobody = zkprov.with_inventory(edited_inventory(lab, inventory, everywhere={"zkprov_auth_file": None}))
+    said = nobody("plan", "restart").expect(0, "so the others elect (no right to reconfig")
+    assert "you have no right to write the ledger, which apply needs" in said.said
+    nobody("plan", "restart", "--only", "zk4").expect(0, "you have no right to write the ledger")
+    before = pids(lab)
+    nobody("restart", *QUICK).expect(4, "zkprov has no permission (NoAuthError)", "zkprov grant")
+    assert pids(lab) == before
+    zkprov("plan", "restart").expect(0, "hand over leadership, restart")
 
 
 def test_a_restart_of_all_makes_no_newcomers_and_a_wipe_does(make_lab, tmp_path: Path) -> None:
     lab = make_lab(3, tick_ms=1000)
     zkprov = Zkprov(lab, tmp_path / "runs")
     zkprov.add("zk4").expect(0)
+    refuse_a_restart_without_the_right_to_write_the_ledger(zkprov, tmp_path / "i.yml")
 
     def newcomers() -> dict[str, float]:
         found = zkprov("status", "--output", "json").json["ensemble"]

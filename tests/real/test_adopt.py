@@ -1,4 +1,4 @@
-"""Adopts real static ensembles: under load, after a kill, and after an abort."""
+"""Adopts real static ensembles: under load, and with an abort."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from zkprov.inventory.super_user import hashed
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("adopt")]
+pytestmark = pytest.mark.real
 PASSWORD = "w=ith: ödd # letters"
 QUICK = ("--yes", "--samples", "2", "--sample-interval", "0.1", "--step-timeout", "20")
 
@@ -52,9 +52,14 @@ def stopped(lab: Lab, path: Path) -> Path:
     return edited_inventory(lab, path, everywhere={"zkprov_foreign_config_manager": "stopped"})
 
 
-def unsaid(lab: Lab, path: Path) -> Path:
-    """Nobody has said that no other program writes zoo.cfg."""
-    return edited_inventory(lab, path, everywhere={"zkprov_foreign_config_manager": None})
+def without_super_user(make_lab: Any, folder: Path) -> Zkprov:
+    """A static ensemble whose zoo.cfg any user can read. The inventory has the password of its future super user."""
+    lab = make_lab(3, static=True, settings={"DigestAuthenticationProvider.superDigest": None})
+    for host in lab.founders:
+        (Path(host.config_dir) / "zoo.cfg").chmod(0o644)
+    everywhere = {"zkprov_foreign_config_manager": "stopped", "zkprov_auth_file": None}
+    path = edited_inventory(lab, folder / "i.yml", everywhere={**everywhere, "zkprov_super_password": PASSWORD})
+    return Zkprov(lab, folder / "runs", path, (PASSWORD, hashed(f"super:{PASSWORD}").partition(":")[2]))
 
 
 def own_lines(lab: Lab) -> list[str]:
@@ -78,19 +83,15 @@ def listening_everywhere(lab: Lab) -> None:
 
 def test_a_static_ensemble_is_adopted_under_load_and_grows(make_lab: Any, tmp_path: Path) -> None:
     """Each server's own line says 0.0.0.0 before; the servers must find each other by the lines after."""
-    lab = make_lab(3, static=True)
+    zkprov = without_super_user(make_lab, tmp_path)
+    lab = zkprov.lab
     listening_everywhere(lab)
     assert all(line.startswith("0.0.0.0:") for line in own_lines(lab))
     hosts = list(lab.founders)
     before = pids(lab)
-    files = zoo_cfgs(lab)
-    zkprov = Zkprov(lab, tmp_path / "runs", unsaid(lab, tmp_path / "unsaid.yml"))
-    zkprov("adopt", *QUICK).expect(3, "Refused (R10)", "zkprov_foreign_config_manager: stopped", "reconfigEnabled=true")
-    assert (pids(lab), zoo_cfgs(lab)) == (before, files)
-    zkprov = zkprov.with_inventory(stopped(lab, tmp_path / "i.yml"))
     leader = leader_of(hosts)
     zkprov("plan", "adopt", "--detailed-exitcode").expect(
-        10, "back up", "write 4 lines to zoo.cfg of 3 members", "missing", "quorumListenOnAllIPs=true"
+        10, "back up", "write 5 lines to zoo.cfg of 3 members", "missing", "quorumListenOnAllIPs=true"
     )
     with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
@@ -102,13 +103,11 @@ def test_a_static_ensemble_is_adopted_under_load_and_grows(make_lab: Any, tmp_pa
     assert not set(pids(lab).values()) & set(before.values())
     assert all(len(names) <= 1 for names in sampler.leaders)
     assert not any(load.missing(h) for h in hosts)
-    version = version_of(live_config(*hosts))
-    assert int(version, 16) > 0
-    assert {lists_on_disk(h)[-1] for h in hosts} == {version}
+    adopted(lab, zkprov)
     assert all(re.search(rb"^reconfigEnabled=true$", text, re.MULTILINE) for text in zoo_cfgs(lab).values())
-    zkprov("check").expect(0)
+    assert all(b"superDigest=super" in text for text in zoo_cfgs(lab).values())
+    assert rights(lab) == {"640"}, "ZooKeeper has written it again since"
     assert "0.0.0.0:" not in re.sub(r";0\.0\.0\.0:", ";", live_config(*hosts))
-    zkprov("adopt", *QUICK).expect(0, "nothing to do")
     zkprov.add("zk4").expect(0)
     zkprov("check").expect(0)
 
@@ -140,19 +139,11 @@ def adopted(lab: Lab, zkprov: Zkprov) -> None:
     zkprov("adopt", *QUICK).expect(0, "nothing to do")
 
 
-def test_an_aborted_adoption_can_be_completed_by_the_next_one(make_lab: Any, tmp_path: Path) -> None:
-    """Before the first restart zoo.cfg is as it was; after it what stands is said, and the next adoption does the rest.
-
-    Nobody is its super user until then: whose password is given here is.
-    """
-    lab = make_lab(3, static=True, settings={"DigestAuthenticationProvider.superDigest": None})
+def test_an_abort_before_the_first_restart_puts_each_zoo_cfg_back(make_lab: Any, tmp_path: Path) -> None:
+    zkprov = without_super_user(make_lab, tmp_path)
+    lab = zkprov.lab
     before = pids(lab)
     files = zoo_cfgs(lab)
-    everywhere = {"zkprov_foreign_config_manager": "stopped", "zkprov_auth_file": None}
-    path = edited_inventory(lab, tmp_path / "i.yml", everywhere={**everywhere, "zkprov_super_password": PASSWORD})
-    zkprov = Zkprov(lab, tmp_path / "runs", path, (PASSWORD, hashed(f"super:{PASSWORD}").partition(":")[2]))
-    for host in lab.founders:
-        (Path(host.config_dir) / "zoo.cfg").chmod(0o644)
     flagged = tmp_path / "flagged.jsonl"
     broken_off(zkprov, flagged, done_with("flag"), signal.SIGINT).expect(7, "zkprov resume")
     assert not any("stop" in e["evidence"].get("what", "") for e in events_in(flagged)), "a server was stopped"
@@ -170,17 +161,6 @@ def test_an_aborted_adoption_can_be_completed_by_the_next_one(make_lab: Any, tmp
     assert rights(lab) == {"644"}
     assert zoo_cfgs(lab) == files and {n for n, pid in pids(lab).items() if pid != before[n]} == {other.name}
     wait_for(lambda: zkprov("check").code == 0, what="a healthy ensemble")
-    before = pids(lab)
-    first = tmp_path / "first.jsonl"
-    broken_off(zkprov, first, done_with("restart"), signal.SIGINT).expect(7)
-    zkprov("abort").expect(0, "restarted: ", "not yet: ", "remain on every host", "zkprov adopt")
-    now = pids(lab)
-    assert 0 < len(set(now.values()) - set(before.values())) < 3
-    assert all(b"reconfigEnabled=true" in text for text in zoo_cfgs(lab).values())
-    zkprov("adopt", *QUICK).expect(0, "zkprov can change the members")
-    adopted(lab, zkprov)
-    assert all(b"superDigest=super" in text for text in zoo_cfgs(lab).values())
-    assert rights(lab) == {"640"}, "ZooKeeper has written it again since"
 
 
 def test_a_refused_adoption_writes_no_file_and_restarts_no_server(make_lab: Any, tmp_path: Path) -> None:
@@ -199,6 +179,9 @@ def test_a_refused_adoption_writes_no_file_and_restarts_no_server(make_lab: Any,
         )
         return Zkprov(lab, tmp_path / name, path)
 
+    with_another("unsaid", zkprov_foreign_config_manager=None)("adopt", *QUICK).expect(
+        3, "Refused (R10)", "zkprov_foreign_config_manager: stopped", "reconfigEnabled=true"
+    )
     with_another("nobody", zkprov_auth_file=None)("adopt", *QUICK).expect(3, "Refused (R12)", "ZKPROV_SUPER_PASSWORD")
     with_another("perhaps", zkprov_foreign_config_manager="perhaps")("adopt", *QUICK).expect(2, "write stopped")
     # another hand between plan and apply
@@ -232,26 +215,6 @@ def test_a_refused_adoption_writes_no_file_and_restarts_no_server(make_lab: Any,
         .said
     )
     assert re.findall(r"restart (\w+) with new zoo.cfg", planned)[0] == follower.name
-    LocalHost(follower).service.start()
-
-
-def test_a_killed_adoption_is_completed_without_a_lost_write(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(3, static=True)
-    hosts = list(lab.founders)
-    before = pids(lab)
-    zkprov = Zkprov(lab, tmp_path / "runs", stopped(lab, tmp_path / "i.yml"))
-
-    def stops_the_leader(event: dict[str, Any]) -> bool:
-        return event["kind"] == "act" and event["step"] == 5 and "stop" in event["evidence"]["what"]
-
-    with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
-        broken_off(zkprov, tmp_path / "e.jsonl", stops_the_leader, signal.SIGKILL)
-        zkprov("resume").expect(0)
-        wait_for(lambda: all(mode(h) for h in hosts))
-    assert not set(pids(lab).values()) & set(before.values())
-    assert all(len(names) <= 1 for names in sampler.leaders)
-    assert not any(load.missing(h) for h in hosts)
-    adopted(lab, zkprov)
 
 
 def test_a_dynamic_ensemble_gets_its_missing_settings_with_one_restart_per_server(

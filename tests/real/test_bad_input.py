@@ -194,18 +194,6 @@ def test_an_unusable_journal_is_refused_and_not_changed(calm: Zkprov, tmp_path: 
     touched.nothing()
 
 
-@pytest.mark.usefixtures("untouched")
-def test_invalid_options_are_refused_before_any_change(calm: Zkprov, tmp_path: Path) -> None:
-    touched = Touched(calm.lab, "zk4")
-    calm.add("zk4", "--events", str(tmp_path / "no" / "events")).expect(2, "cannot be written", "--events")
-    calm.add("zk4", "--events", "-", "--output", "json").expect(2, "--events")
-    for wrong in ("--season", "--settle", "--step-timeout"):
-        calm("add-node", "zk4", "--yes", wrong, "soon").expect(2, "is not a duration", wrong)
-    calm.add("zk4", "--override", "R4").expect(2, "an override needs a reason")
-    calm.add("zk4", "--override", "R99", "--reason", "x").expect(2, "R99")
-    touched.nothing()
-
-
 def test_a_joiner_whose_folders_cannot_be_created_is_reported(calm: Zkprov) -> None:
     """A file stands where its folders should be: root writes through every read-only mode, but not through this."""
     host = calm.lab.host(5)

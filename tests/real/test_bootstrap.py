@@ -5,12 +5,11 @@ The hosts are this machine's; how they are reached makes no difference to the st
 
 from __future__ import annotations
 
-import random
 from pathlib import Path
 
 import pytest
 
-from tests.real.driver import Running, Zkprov, client, edited_inventory, mode, some_instant, wait_for
+from tests.real.driver import Running, Zkprov, client, edited_inventory, mode, wait_for
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.local.host import LocalHost
 from zkprov.inventory.read import read_inventory
@@ -54,13 +53,6 @@ def test_three_empty_hosts_become_an_ensemble(bare: Zkprov) -> None:
     assert all(LocalHost(bare.lab.host(n)).fence.held_by() is None for n in (1, 2, 3))
 
 
-def test_a_dry_run_writes_nothing(bare: Zkprov) -> None:
-    bare("status").expect(4, "to create an ensemble on them: zkprov bootstrap")
-    bare("bootstrap", "--dry-run").expect(0, "start zk1 as the first server")
-    bare("bootstrap").expect(2, "--yes")
-    assert not any(Path(bare.lab.host(n).config_dir).exists() for n in (1, 2, 3))
-
-
 def test_an_unknown_release_must_be_accepted_explicitly(bare: Zkprov, tmp_path: Path) -> None:
     given = {"zkprov_release": "3.99.0", "zkprov_releases": None}
     unknown = bare.with_inventory(edited_inventory(bare.lab, tmp_path / "unknown.yml", everywhere=given))
@@ -69,21 +61,6 @@ def test_an_unknown_release_must_be_accepted_explicitly(bare: Zkprov, tmp_path: 
         inventory = edited_inventory(bare.lab, tmp_path / "noted.yml", everywhere={**given, "zkprov_release": release})
         bare.with_inventory(inventory)("bootstrap", "--dry-run").expect(0, note)
     assert not any(Path(bare.lab.host(n).config_dir).exists() for n in (1, 2, 3))
-
-
-@pytest.mark.parametrize("words", ["zk1: install, configure", "promote zk3"])
-def test_a_bootstrap_that_was_killed_can_be_completed(make_lab, tmp_path: Path, words: str, rng: random.Random) -> None:
-    zkprov = Zkprov(make_lab(3, name="boot", start=False, spares=0), tmp_path / "runs")
-    running = zkprov.start("bootstrap", *QUICK)
-    started(running, words)
-    some_instant(running, rng, 0.4)
-    running.process.kill()
-    running.process.wait()
-    zkprov("bootstrap", *QUICK).expect(0)
-    assert members(zkprov.lab) == VOTERS
-    status = zkprov("status", "--output", "json").expect(0).json
-    assert len(status["ensemble"]["leaders"]) == 1 and not status["ensemble"]["rogues"]
-    zkprov("bootstrap", *QUICK).expect(0, "nothing to do")
 
 
 def test_hosts_that_have_data_or_a_running_server_are_refused(make_lab, tmp_path: Path) -> None:

@@ -143,6 +143,13 @@ def test_invalid_or_silent_addresses_are_reported(quiet: Lab, look: Zkprov) -> N
     looked(look, "status", "--connect", "no-such-host.invalid:2181", "--timeout", "2").expect(4, "UNKNOWN")
 
 
+def test_the_connect_string_warns_only_of_a_missing_chroot(quiet: Lab, look: Zkprov) -> None:
+    kafka = ("connect-string", "--for", "kafka", "--chroot")
+    missing = look(*kafka, "/kafka").expect(0, "the chroot /kafka does not exist")
+    assert missing.out == f"{quiet.connect}/kafka\n"
+    assert not look(*kafka, "/app").expect(0).err
+
+
 def test_sessions_are_closed_after_the_survey(quiet: Lab, look: Zkprov) -> None:
     def sessions() -> int:
         found = looked(look, "status", "--connect", quiet.connect, "--output", "json").json

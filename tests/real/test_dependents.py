@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 from kazoo.client import KazooClient
 from kazoo.security import make_digest_acl
 
 from tests.pace import patient
-from tests.real.driver import Zkprov, client, edited_inventory, events_in, live_config, mode, wait_for
-from tests.real.test_connect_string import held
+from tests.real import driver
+from tests.real.driver import Done, Zkprov, client, edited_inventory, events_in, live_config, mode, wait_for
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.surveys.dependents import systems_to_watch
@@ -20,6 +23,27 @@ from zkprov.observe.znode_patterns import Most
 
 pytestmark = pytest.mark.real
 QUICK = ("--yes", "--settle", "0", "--samples", "1", "--step-timeout", "5")
+
+
+@contextmanager
+def held(zkprov: Zkprov, folder: Path, hook: str, *change: str, code: int = 0) -> Iterator[list[Done]]:
+    """The change, held at this hook for the time of the block. Then it ends with this exit code, and is in the list."""
+    ended: list[Done] = []
+    folder.mkdir()
+    script = folder / hook
+    reached = folder / "reached"
+    go_on = folder / "go-on"
+    script.write_text(f"#!/bin/sh\ntouch {reached}\nwhile [ -d {folder} ] && [ ! -e {go_on} ]; do sleep 0.1; done\n")
+    script.chmod(0o755)
+    running = zkprov.start(*change, *driver.QUICK, "--playbooks", str(folder))
+    try:
+        wait_for(lambda: reached.exists() or running.process.poll() is not None, 120, hook)
+        assert reached.exists(), running.wait()
+        yield ended
+    finally:
+        go_on.touch()
+        done = running.wait(120)
+    ended.append(done.expect(code))
 
 
 class Broker:
@@ -74,28 +98,29 @@ def test_a_broker_that_knows_only_the_removed_server_stops_the_run(make_lab, tmp
         with_root.stop()
 
 
-def test_a_client_on_a_joiner_stops_the_run_and_goes_to_a_member(make_lab, tmp_path):
-    lab = make_lab(3, tick_ms=500)
+def test_a_client_on_a_joiner_stops_the_run_and_one_on_a_removed_server_does_not(make_lab, tmp_path):
+    lab = make_lab(4, tick_ms=500)
     with client(*lab.founders) as session:
         session.ensure_path("/kafka")
+    members = ",".join(str(h.client) for h in lab.founders) + "/kafka"
     brokers = [Broker(1, *lab.founders)]
     try:
         zkprov = Zkprov(lab, tmp_path / "run")
-        with held(zkprov, tmp_path / "adding", "after-start", "add-node", "zk4", code=4) as done:
-            brokers.append(Broker(2, lab.host(4)))
+        with held(zkprov, tmp_path / "adding", "after-start", "add-node", "zk5", code=4) as done:
+            brokers.append(Broker(2, lab.host(5)))
             own = brokers[1].client.client_id
             # it would go there by itself
-            brokers[1].client.set_hosts(",".join(str(h.client) for h in (lab.host(4), *lab.founders)) + "/kafka")
-        assert "zk4: is no member, but k2:9092 (/kafka/brokers/ids/2) is connected to it" in done[0].out + done[0].err
+            brokers[1].client.set_hosts(f"{lab.host(5).client},{members}")
+        assert "zk5: is no member, but k2:9092 (/kafka/brokers/ids/2) is connected to it" in done[0].said
         wait_for(lambda: brokers[1].client.connected, what="another server")
-        assert brokers[1].client.client_id == own and "server.4" not in live_config(*lab.founders)
+        assert brokers[1].client.client_id == own and "server.5" not in live_config(*lab.founders)
 
         # a client of a server that is removed moves when that server stops, so the run succeeds
-        zkprov("add-node", "zk4", *QUICK[:-1], "60").expect(0)
-        brokers.append(Broker(3, lab.host(4)))
-        brokers[2].client.set_hosts(",".join(str(h.client) for h in (lab.host(4), *lab.founders)) + "/kafka")
+        leaves = next(h for h in lab.founders if mode(h) == "follower")
+        brokers.append(Broker(3, leaves))
+        brokers[2].client.set_hosts(members)
         own = brokers[2].client.client_id
-        zkprov("remove-node", "zk4", *QUICK[:-1], "60", "--drain", "0").expect(0)
+        zkprov("remove-node", leaves.name, *QUICK[:-1], "60", "--drain", "0").expect(0)
         assert brokers[2].client.connected and brokers[2].client.client_id == own
     finally:
         for one in brokers:

@@ -12,7 +12,7 @@ from tests.real.conftest import MakeLab
 from tests.real.driver import Zkprov, edited_inventory, wait_for, word
 from zkprov.lab.outage import kill
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("discover")]
+pytestmark = pytest.mark.real
 PATIENT = ("--timeout", "20")
 
 

@@ -10,12 +10,10 @@ import pytest
 
 from tests.real.driver import Load, Sampler, Touched, Zkprov, edited_inventory, epoch, live_config, mode, wait_for
 from tests.real.test_remove_node import gone_for_good, leader_of
-from tests.real.test_restart import pids
-from tests.real.test_upgrade import releases
 from zkprov.model.cluster.members import Seat
 from zkprov.model.inventory.hosts import InventoryHost
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("groups")]
+pytestmark = pytest.mark.real
 ADD = ("--yes", "--settle", "0", "--samples", "1", "--step-timeout", "20")
 QUICK = (*ADD, "--drain", "0")
 
@@ -81,52 +79,29 @@ def test_votes_change_one_at_a_time_under_load(make_lab: Any, tmp_path: Path) ->
         assert len(sampler.epochs) <= 2, "handed over, and no election besides"
         # of two groups both would be needed; a majority of four would do without it
         zkprov("remove-node", alone.name, *QUICK).expect(3, "Refused (R4)", "tolerated failures: 1 before, 0 after")
-        # it leads: handed over by two lists, stopped, and a voter of its group again
-        another = leader_of(hosts)
-        zkprov("restart", "--only", another.name, *ADD).expect(
-            0, f"hand over leadership, restart {another.name}", "serves again"
-        )
-        everywhere(hosts, **listed(of))
     gone_for_good(leader, *hosts)
     assert not any(load.missing(h) for h in hosts)
     zkprov("check").expect(0, "a quorum needs most of these groups: 1 {")
 
 
-def test_a_static_ensemble_with_groups_is_adopted_and_grows(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(3, static=True, seats=[Seat(1), Seat(2), Seat(3)])
-    hosts = list(lab.founders)
-    before = pids(lab)
-    listed = edited_inventory(
-        lab,
-        tmp_path / "i.yml",
-        "zk4",
-        everywhere={"zkprov_foreign_config_manager": "stopped"},
-        zkprov_quorum_group=2,
-        zkprov_quorum_weight=0,
-    )
-    zkprov = Zkprov(lab, tmp_path / "runs").with_inventory(listed)
-    zkprov("adopt", *ADD).expect(0, "zkprov can change the members")
-    assert not set(pids(lab).values()) & set(before.values())
-    everywhere(hosts, group1="1", group2="2", group3="3")
-    zkprov("add-node", "zk4", *ADD).expect(0, "4 votes in group 2, weight 0")
-    everywhere([*hosts, lab.host(4)], group1="1", group2="2:4", group3="3", weight4="0")
-
-
-def test_an_ensemble_with_groups_and_weights_is_upgraded_under_load(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(4, spares=0, release="3.8.6", also=["3.9.7"], seats=[Seat(1, 2), Seat(1), Seat(2, 3), Seat(3)])
-    zkprov = Zkprov(lab, tmp_path / "runs")
+def test_weights_outlast_a_handover_and_a_joiner_gets_its_own(make_lab: Any, tmp_path: Path) -> None:
+    """`test_busy.py` adopts and upgrades an ensemble with groups and weights."""
+    lab = make_lab(4, spares=1, seats=[Seat(1, 2), Seat(1), Seat(2, 3), Seat(3)])
+    inventory = edited_inventory(lab, tmp_path / "i.yml", "zk5", zkprov_quorum_group=2, zkprov_quorum_weight=0)
+    zkprov = Zkprov(lab, tmp_path / "runs", inventory)
     hosts = list(lab.founders)
     leader = leader_of(hosts)
     was = epoch(hosts[0])
     with Load(hosts, per_s=50) as load, Sampler(lab) as sampler:
         wait_for(lambda: len(load.acknowledged) > 20)
-        zkprov("upgrade", "--to", "3.9.7", *ADD, "--soak", "1s").expect(
-            0, f"hand over leadership, restart {leader.name} with 3.9.7", "one quorum", "all run 3.9.7"
+        zkprov("restart", "--only", leader.name, *ADD).expect(
+            0, f"hand over leadership, restart {leader.name}", "one quorum"
         )
         wait_for(lambda: all(mode(h) for h in hosts))
-    assert releases(lab) == ["3.9.7"] * 4
     everywhere(hosts, group1="1:2", group2="3", group3="4", weight1="2", weight3="3")
     assert [epoch(h) for h in hosts] == [was + 1] * 4, "handed over, and no election besides"
     sampler.one_leader()
     assert not any(load.missing(h) for h in hosts)
-    zkprov("check").expect(0, "all run 3.9.7")
+
+    zkprov("add-node", "zk5", *ADD).expect(0, "5 votes in group 2, weight 0")
+    everywhere([*hosts, lab.host(5)], group1="1:2", group2="3:5", group3="4", weight1="2", weight3="3", weight5="0")

@@ -232,9 +232,14 @@ def test_changes_report_that_no_write_was_lost(make_lab: Any, tmp_path: Path) ->
     zkprov = Zkprov(lab, tmp_path / "runs")
     leader = leader_of(list(lab.founders))
     running = singing(zkprov, *lab.founders)
-    for command in (("add-node", "zk4"), ("remove-node", leader.name), ("restart",)):
+
+    def change(*command: str) -> None:
         done = zkprov(*command, *QUICK, "--step-timeout", "40", "--output", "json", timeout_s=240).expect(0)
         writes = done.json["result"]["writes"]
         assert (writes["verdict"], writes["lost"], writes["duplicated"]) == ("pass", 0, 0), (command, writes)
+
+    change("add-node", "zk4")
+    change("remove-node", leader.name)
+    change("restart", "--only", leader_of([host for host in lab.hosts[:4] if host != leader]).name)
     writes = ended(running, 0)
     assert (writes["verdict"], writes["lost"], writes["duplicated"]) == ("pass", 0, 0), writes

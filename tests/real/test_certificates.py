@@ -6,9 +6,10 @@ import datetime as dt
 from pathlib import Path
 
 import pytest
+import yaml
 
-from tests.real.driver import QUICK, Touched, Zkprov, edited_inventory, live_config
-from tests.support.authorities import PKCS1, Authority, key, key_pem, lay, rsa_key
+from tests.real.driver import QUICK, Touched, Zkprov, edited_inventory
+from tests.support.authorities import Authority, key, key_pem, lay
 
 pytestmark = pytest.mark.real
 NOW = dt.datetime.now(dt.UTC)
@@ -29,44 +30,33 @@ def tls(folder: Path, name: str, *parts: str, trusts: str = CA.pem) -> dict[str,
 
 
 def test_a_joiner_is_added_only_with_a_fitting_certificate(make_lab, tmp_path: Path) -> None:
-    made = make_lab(3, spares=1, settings=tls(tmp_path, "good"))
+    """The unit tests of the gate have the other ways in which a store can be wrong."""
+    made = make_lab(2, start=False, spares=1, settings=tls(tmp_path, "good"))
     zkprov = Zkprov(made, tmp_path / "runs")
-    touched = Touched(made, "zk4")
-    zkprov("check").expect(0, "certificates", "quorum TLS on 3 servers")
-    before = live_config(made.host(1))
-    common = dict(made.host(4).settings)
+    document = yaml.safe_load(made.inventory_path.read_text())
+    del document["all"]["children"][made.name]["hosts"]["zk3"]
+    two = tmp_path / "two.yml"
+    two.touch(mode=0o600)
+    two.write_text(yaml.safe_dump(document, sort_keys=False))
+    quick = ("--yes", "--samples", "1", "--sample-interval", "0.1", "--step-timeout", "20")
+    zkprov.with_inventory(two)("bootstrap", *quick).expect(0, "has the members {1,2}")
+
+    touched = Touched(made, "zk3")
+    common = dict(made.host(3).settings)
+    foreign = tls(tmp_path, "foreign", PRIVATE, OTHER.certificate_of("127.0.0.1"), trusts=OTHER.pem)
+    path = edited_inventory(made, tmp_path / "foreign.yml", "zk3", zkprov_settings={**common, **foreign})
+    told = ("zk3: ", "CN=another CA, is not trusted by zk1, zk2", "give zk3 a certificate of the CA")
+    done = zkprov.with_inventory(path).add("zk3").expect(4, "Refused (R8)", *told)
+    assert not set(PRIVATE.splitlines()[1:-1]) & set(done.out.split() + done.err.split())
     plain = {k: v for k, v in common.items() if k not in ("sslQuorum", QUORUM_KEYS, QUORUM_TRUST)}
-    rsa = rsa_key("server")
-    wrong = {
-        "foreign": (
-            tls(tmp_path, "foreign", PRIVATE, OTHER.certificate_of("127.0.0.1"), trusts=OTHER.pem),
-            ("CN=another CA, is not trusted by zk1, zk2, zk3", "give zk4 a certificate of the CA"),
-        ),
-        "expired": (
-            tls(tmp_path, "expired", PRIVATE, CA.certificate_of("127.0.0.1", ends=NOW - dt.timedelta(days=2))),
-            (f"expired on {NOW - dt.timedelta(days=2):%Y-%m-%d}", "renew the certificate of zk4"),
-        ),
-        "pkcs1": (
-            tls(tmp_path, "pkcs1", key_pem(rsa, PKCS1), CA.certificate_of("127.0.0.1", private=rsa)),
-            ("is PKCS#1; ZooKeeper reads only PKCS#8", "openssl pkcs8 -topk8 -nocrypt"),
-        ),
-        "elsewhere": (
-            tls(tmp_path, "elsewhere", PRIVATE, CA.certificate_of("10.0.0.1")),
-            ("does not cover 127.0.0.1", "among its subject alternative names"),
-        ),
-    }
-    for name, (settings, words) in wrong.items():
-        path = edited_inventory(made, tmp_path / f"{name}.yml", "zk4", zkprov_settings={**common, **settings})
-        done = zkprov.with_inventory(path).add("zk4").expect(4, "Refused (R8)", "zk4: ", *words)
-        assert not set(PRIVATE.splitlines()[1:-1]) & set(done.out.split() + done.err.split())
-    path = edited_inventory(made, tmp_path / "plain.yml", "zk4", zkprov_settings=plain)
-    zkprov.with_inventory(path).add("zk4").expect(
-        4, "connections between servers use no TLS", "set zkprov_posture of zk4"
+    path = edited_inventory(made, tmp_path / "plain.yml", "zk3", zkprov_settings=plain)
+    zkprov.with_inventory(path).add("zk3").expect(
+        4, "connections between servers use no TLS", "set zkprov_posture of zk3"
     )
     touched.nothing()
-    assert live_config(made.host(1)) == before
-    zkprov.add("zk4").expect(0, "has the members {1,2,3,4}")
-    zkprov("check").expect(0, "quorum TLS on 4 servers")
+
+    zkprov.add("zk3").expect(0, "has the members {1,2,3}")
+    zkprov("check").expect(0, "certificates", "quorum TLS on 3 servers")
 
 
 def test_bootstrap_refuses_certificates_that_do_not_fit(make_lab, tmp_path: Path) -> None:
@@ -78,5 +68,3 @@ def test_bootstrap_refuses_certificates_that_do_not_fit(make_lab, tmp_path: Path
     told = ("zk3: its certificate, signed by CN=another CA, is not trusted by zk1, zk2", "zkprov bootstrap")
     zkprov.with_inventory(path)("bootstrap", *QUICK[:1]).expect(4, *told)
     assert not any(Path(made.host(n).config_dir).exists() for n in (1, 2, 3))
-    quick = ("--yes", "--samples", "1", "--sample-interval", "0.1", "--step-timeout", "20")
-    zkprov("bootstrap", *quick).expect(0, "has the members {1,2,3}")

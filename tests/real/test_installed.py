@@ -1,7 +1,4 @@
-"""Installs zkprov as users do, in an empty home outside the checkout, and runs the tour.
-
-`make test` installs once, from git. `make test-all` tries each installer and each source once.
-"""
+"""Installs zkprov as users do, in an empty home outside the checkout: with each installer and from each source once."""
 
 from __future__ import annotations
 
@@ -12,6 +9,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
+from zipfile import ZipFile
 
 import pytest
 
@@ -96,24 +94,41 @@ def test_an_isolated_build_makes_an_sdist_and_from_it_a_wheel(sources: dict[str,
     assert version_of(Path(sources["wheel"].removesuffix("[lab]"))) == __version__
 
 
-@pytest.mark.parametrize(
-    ("install", "source"),
-    [(uv, "git"), (pip, "sdist"), (pipx, "wheel")],
-)
-def test_an_installed_zkprov_runs_the_tour(
+def installed_zkprov(home: Home, wheel: str) -> Path:
+    """The program. Fails unless the installation has its manual, its completion, and the package of this wheel."""
+    zkprov = home.folder / ".local/bin/zkprov"
+    assert home.run(zkprov, "--version").split()[-1] == __version__
+    prefix = zkprov.resolve().parents[1]
+    assert f'"zkprov {__version__}"' in (prefix / "share/man/man1/zkprov.1").read_text()
+    assert "complete" in home.run(zkprov, "completion", "bash")
+    (packages,) = prefix.glob("lib/python*/site-packages")
+    with ZipFile(wheel.removesuffix("[lab]")) as archive:
+        names = [name for name in archive.namelist() if name.startswith("zkprov/") and not name.endswith("/")]
+        assert names and [name for name in names if (packages / name).read_bytes() != archive.read(name)] == []
+    return zkprov
+
+
+def test_an_installed_wheel_runs_the_tour(tmp_path: Path, sources: dict[str, str]) -> None:
+    home = Home(tmp_path / "home")
+    pipx(home, sources["wheel"])
+    told = home.run(installed_zkprov(home, sources["wheel"]), "lab", "demo", "--settle", "0s")
+    assert "Refused (R2)" in told and "UNSAFE" in told
+    assert "That was the tour" in told
+    assert not list(home.folder.glob(".local/state/zkprov/labs/*")), "the tour leaves nothing"
+
+
+@pytest.mark.parametrize(("install", "source"), [(uv, "git"), (pip, "sdist")])
+def test_another_source_installs_the_same_package_and_can_start_a_lab(
     tmp_path: Path, sources: dict[str, str], install: Callable[[Home, str], None], source: str
 ) -> None:
     home = Home(tmp_path / "home")
     install(home, sources[source])
-    zkprov = home.folder / ".local/bin/zkprov"
-    assert home.run(zkprov, "--version").split()[-1] == __version__
-    page = zkprov.resolve().parents[1] / "share/man/man1/zkprov.1"
-    assert f'"zkprov {__version__}"' in page.read_text()
-    told = home.run(zkprov, "lab", "demo", "--settle", "0s")
-    assert "Refused (R2)" in told and "UNSAFE" in told
-    assert "That was the tour" in told
-    assert "complete" in home.run(zkprov, "completion", "bash")
-    assert not list(home.folder.glob(".local/state/zkprov/labs/*")), "the tour leaves nothing"
+    zkprov = installed_zkprov(home, sources["wheel"])
+    try:
+        # for the default release, a lab would first make a cache of Java's classes
+        home.run(zkprov, "lab", "up", "--servers", "1", "--release", "3.8.6")
+    finally:
+        home.run(zkprov, "lab", "down", "--all")
 
 
 def test_the_line_of_the_ci_examples_installs_this_release(tmp_path: Path) -> None:

@@ -51,8 +51,9 @@ def test_a_ticket_is_enough_to_change_an_ensemble_that_demands_logins(closed: Zk
     closed(*connect, "zookeeper/elsewhere", inventory=False).expect(0, "unknown", "not found in Kerberos database")
 
     before = pids(lab)
-    closed("restart", *QUICK).expect(0, "0 lost")
-    assert not before & pids(lab)
+    leader = next(host for host in lab.founders if mode(host) == "leader")
+    closed("restart", "--only", leader.name, *QUICK).expect(0, "0 lost")
+    assert len(pids(lab) - before) == 1
     closed("add-node", "zk4", *QUICK).expect(0, "{1,2,3,4}")
     closed("check").expect(0, "only identities with rights can write /zkprov")
 

@@ -1,4 +1,4 @@
-"""Each test has machines and an ensemble of its own."""
+"""Machines with an ensemble in containers."""
 
 from __future__ import annotations
 
@@ -6,10 +6,11 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from typing import Any
 
 import pytest
 
-from tests.containers.layouts import FOLDERS, Compose, Layout, PodmanUnit
+from tests.containers.layouts import FOLDERS, Layout
 from tests.containers.machines import PACKAGES, ContainerMachines
 from tests.containers.other_layouts import newer_programs, podman_compose
 from tests.containers.site import NEW, OLD, Site
@@ -48,30 +49,32 @@ def has_newer_programs() -> None:
         podman_compose()
 
 
-@pytest.fixture(params=[Compose, PodmanUnit], ids=["compose", "podman"])
-def layout(request: pytest.FixtureRequest) -> type[Layout]:
-    return request.param
-
-
-@pytest.fixture
-def make_site(can_have_containers: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[MakeSite]:
-    """`make_site(layouts, …) -> Site`: one machine for each layout. The first `members` are the ensemble."""
-
-    def make(
-        layouts: Sequence[type[Layout]],
-        *,
-        release: str = NEW,
-        folders: Sequence[str] = FOLDERS,
-        members: int = 3,
-        start: bool = True,
-    ) -> Site:
-        machines = ending.enter_context(ContainerMachines(tmp_path / "machines", len(layouts)))
-        site = Site(machines, [kind(m, folders) for kind, m in zip(layouts, machines, strict=True)], tmp_path, members)
+@contextmanager
+def running_site(
+    folder: Path,
+    layouts: Sequence[type[Layout]],
+    *,
+    release: str = NEW,
+    folders: Sequence[str] = FOLDERS,
+    members: int = 3,
+    start: bool = True,
+) -> Iterator[Site]:
+    """One machine for each layout. The first `members` are the ensemble."""
+    with ContainerMachines(folder / "machines", len(layouts)) as machines:
+        site = Site(machines, [kind(m, folders) for kind, m in zip(layouts, machines, strict=True)], folder, members)
         site.set_up(release)
         site.write_inventory()
         if start:
             site.start()
-        return site
+        yield site
+
+
+@pytest.fixture
+def make_site(can_have_containers: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[MakeSite]:
+    """`make_site(layouts, …) -> Site`, with the keywords of `running_site`. It ends with the test."""
+
+    def make(layouts: Sequence[type[Layout]], **keywords: Any) -> Site:
+        return ending.enter_context(running_site(tmp_path, layouts, **keywords))
 
     with ending_connections(monkeypatch), ExitStack() as ending:
         yield make

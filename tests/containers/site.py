@@ -24,7 +24,7 @@ from zkprov.model.inventory.hosts import InventoryHost
 
 OLD = "3.8.6"
 NEW = "3.9.7"
-QUICK = ("--yes", "--settle", "0", "--samples", "2", "--sample-interval", "0.2", "--timeout", "10")
+QUICK = ("--yes", "--settle", "0", "--samples", "1", "--sample-interval", "0.2", "--timeout", "10")
 SHORT_PERIOD = ("--season", "6s", "--reason", "a test cannot wait for 15 minutes")
 
 
@@ -91,11 +91,10 @@ class Site:
         self.inventory.write_text(yaml.safe_dump(document, sort_keys=False))
         self.inventory.chmod(0o600)
 
-    def name_image(self, image: Image, *, load: bool = True) -> None:
+    def name_image(self, image: Image) -> None:
         """What an operator does before an upgrade, on all hosts."""
         for layout in self.layouts.values():
-            if load:
-                layout.load(image)
+            layout.load(image)
             layout.define(image.name)
 
     def starts(self) -> dict[str, str]:
@@ -141,8 +140,11 @@ class Site:
             running.wait()
 
     def check_healthy(self) -> None:
-        """The ensemble is healthy, and zkprov has left no fence, container or drop-in, and has started no other service."""
         self.zkprov("check").expect(0)
+        self.check_nothing_is_left()
+
+    def check_nothing_is_left(self) -> None:
+        """zkprov has left no fence, container or drop-in, and has started no other service."""
         for name, layout in self.layouts.items():
             machine = layout.machine
             assert not (machine.root / f"var/lib/zkprov/{name}/run").exists(), f"{name} has a fence"

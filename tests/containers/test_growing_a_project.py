@@ -109,6 +109,8 @@ def test_static_members_need_one_edit_and_one_command(project: Project) -> None:
     del project.services["zoo4"]
     project.save()
     zkprov("check", "--timeout", "20").expect(0, "12 connections")
+    followers = [server for server in map(project.server, (1, 2, 3)) if mode(server) == "follower"]
+    assert [live_config(server).count(":participant") for server in followers] == [3, 3]
     assert project.site.inventory.read_text() == inventory
 
     # only a test from inside the container meets this rule

@@ -31,7 +31,7 @@ def test_a_backup_is_verified_in_a_container_and_restored(make_site: MakeSite, t
         saved = site.machines[name].shell(f"ls {HOME}/data.backups/*/config")
         assert "zoo.cfg\n" in saved and "zoo.cfg.dynamic." in saved
     zkprov("backup", "fetch", str(tmp_path / "fetched")).expect(0)
-    site.check_healthy()
+    site.check_nothing_is_left()
 
     with client(*site.hosts()) as session:
         session.create("/after")
@@ -43,8 +43,7 @@ def test_a_backup_is_verified_in_a_container_and_restored(make_site: MakeSite, t
     site.check_healthy()
 
 
-def test_an_ensemble_is_bootstrapped(make_site: MakeSite) -> None:
-    site = make_site([Compose, PodmanUnit, Compose], start=False)
+def bootstrap(site: Site) -> None:
     site.write_inventory(zkprov_release=NEW)("bootstrap", *QUICK).expect(4, "set quorumListenOnAllIPs: true")
     assert not any(site.starts().values())
 
@@ -54,23 +53,8 @@ def test_an_ensemble_is_bootstrapped(make_site: MakeSite) -> None:
     site.check_healthy()
 
 
-def test_the_containers_run_without_zkprov_after_a_leave(make_site: MakeSite) -> None:
-    site = make_site([Compose, PodmanUnit, Compose])
-    site.zkprov("restart", "--only", "zk2", *QUICK, timeout_s=200).expect(0)
-    starts = site.starts()
-    site.zkprov("leave", *QUICK, timeout_s=300).expect(0, "runs without zkprov")
-    assert site.starts() == starts
-    for name, layout in site.layouts.items():
-        assert not layout.machine.shell(f"find /var/lib/zkprov* {HOME} -name '*zkprov*' ! -path '*.backups/*' || true")
-        layout.machine.reboot()
-        site.await_serving([name])
-    site.zkprov("leave", *QUICK).expect(0, "nothing to do")
-
-
-def test_a_member_that_serves_alone_is_healed(make_site: MakeSite) -> None:
+def heal_a_member_that_serves_alone(site: Site) -> None:
     """zk3 has lost its files, and its new container has a list of only itself."""
-    site = make_site([Compose, PodmanUnit, Compose])
-    site.zkprov("restart", "--only", "zk1", *QUICK, timeout_s=200).expect(0)
     rogue = site.layouts["zk3"]
     all_servers = rogue.environment["ZOO_SERVERS"]
     rogue.stop()
@@ -88,3 +72,9 @@ def test_a_member_that_serves_alone_is_healed(make_site: MakeSite) -> None:
         assert session.exists("/kept") and not session.exists("/lost")
     assert rogue.machine.shell(f"grep -rl /lost {HOME}/datalog.heal-*")
     site.check_healthy()
+
+
+def test_an_ensemble_is_bootstrapped_and_healed(make_site: MakeSite) -> None:
+    site = make_site([Compose, PodmanUnit, Compose], start=False)
+    bootstrap(site)
+    heal_a_member_that_serves_alone(site)

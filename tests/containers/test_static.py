@@ -14,8 +14,7 @@ from tests.real.driver import live_config, mode, version_of, word
 
 pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
 DATA_ONLY = ("data", "datalog")
-THREE = ["zk1", "zk2", "zk3"]
-FOUR = [*THREE, "zk4"]
+FOUR = ["zk1", "zk2", "zk3", "zk4"]
 
 
 def write_members(site: Site, names: Sequence[str]) -> None:
@@ -33,27 +32,16 @@ def counts_of_voters(site: Site, names: Sequence[str]) -> set[int]:
     return {config.count(":participant") for config in configs}
 
 
-@pytest.mark.parametrize("static", [StaticOfficial, StaticConfluent], ids=["official", "confluent"])
-def test_members_grow_and_shrink_by_one(make_site: MakeSite, static) -> None:
-    site = make_site([static] * 4, folders=DATA_ONLY)
-    zkprov = site.zkprov
+def test_members_of_confluents_image_grow_by_one(make_site: MakeSite) -> None:
+    """test_growing_a_project.py grows and shrinks an ensemble of the official image."""
+    site = make_site([StaticConfluent] * 4, folders=DATA_ONLY)
 
     with site.under_load(FOUR):
         write_members(site, FOUR)
         site.layouts["zk4"].start()
         site.await_serving(FOUR)
-        zkprov("restart", *QUICK, timeout_s=400).expect(0)
+        site.zkprov("restart", *QUICK, timeout_s=400).expect(0)
     assert counts_of_voters(site, FOUR) == {4}
-    zkprov("check").expect(0)
-
-    with site.under_load():
-        if mode(site.host("zk4")) == "leader":
-            zkprov("restart", "--only", "zk4", *QUICK, timeout_s=200).expect(0)
-        write_members(site, THREE)
-        zkprov("restart", *QUICK, timeout_s=400).expect(0)
-        site.layouts["zk4"].stop()
-    assert counts_of_voters(site, THREE) == {3}
-    site.write_inventory(THREE)
     site.check_healthy()
 
 

@@ -1,9 +1,8 @@
-"""One cluster for the whole suite. Each test has a namespace of its own."""
+"""One cluster for the whole suite. A test has a namespace of its own, unless its file shares one."""
 
 from __future__ import annotations
 
 import os
-import secrets
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -14,8 +13,8 @@ from tests.debian import Missing
 from tests.images import build
 from tests.kubernetes.cluster import Cluster
 from tests.kubernetes.manifests import NEW, OLD, Document
-from tests.kubernetes.namespace import Namespace
-from tests.kubernetes.user import User, create_account
+from tests.kubernetes.namespace import Namespace, new_namespace
+from tests.kubernetes.user import User, create_account, documented_role
 from zkprov.model.errors import NotHealthyError
 
 
@@ -37,10 +36,8 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 @pytest.fixture
 def namespace(cluster: Cluster) -> Iterator[Namespace]:
     """An empty namespace. `namespace.install(Chart())` starts an ensemble in it."""
-    made = Namespace(cluster, f"test-{secrets.token_hex(3)}")
-    made.create()
-    yield made
-    made.delete()
+    with new_namespace(cluster) as made:
+        yield made
 
 
 @pytest.fixture
@@ -59,3 +56,9 @@ def user_with(namespace: Namespace, tmp_path: Path) -> Callable[[Document], User
         return User(namespace, tmp_path / account, kubeconfig)
 
     return make
+
+
+@pytest.fixture
+def operator(user_with: Callable[[Document], User]) -> User:
+    """Changes are made with the documented Role and no other right."""
+    return user_with(documented_role("roll"))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import secrets
 import socket
 import time
 from collections.abc import Callable, Iterator
@@ -95,8 +96,11 @@ class Namespace:
 
     def voters(self) -> set[int]:
         """How many voters each running server counts. One number means that the servers agree."""
-        answers = [self._send(address, "conf") for address in self.addresses().values()]
-        return {len(re.findall(r"^server\.\d+=.*:participant", answer, re.MULTILINE)) for answer in answers}
+        return set(self.voters_by_pod().values())
+
+    def voters_by_pod(self) -> dict[str, int]:
+        voter = re.compile(r"^server\.\d+=.*:participant", re.MULTILINE)
+        return {name: len(voter.findall(self._send(address, "conf"))) for name, address in self.addresses().items()}
 
     def wait_until_serving(self, count: int) -> None:
         """Waits until there are `count` pods, all ready, with one leader and otherwise followers."""
@@ -156,3 +160,13 @@ class Namespace:
     def _is_observed(self) -> bool:
         statefulset = self._read_statefulset()
         return statefulset["status"].get("observedGeneration") == statefulset["metadata"]["generation"]
+
+
+@contextmanager
+def new_namespace(cluster: Cluster) -> Iterator[Namespace]:
+    namespace = Namespace(cluster, f"test-{secrets.token_hex(3)}")
+    namespace.create()
+    try:
+        yield namespace
+    finally:
+        namespace.delete()

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from tests.kubernetes.manifests import NEW, Chart, Document
 from tests.kubernetes.namespace import Namespace
-from tests.kubernetes.user import User, documented_role
+from tests.kubernetes.user import User
 from tests.kubernetes.writes import no_write_is_lost
 from tests.support.authorities import Authority, key, key_pem, lay
 from zkprov.model.security.sasl import PROVIDER
@@ -90,25 +89,27 @@ def test_restarts_by_the_evidence_of_the_running_pods(namespace: Namespace, admi
 
 
 def test_grows_and_shrinks_although_a_program_writes_the_members(
-    namespace: Namespace, user_with: Callable[[Document], User]
+    namespace: Namespace, operator: User, admin: User
 ) -> None:
-    operator = user_with(documented_role("roll"))
-
-    def change_to(replicas: int, members: int) -> None:
+    def change_to(replicas: int, members: int, advice: str) -> None:
         chart = Chart(replicas, kind="own-program", members=members)
         operator.check(chart).expect(0, "unproven", "write-members")
         namespace.apply_chart(chart)
-        operator.restart().expect(0, "unproven")
+        operator.restart().expect(0, "unproven", advice)
         assert members in namespace.voters()
 
     namespace.install(Chart(kind="own-program"))
+    harmless = Chart(kind="own-program").render(namespace.name).replace("cpu: 100m", "cpu: 150m")
+    answer = admin("check", "--manifest", "-", "--output", "json", text=harmless).expect(0).json
+    assert (answer["verdict"], answer["basis"]) == ("safe", ["dry-run", "running-pods"]), answer
+
     operator.check(Chart(7, kind="own-program")).expect(3, "second ensemble", "write-members", "1. replicas 4")
     with no_write_is_lost(namespace):
-        change_to(4, members=4)
+        change_to(4, members=4, advice="to grow further: replicas 5")
         assert namespace.voters() == {4}
         while namespace.leaders() == ["zk-3"]:
             operator.restart("zk-3").expect(0)
-        change_to(4, members=3)
+        change_to(4, members=3, advice="apply replicas 3")
         operator.check(Chart(kind="own-program")).expect(0)
         namespace.apply_chart(Chart(kind="own-program"))
         namespace.wait_until_serving(3)

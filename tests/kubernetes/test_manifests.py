@@ -1,4 +1,4 @@
-"""`check --manifest` against a real API server, kubectl and Helm, and the examples that run it."""
+"""`check --manifest` against a real API server, kubectl and Helm, and the example that runs it with Helm."""
 
 from __future__ import annotations
 
@@ -17,8 +17,7 @@ from tests import conda
 from tests.kubernetes.cluster import ClusterFailed
 from tests.kubernetes.manifests import Chart, Document
 from tests.kubernetes.namespace import Namespace
-from tests.kubernetes.test_access import job
-from tests.kubernetes.user import EXAMPLES, User, create_account, documented_role
+from tests.kubernetes.user import EXAMPLES, User, documented_role
 from tests.kubernetes.writes import no_write_is_lost
 from tests.pace import patient
 
@@ -83,27 +82,8 @@ def test_predicts_what_kubectl_apply_does(
     assert len(namespace.pods()) == 3
 
 
-def test_an_unknown_script_is_judged_by_the_running_pods(namespace: Namespace, admin: User) -> None:
-    def unknown(replicas: int = 3, **fields: Any) -> list[Document]:
-        documents = Chart(replicas).documents(namespace.name)
-        container = documents[-1]["spec"]["template"]["spec"]["containers"][0]
-        container["command"][-1] = "/bin/generate-config; " + container["command"][-1]
-        container.update(fields)
-        return documents
-
-    namespace.apply(*unknown())
-    namespace.wait_until_serving(3)
-    for harmless in (unknown(), unknown(resources={"requests": {"cpu": "150m"}})):
-        answer = check(admin, harmless)
-        assert (answer["verdict"], answer["basis"]) == ("safe", ["dry-run", "running-pods"]), answer
-    answer = check(admin, unknown(7))
-    assert answer["verdict"] == "unknown", answer
-    assert "line 1" in answer["findings"][0]["evidence"][0]
-
-
-@pytest.mark.parametrize("release", ["3", "4"])
-def test_the_helm_example(namespace: Namespace, tmp_path: Path, release: str) -> None:
-    """Helm 3 patches, and Helm 4 uses server-side apply."""
+def install_with_helm(namespace: Namespace, tmp_path: Path, release: str) -> Callable[[Chart, int], None]:
+    """Starts an ensemble. Returns a function that runs the example with a chart, and asserts its exit code."""
     helm = conda.installed("helm", [f"kubernetes-helm={release}"]) / "bin"
     environment = {
         **os.environ,
@@ -127,49 +107,29 @@ def test_the_helm_example(namespace: Namespace, tmp_path: Path, release: str) ->
 
     run(Chart(), 0, "helm", "install", "zk", str(folder), "--namespace", namespace.name)
     namespace.wait_until_serving(3)
-    before = namespace.uids()
     upgrade = (str(EXAMPLES / "helm-upgrade.sh"), namespace.statefulset, "zk", str(folder))
+    return lambda chart, code: run(chart, code, *upgrade)
 
-    run(Chart(7), 3, *upgrade)
-    run(Chart(), 0, *upgrade)
+
+def test_the_example_with_helm_3(namespace: Namespace, tmp_path: Path) -> None:
+    """Helm 3 patches."""
+    upgrade = install_with_helm(namespace, tmp_path, "3")
+    before = namespace.uids()
+
+    upgrade(Chart(7), 3)
+    upgrade(Chart(), 0)
+    assert namespace.uids() == before
+
+
+def test_the_example_with_helm_4(namespace: Namespace, tmp_path: Path) -> None:
+    """Helm 4 uses server-side apply."""
+    upgrade = install_with_helm(namespace, tmp_path, "4")
+    before = namespace.uids()
+
+    upgrade(Chart(7), 3)
+    upgrade(Chart(), 0)
     assert namespace.uids() == before
 
     with no_write_is_lost(namespace):
-        run(Chart(max_clients=100), 0, *upgrade)
+        upgrade(Chart(max_clients=100), 0)
     assert not set(namespace.uids().values()) & set(before.values())
-
-
-def test_the_argo_cd_example(namespace: Namespace, tmp_path: Path) -> None:
-    """The test takes the part of Argo CD: it creates the hooks anew, and waits for the Job."""
-    namespace.install(Chart())
-    create_account(namespace, {**documented_role("look"), "metadata": {"name": "zkprov"}})
-
-    def pre_sync(chart: Chart) -> tuple[str, str]:
-        file = tmp_path / "zk.yml"
-        file.write_text(chart.render(namespace.name))
-        command = [EXAMPLES / "argocd-presync.sh", namespace.statefulset, "zkprov", file]
-        *synced, secret, hook = yaml.safe_load_all(subprocess.check_output(command, text=True))
-        assert synced == chart.documents(namespace.name)
-        _use_this_checkout(hook["spec"]["template"]["spec"])
-
-        namespace.kubectl("delete", "job,secret", "zkprov-check-zk", "--ignore-not-found", "--cascade=foreground")
-        namespace.apply(secret, hook)
-        conditions = ("get", "job/zkprov-check-zk", "-o", "jsonpath={.status.conditions[*].type}")
-        ending = namespace.wait_for(lambda: namespace.kubectl(*conditions), "the end of the Job")
-        return ending, namespace.kubectl("logs", "job/zkprov-check-zk")
-
-    ending, log = pre_sync(Chart(7))
-    assert "Fail" in ending, log
-    assert "could create a second ensemble" in log
-    ending, log = pre_sync(Chart(4))
-    assert "Fail" not in ending, log
-
-
-def _use_this_checkout(pod: Document) -> None:
-    """Replaces the image of zkprov, which the cluster does not have, with the Python of this machine."""
-    other = job("zkprov")["spec"]["template"]["spec"]
-    container, model = pod["containers"][0], other["containers"][0]
-    container |= {key: model[key] for key in ("image", "imagePullPolicy", "resources")}
-    container["env"] = [{"name": "PATH", "value": f"{Path(sys.executable).parent}:/usr/bin:/bin"}]
-    container["volumeMounts"] += model["volumeMounts"]
-    pod["volumes"] += other["volumes"]

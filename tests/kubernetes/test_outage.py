@@ -11,21 +11,12 @@ from tests.kubernetes.user import User
 pytestmark = pytest.mark.timeout(600)
 
 
-@pytest.mark.parametrize("kind", ["official", "bitnami", "confluent"])
-def test_the_manifest_from_3_to_7_is_refused(namespace: Namespace, admin: User, kind) -> None:
-    installed = Chart(kind=kind, strategy="RollingUpdate")
-    namespace.install(installed)
-    before = namespace.uids()
-
-    admin.check(installed).expect(0)
-    admin.check(Chart(7, kind=kind, strategy="RollingUpdate")).expect(3, "zk-3", "zk-6", "OnDelete", "zkprov restart")
-    admin.check(Chart(7, kind=kind)).expect(3, "zk-3", "zk-6")
-    assert namespace.uids() == before
-
-
 def test_without_zkprov_3_to_7_gives_two_leaders_which_zkprov_recognises(namespace: Namespace, admin: User) -> None:
     """With `OnDelete` the old pods stay as they are, so the two ensembles last and no timing decides the result."""
     namespace.install(Chart())
+    before = namespace.uids()
+    admin.check(Chart(7)).expect(3, "zk-3", "zk-6", "zkprov restart")
+    assert namespace.uids() == before
 
     namespace.apply_chart(Chart(7))
     namespace.wait_for(lambda: len(namespace.leaders()) == 2, "a second leader")

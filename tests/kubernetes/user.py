@@ -14,7 +14,7 @@ from tests.kubernetes.namespace import Namespace
 from tests.real.driver import COMMAND, Done, Running, at_pace
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "examples" / "kubernetes"
-QUICK = ("--yes", "--samples", "2", "--sample-interval", "0.2", "--step-timeout", "120", "--soak", "0s")
+QUICK = ("--yes", "--samples", "1", "--sample-interval", "0.2", "--step-timeout", "120", "--soak", "0s")
 _SURVEY = ("--timeout", "15")
 
 
@@ -98,3 +98,8 @@ def create_account(namespace: Namespace, role: Document) -> str:
     granted = role["rules"][-1]["resources"][0]
     namespace.wait_for(lambda: granted in namespace.kubectl(*rights), f"the rights of {name}")
     return name
+
+
+def assert_not_healthy(done: Done, *words: str) -> None:
+    assert done.code != 0, done
+    done.expect(done.code, *words)

@@ -121,3 +121,11 @@ def test_wrong_usage_asks_no_cluster(
     assert result.code == 2, result
     assert words in result.text
     assert not zk.cluster.asked
+
+
+@pytest.mark.parametrize("resource", ["statefulsets", "pods", "pods/portforward", "pods/exec"])
+def test_a_missing_permission_is_named(zk: FakeStatefulSet, check: Check, resource: str) -> None:
+    zk.cluster.forbidden.add(resource)
+    result = check([manifest(4)])
+    assert result.code != 0, result
+    assert resource in result.text

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import msgspec
@@ -13,11 +14,12 @@ from tests.hosts.conftest import _boot, ending_connections
 from tests.hosts.machines import Machines
 from tests.hosts.operator import BRIEF, QUICK, Operator
 from tests.real.driver import mode, wait_for
-from tests.real.latent_faults import FAULTS, Ground, Where, try_fault
+from tests.real.latent_faults import FAULTS, Ground, SharedGround, Where, Who, name_fault, try_all_commands
 from zkprov.observe.host.links import LISTEN_S
 
 pytestmark = pytest.mark.real
-ON_HOSTS = [name for name, fault in FAULTS.items() if fault.where is Where.HOSTS] + ["the snapshots were deleted"]
+OF_JOINER = "a firewall rejects the joiner's quorum port"
+OF_MEMBERS = [name for name, fault in FAULTS.items() if fault.where is Where.HOSTS and name != OF_JOINER]
 DISKS = "three members with names"
 VARIABLES = {"KEPT": "/root/kept", "UNIT": "/etc/systemd/system/zookeeper.service"}
 
@@ -39,11 +41,10 @@ def named_members(machines_to_cut: Machines, zookeeper_archive, tmp_path_factory
     return machines_to_cut
 
 
-@pytest.fixture
-def ground(named_members: Machines, zookeeper_archive, tmp_path: Path) -> Iterator[Ground]:
-    machines = named_members
+@contextmanager
+def booted(machines: Machines, archive: tuple[Path, str], folder: Path) -> Iterator[Ground]:
     _boot(machines, DISKS)
-    operator = Operator(machines, zookeeper_archive, tmp_path, BRIEF)
+    operator = Operator(machines, archive, folder, BRIEF)
     zkprov = with_names(operator, 4)
     # the test itself cannot resolve the names
     *members, joiner = (msgspec.structs.replace(h, address=machines[h.name].address) for h in operator.hosts())
@@ -58,29 +59,51 @@ def ground(named_members: Machines, zookeeper_archive, tmp_path: Path) -> Iterat
         machine.shell("nft delete table inet latent || true")
 
 
-@pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", ON_HOSTS)
-def test_a_latent_fault_is_named_before_any_act(name: str, ground: Ground) -> None:
-    try_fault(ground, FAULTS[name], QUICK)
+@pytest.fixture
+def ground(named_members: Machines, zookeeper_archive, tmp_path: Path) -> Iterator[Ground]:
+    """For other files. It boots the machines of `shared` again, so one file cannot use both."""
+    with booted(named_members, zookeeper_archive, tmp_path) as own:
+        yield own
+
+
+@pytest.fixture(scope="module")
+def shared(named_members: Machines, zookeeper_archive, tmp_path_factory) -> Iterator[SharedGround]:
+    made = SharedGround(lambda: booted(named_members, zookeeper_archive, tmp_path_factory.mktemp("latent")))
+    with closing(made):
+        yield made
 
 
 @pytest.mark.timeout(600)
-def test_no_listener_outlives_a_killed_zkprov(ground: Ground) -> None:
-    fault = FAULTS["a firewall drops the election port"]
-    follower = ground.hosts[fault.stopped]
+@pytest.mark.parametrize("name", [*OF_MEMBERS, "the snapshots were deleted"])
+def test_a_latent_fault_is_named_before_any_act(name: str, shared: SharedGround) -> None:
+    with shared.borrow() as ensemble:
+        name_fault(ensemble, FAULTS[name], QUICK, ("check", "restart"))
 
-    def is_listening() -> bool:
-        with socket.socket() as probe:
-            return probe.connect_ex((follower.address, follower.quorum_port)) == 0
 
-    # the listener waits for a greeting that does not arrive
-    ground.shell(
-        fault.on,
-        "nft 'table inet latent { chain rules { type filter hook output priority 0; tcp dport 2888 drop; }; }'",
-    )
-    running = ground.zkprov.start("check", "--timeout", "20")
-    wait_for(is_listening, 60, "zkprov's listener")
-    running.process.kill()
-    running.wait()
-    wait_for(lambda: not is_listening(), 2 * LISTEN_S, "the end of the listener")
-    assert ground.all_serve()
+@pytest.mark.timeout(600)
+def test_no_listener_outlives_a_killed_zkprov(shared: SharedGround) -> None:
+    with shared.borrow() as ensemble:
+        follower = ensemble.hosts[Who.FOLLOWER]
+
+        def is_listening() -> bool:
+            with socket.socket() as probe:
+                return probe.connect_ex((follower.address, follower.quorum_port)) == 0
+
+        # the listener waits for a greeting that does not arrive
+        ensemble.shell(
+            Who.LEADER,
+            "nft 'table inet latent { chain rules { type filter hook output priority 0; tcp dport 2888 drop; }; }'",
+        )
+        running = ensemble.zkprov.start("check", "--timeout", "20")
+        wait_for(is_listening, 60, "zkprov's listener")
+        running.process.kill()
+        running.wait()
+        wait_for(lambda: not is_listening(), 2 * LISTEN_S, "the end of the listener")
+        assert ensemble.all_serve()
+        ensemble.shell(Who.LEADER, "nft delete table inet latent")
+
+
+@pytest.mark.timeout(600)
+def test_a_fault_of_the_joiner_stops_only_its_addition(shared: SharedGround) -> None:
+    with shared.borrow() as ensemble:
+        try_all_commands(ensemble, FAULTS[OF_JOINER], QUICK)

@@ -11,11 +11,12 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from enum import StrEnum
 from typing import NamedTuple
 
-from tests.real.driver import Load, Zkprov, mode, wait_for
+from tests.real.driver import Done, Load, Zkprov, mode, wait_for
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.suggestion import parse_suggestion
 
@@ -41,6 +42,8 @@ class Fault(NamedTuple):
     """`source`: where ZooKeeper fails. `said`: a pattern for the cause. `stopped`: the member whose stop would bring the fault out.
 
     `stopped` is None for a fault of the joiner. `restarts`: whether `plant` and `repair` need a restart to take effect.
+    `needs_new_data`: whether zkprov suggests that, because an operator has no copy with which to undo the fault.
+    `blocks_joiner`: whether this fault of a member also keeps a new server out.
     """
 
     source: str
@@ -51,6 +54,8 @@ class Fault(NamedTuple):
     on: Who = Who.FOLLOWER
     stopped: Who | None = Who.FOLLOWER
     restarts: bool = False
+    needs_new_data: bool = False
+    blocks_joiner: bool = False
 
 
 def _edit(file: str, command: str) -> tuple[str, str]:
@@ -79,10 +84,17 @@ def _drop_in(section: str, line: str) -> tuple[str, str]:
     return f"{write}; systemctl daemon-reload", "rm $UNIT.d/latent.conf; systemctl daemon-reload"
 
 
-def _overwrite(files: str, at: int) -> str:
-    return f"for file in {files}; do printf junk | dd of=$file bs=1 seek={at} conv=notrunc status=none; done"
+def _damage(folder: str, files: str) -> tuple[str, str]:
+    """Overwrites four bytes of each file, and puts only these back, because the server may append to the file."""
+    write = f"dd of={folder}/$file bs=1 seek=40 count=4 conv=notrunc status=none"
+    each_file = f"cd $KEPT; for file in {files}; do"
+    return (
+        f"mkdir $KEPT; cp {folder}/{files} $KEPT; {each_file} printf junk | {write}; done",
+        f"{each_file} {write} if=$file skip=40; done",
+    )
 
 
+PATIENT = ("--timeout", "20")
 ZOO_CFG = "$CONF/zoo.cfg"
 STATIC_LIST = (
     f"sed -i /^dynamicConfigFile=/d {ZOO_CFG} && grep -h ^server $CONF/zoo.cfg.dynamic.* | sort -u >>{ZOO_CFG}"
@@ -142,15 +154,21 @@ FAULTS = {
     "dataLogDir was changed": Fault("FileTxnSnapLog", *_setting("dataLogDir=$DATA", "dataLogDir=$LOGS"), "/datalog"),
     # -- the start: the data
     "the snapshots were deleted": Fault(
-        "FileTxnSnapLog.restore", "rm $DATA/version-2/snapshot.*", NEW_DATA, "no complete snapshot"
+        "FileTxnSnapLog.restore",
+        "mkdir $KEPT; mv $DATA/version-2/snapshot.* $KEPT",
+        "mv $KEPT/* $DATA/version-2",
+        "no complete snapshot",
+        needs_new_data=True,
     ),
     "the snapshots are damaged": Fault(
-        "FileSnap.deserialize", _overwrite("$DATA/version-2/snapshot.*", 40), NEW_DATA, "correct checksum"
+        "FileSnap.deserialize", *_damage("$DATA/version-2", "snapshot.*"), "correct checksum", needs_new_data=True
     ),
     "a transaction is damaged": Fault(
-        "FileTxnLog.next", _overwrite("$LOGS/version-2/log.*", 40), NEW_DATA, "damaged transaction"
+        "FileTxnLog.next", *_damage("$LOGS/version-2", "log.*"), "damaged transaction", needs_new_data=True
     ),
-    "the logs were deleted": Fault("FileTxnLog.append", "rm $LOGS/version-2/log.*", NEW_DATA, "was deleted"),
+    "the logs were deleted": Fault(
+        "FileTxnLog.append", "rm $LOGS/version-2/log.*", NEW_DATA, "was deleted", needs_new_data=True
+    ),
     "a snapshot is among the logs": Fault(
         "FileTxnSnapLog.checkLogDir",
         "touch $LOGS/version-2/snapshot.0.bak",
@@ -192,7 +210,7 @@ FAULTS = {
         Where.TLS_LAB,
     ),
     "all certificates were replaced": Fault(
-        "X509Util", NEW_AUTHORITY, "cp $KEPT/* $TLS", "rejects the certificate", Where.TLS_LAB
+        "X509Util", NEW_AUTHORITY, "cp $KEPT/* $TLS", "rejects the certificate", Where.TLS_LAB, blocks_joiner=True
     ),
     "the password does not suit the key store": Fault(
         "X509Util",
@@ -246,7 +264,12 @@ FAULTS = {
     ),
     # -- the sync
     "the leader takes no new followers": Fault(
-        "Learner.connectToLeader", *_firewall("tcp dport 2888 drop"), ":2888", Where.HOSTS, Who.LEADER
+        "Learner.connectToLeader",
+        *_firewall("tcp dport 2888 drop"),
+        ":2888",
+        Where.HOSTS,
+        Who.LEADER,
+        blocks_joiner=True,
     ),
     "the server's user may not connect": Fault(
         "Learner.connectToLeader",
@@ -263,7 +286,10 @@ FAULTS = {
         stopped=Who.LEADER,
     ),
     "acceptedEpoch is above the leader's": Fault(
-        "Learner.registerWithLeader", "printf 99 >$DATA/version-2/acceptedEpoch", NEW_DATA, "acceptedEpoch is 99"
+        "Learner.registerWithLeader",
+        *_edit("$DATA/version-2/acceptedEpoch", "printf 99 >$DATA/version-2/acceptedEpoch"),
+        "acceptedEpoch is 99",
+        needs_new_data=True,
     ),
     "its ticks are too short": Fault(
         "Learner.readPacket", *_setting("tickTime=2", "tickTime=2000"), "the leader pings every"
@@ -304,9 +330,14 @@ class Ground:
         self.stop = stop
         self._run = run
         self._variables = variables
-        leader = wait_for(lambda: next((host for host in members if mode(host) == "leader"), None))
-        follower, other = (host for host in members if host is not leader)
-        self.hosts = {Who.LEADER: leader, Who.FOLLOWER: follower, Who.OTHER_FOLLOWER: other, Who.JOINER: joiner}
+        self.is_changed = False
+        self.hosts = {Who.JOINER: joiner}
+        self.assign_roles()
+
+    def assign_roles(self) -> None:
+        leader = wait_for(lambda: next((host for host in self.members if mode(host) == "leader"), None))
+        follower, other = (host for host in self.members if host is not leader)
+        self.hosts = {**self.hosts, Who.LEADER: leader, Who.FOLLOWER: follower, Who.OTHER_FOLLOWER: other}
 
     def shell(self, who: Who, command: str) -> None:
         host = self.hosts[who]
@@ -329,48 +360,114 @@ class Ground:
         return all(mode(host) for host in self.members)
 
 
-def try_fault(ground: Ground, fault: Fault, quick: Sequence[str]) -> None:
+class SharedGround:
+    """One ensemble for many tests. The test after one that has failed, or has changed the members, gets a new one."""
+
+    def __init__(self, make: Callable[[], AbstractContextManager[Ground]]) -> None:
+        self._make = make
+        self._ending = ExitStack()
+        self._intact: Ground | None = None
+
+    @contextmanager
+    def borrow(self) -> Iterator[Ground]:
+        ground = self._intact
+        self._intact = None
+        if ground is None:
+            self.close()  # only now, so that the report of a failure still finds the logs
+            ground = self._ending.enter_context(self._make())
+        ground.assign_roles()
+        yield ground
+        self._intact = None if ground.is_changed else ground
+
+    def close(self) -> None:
+        self._ending.close()
+
+
+def name_fault(ground: Ground, fault: Fault, quick: Sequence[str], asked: Sequence[str]) -> None:
+    """Each of the commands `asked` refuses before it acts, and names the cause. After the repair, `check` passes."""
+    commands = _commands(ground, fault, quick)
+    with _under_load(ground):
+        _plant(ground, fault, quick)
+        try:
+            for name in [*asked, "add-node"] if fault.blocks_joiner else asked:
+                _expect_refusal(ground.zkprov(*commands[name], timeout_s=300), fault)
+            if fault.needs_new_data:
+                _suggested_repair(ground, fault.on)
+            assert ground.all_serve()
+        finally:
+            _repair(ground, fault, quick)
+        ground.zkprov(*commands["check"], timeout_s=300).expect(0)
+
+
+def try_all_commands(ground: Ground, fault: Fault, quick: Sequence[str]) -> None:
     """Each command refuses before it acts and names the cause, or ends with all members serving. After the repair, it succeeds."""
-    zkprov = ground.zkprov
-    quick = (*quick, "--timeout", "20")
-    faulty = ground.hosts[fault.on]
+    commands = _commands(ground, fault, quick)
+    ground.is_changed = True
+    with _under_load(ground):
+        _plant(ground, fault, quick)
+        answers = {name: ground.zkprov(*words, timeout_s=300) for name, words in commands.items()}
+        refused = [name for name, done in answers.items() if done.code]
+        assert set(refused) >= ({"check", "ok-to-stop", "restart"} if fault.stopped else {"add-node"}), answers
+        for name in refused:
+            _expect_refusal(answers[name], fault)
+        assert ground.all_serve()
+
+        _repair(ground, fault, quick)
+        for name in refused:
+            ground.zkprov(*commands[name], timeout_s=300).expect(0)
+    assert mode(ground.hosts[Who.JOINER]) in ("follower", "leader")
+
+
+def _commands(ground: Ground, fault: Fault, quick: Sequence[str]) -> dict[str, tuple[str, ...]]:
     stopped = ground.hosts[fault.stopped or Who.FOLLOWER].name
-    commands = {
-        "check": ("check", "--timeout", "20"),
-        "ok-to-stop": ("ok-to-stop", stopped, "--timeout", "20"),
-        "restart": ("restart", "--only", stopped, *quick),
-        "add-node": ("add-node", ground.hosts[Who.JOINER].name, *quick),
+    return {
+        "check": ("check", *PATIENT),
+        "ok-to-stop": ("ok-to-stop", stopped, *PATIENT),
+        "restart": ("restart", "--only", stopped, *quick, *PATIENT),
+        "add-node": ("add-node", ground.hosts[Who.JOINER].name, *quick, *PATIENT),
     }
 
-    def change(command: str) -> None:
-        ground.shell(fault.on, command)
-        if fault.restarts:
-            zkprov("restart", "--only", faulty.name, *quick).expect(0)
 
+@contextmanager
+def _under_load(ground: Ground) -> Iterator[None]:
+    """Afterwards, each member serves and has each acknowledged write."""
     with Load(ground.members, per_s=20) as load:
-        change(fault.plant)
-        assert ground.all_serve()
-        answers = {name: zkprov(*words, timeout_s=300) for name, words in commands.items()}
-        refused = {name for name, done in answers.items() if done.code}
-        assert refused >= ({"check", "ok-to-stop", "restart"} if fault.stopped else {"add-node"}), answers
-        for name in refused:
-            assert answers[name].code in (3, 4) and re.search(fault.said, answers[name].said), answers[name]
-            assert name in ("check", "ok-to-stop") or "Refused" in answers[name].said, answers[name]
-        assert ground.all_serve()
-
-        if fault.repair == NEW_DATA:
-            _type_suggestions(ground, fault.on, quick)
-        else:
-            change(fault.repair)
-        for name in (name for name in commands if name in refused):
-            zkprov(*commands[name], timeout_s=300).expect(0)
-    assert ground.all_serve() and mode(ground.hosts[Who.JOINER]) in ("follower", "leader")
+        yield
+    assert ground.all_serve()
     assert load.acknowledged and not any(load.missing(host) for host in ground.members)
 
 
-def _type_suggestions(ground: Ground, who: Who, quick: Sequence[str]) -> None:
-    (reason,) = ground.zkprov("ok-to-stop", ground.hosts[who].name, "--timeout", "20", "-o", "json").json["reasons"]
+def _expect_refusal(done: Done, fault: Fault) -> None:
+    assert done.code in (3, 4) and re.search(fault.said, done.said), done
+    assert done.arguments[0] in ("check", "ok-to-stop") or "Refused" in done.said, done
+
+
+def _plant(ground: Ground, fault: Fault, quick: Sequence[str]) -> None:
+    _change(ground, fault, f'rm -rf "$KEPT"; {fault.plant}', quick)
+    assert ground.all_serve()
+
+
+def _repair(ground: Ground, fault: Fault, quick: Sequence[str]) -> None:
+    if fault.repair != NEW_DATA:
+        _change(ground, fault, fault.repair, quick)
+        return
+    move, replace = _suggested_repair(ground, fault.on)
+    ground.stop(ground.hosts[fault.on])
+    ground.shell(fault.on, move)
+    ground.zkprov(*replace.split()[1:], *quick, *PATIENT, timeout_s=300).expect(0)
+
+
+def _change(ground: Ground, fault: Fault, command: str, quick: Sequence[str]) -> None:
+    ground.shell(fault.on, command)
+    if fault.restarts:
+        ground.zkprov("restart", "--only", ground.hosts[fault.on].name, *quick, *PATIENT).expect(0)
+
+
+def _suggested_repair(ground: Ground, who: Who) -> tuple[str, str]:
+    """The commands that move the data of the stopped server aside, and that give it the data of the others."""
+    host = ground.hosts[who]
+    (reason,) = ground.zkprov("ok-to-stop", host.name, *PATIENT, "-o", "json").json["reasons"]
     _stop, move, replace = (parse_suggestion(line).command for line in reason["next"])
-    ground.stop(ground.hosts[who])
-    ground.shell(who, move)
-    ground.zkprov(*replace.split()[1:], *quick, timeout_s=300).expect(0)
+    assert move.startswith(f"mv {host.data_dir}/version-2 "), reason
+    assert replace.startswith(f"zkprov replace-node {host.name} --same-host"), reason
+    return move, replace

@@ -5,35 +5,42 @@ from __future__ import annotations
 import socket
 import subprocess
 import sys
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from functools import partial
 from pathlib import Path
 
 import pytest
 
+from tests.real.conftest import MakeLab
 from tests.real.driver import QUICK, Load, Zkprov, mode
-from tests.real.latent_faults import FAULTS, UNCHECKED, Ground, Where, try_fault
+from tests.real.latent_faults import FAULTS, UNCHECKED, Ground, SharedGround, Where, name_fault, try_all_commands
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab import certificates
 from zkprov.model.security.tls_mode import TlsMode
 
 pytestmark = pytest.mark.real
-IN_LABS = [name for name, fault in FAULTS.items() if fault.where is not Where.HOSTS]
+WITHOUT_UNDO = "the logs were deleted"
+WITHOUT_TLS = [name for name, fault in FAULTS.items() if fault.where is Where.LAB and name != WITHOUT_UNDO]
+WITH_TLS = [name for name, fault in FAULTS.items() if fault.where is Where.TLS_LAB]
+ASKED = ("check", "ok-to-stop", "restart")
 
 
-@pytest.mark.parametrize("name", IN_LABS)
-def test_a_latent_fault_is_named_before_any_act(name: str, make_lab, tmp_path: Path) -> None:
-    fault = FAULTS[name]
-    lab = make_lab(3, spares=1, **({"posture": TlsMode.QUORUM} if fault.where is Where.TLS_LAB else {}))
-    certificates.make(tmp_path / "tls")
-    (tmp_path / "tls.cfg").write_text(
+@contextmanager
+def in_a_lab(make_lab: MakeLab, folders: pytest.TempPathFactory, posture: TlsMode) -> Iterator[Ground]:
+    folder = folders.mktemp("latent")
+    lab = make_lab(3, spares=1, posture=posture)
+    certificates.make(folder / "tls")
+    (folder / "tls.cfg").write_text(
         "sslQuorum=true\n"
-        f"ssl.quorum.keyStore.location={tmp_path}/tls/{certificates.SERVER}\n"
-        f"ssl.quorum.trustStore.location={tmp_path}/tls/{certificates.CA}\n"
+        f"ssl.quorum.keyStore.location={folder}/tls/{certificates.SERVER}\n"
+        f"ssl.quorum.trustStore.location={folder}/tls/{certificates.CA}\n"
     )
     variables = {
-        "KEPT": str(tmp_path / "kept"),
+        "KEPT": str(folder / "kept"),
         "PYTHON": sys.executable,
         "TLS": str(Path(lab.host(1).trust_store).parent),
-        "TLS_LINES": str(tmp_path / "tls.cfg"),
+        "TLS_LINES": str(folder / "tls.cfg"),
     }
 
     def run(_host, command: str) -> None:
@@ -42,7 +49,40 @@ def test_a_latent_fault_is_named_before_any_act(name: str, make_lab, tmp_path: P
     def stop(host) -> None:
         LocalHost(host).service.stop(20)
 
-    try_fault(Ground(Zkprov(lab, tmp_path / "runs"), lab.founders, lab.host(4), run, stop, variables), fault, QUICK)
+    try:
+        yield Ground(Zkprov(lab, folder / "runs"), lab.founders, lab.host(4), run, stop, variables)
+    finally:
+        lab.down()
+
+
+@pytest.fixture(scope="module")
+def plain(make_shared_lab: MakeLab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SharedGround]:
+    with closing(SharedGround(partial(in_a_lab, make_shared_lab, tmp_path_factory, TlsMode.PLAIN))) as shared:
+        yield shared
+
+
+@pytest.fixture(scope="module")
+def with_tls(make_shared_lab: MakeLab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SharedGround]:
+    with closing(SharedGround(partial(in_a_lab, make_shared_lab, tmp_path_factory, TlsMode.QUORUM))) as shared:
+        yield shared
+
+
+@pytest.mark.parametrize("name", WITHOUT_TLS)
+def test_a_latent_fault_is_named_before_any_act(name: str, plain: SharedGround) -> None:
+    with plain.borrow() as ground:
+        name_fault(ground, FAULTS[name], QUICK, ASKED)
+
+
+@pytest.mark.timeout(300)
+def test_the_suggested_commands_repair_a_member_and_changes_succeed(plain: SharedGround) -> None:
+    with plain.borrow() as ground:
+        try_all_commands(ground, FAULTS[WITHOUT_UNDO], QUICK)
+
+
+@pytest.mark.parametrize("name", WITH_TLS)
+def test_a_latent_fault_of_tls_is_named_before_any_act(name: str, with_tls: SharedGround) -> None:
+    with with_tls.borrow() as ground:
+        name_fault(ground, FAULTS[name], QUICK, ASKED)
 
 
 def test_the_measurements_are_harmless_and_do_not_disturb_each_other(make_lab, tmp_path: Path) -> None:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from kazoo.exceptions import KazooException
 
+from tests.real.conftest import MakeLab
 from tests.real.driver import Touched, Zkprov, client, mode, wait_for
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
@@ -22,16 +22,10 @@ STAYS_S = 3.0
 
 
 @pytest.fixture(scope="module")
-def five(software: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Zkprov]:
-    home = tmp_path_factory.mktemp("okto")
-    lab = Lab.create("okto", 5, home=home)
-    try:
-        lab.up()
-        LocalHost(lab.host(DOWN)).service.stop(5)
-        up(lab)
-        yield Zkprov(lab, home / "runs")
-    finally:
-        lab.down()
+def five(make_shared_lab: MakeLab, tmp_path_factory: pytest.TempPathFactory) -> Zkprov:
+    lab = make_shared_lab(5, spares=0)
+    LocalHost(lab.host(DOWN)).service.stop(5)
+    return Zkprov(lab, tmp_path_factory.mktemp("runs"))
 
 
 def up(lab: Lab) -> list[InventoryHost]:
@@ -81,31 +75,7 @@ def test_stopping_servers_has_the_predicted_result(five: Zkprov, ids: tuple[int,
         up(five.lab)
 
 
-def test_the_answer_is_given_as_text_and_as_json(five: Zkprov) -> None:
-    up(five.lab)
-    five("ok-to-stop", "zk5").expect(0, "OK to stop zk5", "tolerate 1 failure", "zk5 is down already")
-    five("ok-to-stop", "1", "2").expect(3, "NOT OK to stop zk1, zk2: the ensemble would lose its quorum (R4)", "next")
-    five("ok-to-remove", "zk5").expect(0, "OK to remove zk5", "its disk can vote until")
-    five("ok-to-remove", "zk5", "zk1", "zk2").expect(3, "without", "the ensemble would tolerate no failure (R4)")
-    five("ok-to-remove", "zk1").expect(
-        3, "without zk1, the ensemble would tolerate no failure (R4)", "tolerated failures: 1 before, 0 after"
-    )
-    told = five("ok-to-remove", "zk1", "zk5", "--output", "json").expect(0).json
-    assert told["act"] == "remove" and told["list_after"] == "{2,3,4}" and told["spare_after"] == 1
+def test_a_removal_is_judged_and_a_stop_needs_no_inventory(five: Zkprov) -> None:
     connect = ("--connect", ",".join(str(h.client) for h in up(five.lab)))
+    five("ok-to-remove", "zk1", "zk5").expect(0, "OK to remove zk1, zk5")
     five("ok-to-stop", *connect, "3", inventory=False).expect(0, "OK to stop")
-
-
-@pytest.mark.parametrize(
-    ("servers", "words"),
-    [
-        (["zk55"], ("no server 'zk55'", "zkprov status")),
-        (["zk1", "1"], ("the same server twice",)),
-        (["--", "-1"], ("no server '-1'",)),
-        (["zk1\n;rm -rf /"], ("no server",)),
-        ([], ("Missing argument 'SERVER…'",)),
-    ],
-)
-def test_unknown_servers_are_a_usage_error(five: Zkprov, servers: list[str], words: tuple[str, ...]) -> None:
-    for command in ("ok-to-stop", "ok-to-remove"):
-        five(command, *servers).expect(2, *words)

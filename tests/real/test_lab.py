@@ -118,7 +118,7 @@ def test_two_labs_run_at_once_and_neither_is_the_default(make_lab) -> None:
     assert modes(one, 1) == ["leader"]
 
 
-def test_a_killed_server_is_started_again_by_up_with_its_data(make_lab) -> None:
+def test_a_server_can_be_killed_started_by_up_frozen_thawed_and_wiped(make_lab) -> None:
     lab = make_lab(3)
     kill(lab, 2)
     assert mode(lab.host(2).client_port) == ""
@@ -126,9 +126,6 @@ def test_a_killed_server_is_started_again_by_up_with_its_data(make_lab) -> None:
     assert lab.up() is True
     assert "" not in modes(lab, 1, 2, 3)
 
-
-def test_a_server_can_be_frozen_thawed_and_wiped(make_lab) -> None:
-    lab = make_lab(3)
     freeze(lab, 1)
     assert LocalHost(lab.host(1)).service.is_active(), "a frozen server is a running one"
     assert mode(lab.host(1).client_port) == ""

@@ -12,7 +12,7 @@ from kazoo.protocol.serialization import Create
 from kazoo.security import OPEN_ACL_UNSAFE
 
 from tests.real.conftest import MakeLab
-from tests.real.driver import QUICK, Zkprov, client, edited_inventory, wait_for, word
+from tests.real.driver import Zkprov, client, edited_inventory, wait_for, word
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
@@ -27,10 +27,10 @@ SEQUENTIAL_WITH_TTL = 6
 def test_a_joiner_reads_znodes_that_are_larger_than_the_default(make_lab: MakeLab, tmp_path: Path) -> None:
     """The members were given the flag long ago, and the inventory never heard of it."""
     lab = make_lab(3, tick_ms=1000)
-    flags = {"zkprov_jvm_flags": [*lab.host(1).jvm_flags, FLAG]}
     zkprov = Zkprov(lab, tmp_path / "runs")
-    with_flag = zkprov.with_inventory(edited_inventory(lab, tmp_path / "with.yml", everywhere=flags))
-    with_flag("restart", "--config", *QUICK).expect(0)
+    for host in lab.founders:
+        Path(host.config_dir, "jvm_flags").write_text("".join(f"{flag}\n" for flag in (*host.jvm_flags, FLAG)))
+    restart_with(lab, lab.founders)
     with client(*lab.founders) as session:
         # more than the default, and the same again for what a leader adds
         session.create("/large", b"x" * 3_000_000)

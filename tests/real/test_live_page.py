@@ -16,7 +16,7 @@ from tests.unit.cli.inspect.test_status_server import free_port
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.outage import make_outage
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("live-page")]
+pytestmark = pytest.mark.real
 PATIENCE_S = 120
 
 

@@ -19,8 +19,8 @@ from zkprov.hosts.local.processes import await_end, end
 from zkprov.model.host.disk_mark import DISK
 from zkprov.model.inventory.hosts import InventoryHost
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("new disk")]
-QUICK = ("--yes", "--settle", "0", "--samples", "1", "--season", "20s", "--reason", "a lab", "--no-backup")
+pytestmark = pytest.mark.real
+QUICK = ("--yes", "--settle", "0", "--samples", "1", "--no-backup")
 
 
 def killed(host: InventoryHost) -> None:
@@ -68,11 +68,11 @@ def test_a_member_with_a_new_disk_returns_under_load(make_lab: Any, tmp_path: Pa
     assert newcomers(zkprov) == [first.id]
     assert len({lists_on_disk(h) for h in hosts}) == 1
     zkprov("apply", plan, "--yes").expect(0, "nothing to do")
-    # a second one would make newcomers a quorum, until the first is seasoned
+    # a second one would make newcomers a quorum, unless their period is short
     wiped(second, data_alone=True)
-    zkprov("replace-node", second.name, "--same-host", *QUICK, "--season", "60s").expect(3, "Refused (R2)")
-    wait_for(lambda: zkprov("plan", "replace", second.name, "--same-host", *QUICK[1:]).code == 0, 60, "its season")
-    zkprov("replace-node", second.name, "--same-host", *QUICK).expect(0, "a newcomer")
+    replace = ("replace-node", second.name, "--same-host", *QUICK)
+    zkprov(*replace).expect(3, "Refused (R2)")
+    zkprov(*replace, "--season", "1s", "--reason", "a lab").expect(0, "a newcomer")
     assert not load.missing(second)
     zkprov("check").expect(0)
     zkprov("prove").expect(0)

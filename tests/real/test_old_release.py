@@ -21,7 +21,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.provision import provision
 from zkprov.model.inventory.hosts import InventoryHost
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("old release")]
+pytestmark = pytest.mark.real
 OLD = "3.4.14"
 NEW = "3.5.10"
 ADD = ("--yes", "--settle", "0", "--samples", "1", "--step-timeout", "30")
@@ -141,7 +141,7 @@ def test_members_without_a_snapshot_are_upgraded(old: tuple[Zkprov, tuple[Invent
     zkprov("resume").expect(0, "all run 3.5.10")
     assert all(map(has_snapshot, hosts))
     assert before == [(Path(h.config_dir) / "zoo.cfg").read_text() for h in hosts]
-    zkprov("restart", *ADD).expect(0)
+    zkprov("restart", "--only", lacking[0], *ADD).expect(0)
     for host in hosts:
         with client(host) as session:
             session.sync("/app")

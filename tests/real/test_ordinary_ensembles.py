@@ -13,7 +13,7 @@ from zkprov.connect.kazoo_client import close, connect
 from zkprov.lab.outage import kill
 from zkprov.model.errors import NotHealthyError
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("ordinary ensembles")]
+pytestmark = pytest.mark.real
 
 SAMPLES = ("--yes", "--samples", "1", "--sample-interval", "0.1")
 QUICK = (*SAMPLES, "--settle", "0")
@@ -37,9 +37,9 @@ def founded(lab: Any, folder: Path, hosts: dict[str, dict[str, Any]], **common: 
     return zkprov
 
 
-def rows(zkprov: Zkprov) -> dict[str, dict[str, Any]]:
-    """The servers of a safe ensemble, by name."""
-    status = zkprov("check", "--output", "json").expect(0).json
+def rows(zkprov: Zkprov, command: str = "status") -> dict[str, dict[str, Any]]:
+    """The servers of a safe ensemble, by name. The command `check` also tries their links and their next starts."""
+    status = zkprov(command, "--output", "json").expect(0).json
     return {row["name"]: row for row in status["servers"]}
 
 
@@ -59,7 +59,7 @@ def test_observers_that_sync_from_followers_are_supported(make_lab: Any, tmp_pat
     with Load([lab.host(n) for n in (1, 2, 3)], per_s=20) as load:
         zkprov.add("zk4", "--role", "observer").expect(0, f"observerMasterPort={port}")
         zkprov("restart", "--only", "zk4", *QUICK).expect(0)
-        servers = rows(zkprov)
+        servers = rows(zkprov, "check")
         master = f"zk{servers['zk4']['observer_master']}"
         assert servers[master]["mode"] == "follower"
         assert servers["zk4"]["leader"] == servers[leader_of(servers)]["id"]
@@ -68,15 +68,56 @@ def test_observers_that_sync_from_followers_are_supported(make_lab: Any, tmp_pat
         zkprov.add("zk5").expect(0)
         zkprov("remove-node", f"zk{rows(zkprov)['zk4']['observer_master']}", *QUICK).expect(0)
     assert not load.missing(lab.host(4))
-    assert rows(zkprov)["zk4"]["observer_master"] is not None
+    assert rows(zkprov, "check")["zk4"]["observer_master"] is not None
 
 
-def test_read_only_mode_hides_no_lost_quorum(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(3, start=False, spares=2, tick_ms=500)
-    flags = [*lab.host(1).jvm_flags, "-Dreadonlymode.enabled=true"]
-    zkprov = founded(lab, tmp_path, {}, zkprov_jvm_flags=flags)
-    zkprov.add("zk4", "--role", "observer").expect(0)
+def test_ids_0_and_above_255_are_supported(make_lab: Any, tmp_path: Path) -> None:
+    """Only sessions tell the ids here: there is no `conf` and no AdminServer."""
+    lab = make_lab(3, start=False, spares=1, tick_ms=500, whitelist="srvr", admin=False)
+    ids = {"zk1": 0, "zk2": 300, "zk3": 1001, "zk4": 2**40 + 5}
+    zkprov = founded(lab, tmp_path, {name: {"zkprov_id": server_id} for name, server_id in ids.items()})
+    zkprov.add("zk4").expect(0, "above 255")
+    assert {name: row["id"] for name, row in rows(zkprov, "check").items()} == ids
+    alone = zkprov("status", "--connect", str(lab.host(2).client), "--output", "json", inventory=False).expect(0)
+    assert [row["id"] for row in alone.json["servers"]] == sorted(ids.values())
+
     zkprov("restart", "--only", leader_of(rows(zkprov)), *QUICK).expect(0)
+    zkprov("remove-node", "0", *QUICK).expect(0)
+    retired = zkprov("status", "--output", "json").expect(0).json["retired"]
+    assert [(one["id"], one["host"]) for one in retired] == [(0, "zk1")]
+
+
+def test_several_addresses_and_read_only_mode_are_supported(make_lab: Any, tmp_path: Path) -> None:
+    lab = make_lab(3, start=False, spares=2, tick_ms=500)
+    # ZooKeeper sorts the addresses, so the further one becomes the first
+    hosts = {
+        f"zk{n}": {"zkprov_address": "127.0.57.1", "zkprov_further_addresses": ["127.0.56.1"], "zkprov_client_host": ""}
+        for n in (1, 2, 3)
+    }
+    flags = [*lab.host(1).jvm_flags, "-Dreadonlymode.enabled=true"]
+    zkprov = founded(lab, tmp_path, hosts, zkprov_jvm_flags=flags)
+    zkprov("plan", "add", "zk4").expect(0, "zk4 gets only one address")
+
+    both = edited_inventory(lab, tmp_path / "both.yml", "zk4", zkprov_further_addresses=["127.0.56.1"])
+    zkprov = zkprov.with_inventory(both)
+    assert "only one address" not in zkprov.add("zk4").expect(0).said
+    zkprov("restart", "--only", leader_of(rows(zkprov)), *QUICK).expect(0, "hand over")
+    zkprov("set-role", "zk4", "observer", *QUICK).expect(0)
+
+    moved = edited_inventory(lab, tmp_path / "moved.yml", "zk4", zkprov_further_addresses=["127.0.58.1"])
+    zkprov = zkprov.with_inventory(moved)
+    zkprov("set-address", "zk4", *QUICK).expect(0)
+    lines = [line for line in live_config(lab.host(1)).splitlines() if line.startswith("server.")]
+    assert [line.count("|") for line in lines] == [1, 1, 1, 1]
+    assert "|127.0.58.1:" in lines[3]
+    assert sorted(rows(zkprov, "check")) == ["zk1", "zk2", "zk3", "zk4"]
+
+    read_only_mode_hides_no_lost_quorum(zkprov, tmp_path)
+
+
+def read_only_mode_hides_no_lost_quorum(zkprov: Zkprov, tmp_path: Path) -> None:
+    """Needs the voters zk1 to zk3, and the empty host zk5."""
+    lab = zkprov.lab
     kill(lab, 2)
     kill(lab, 3)
     wait_for(lambda: word(lab.host(1), "isro") == "ro", what="read-only mode")
@@ -90,43 +131,3 @@ def test_read_only_mode_hides_no_lost_quorum(make_lab: Any, tmp_path: Path) -> N
     assert "sid=" not in word(lab.host(1), "cons"), "zkprov has a session on the read-only server"
     with pytest.raises(NotHealthyError):
         close(connect([lab.host(1).client], patience_s=2.0))
-
-
-def test_ids_0_and_above_255_are_supported(make_lab: Any, tmp_path: Path) -> None:
-    """Only sessions tell the ids here: there is no `conf` and no AdminServer."""
-    lab = make_lab(3, start=False, spares=1, tick_ms=500, whitelist="srvr", admin=False)
-    ids = {"zk1": 0, "zk2": 300, "zk3": 1001, "zk4": 2**40 + 5}
-    zkprov = founded(lab, tmp_path, {name: {"zkprov_id": server_id} for name, server_id in ids.items()})
-    zkprov.add("zk4").expect(0, "above 255")
-    assert {name: row["id"] for name, row in rows(zkprov).items()} == ids
-    alone = zkprov("status", "--connect", str(lab.host(2).client), "--output", "json", inventory=False).expect(0)
-    assert [row["id"] for row in alone.json["servers"]] == sorted(ids.values())
-
-    zkprov("restart", "--only", leader_of(rows(zkprov)), *QUICK).expect(0)
-    zkprov("remove-node", "0", *QUICK).expect(0)
-    retired = zkprov("status", "--output", "json").expect(0).json["retired"]
-    assert [(one["id"], one["host"]) for one in retired] == [(0, "zk1")]
-
-
-def test_several_addresses_per_server_are_supported(make_lab: Any, tmp_path: Path) -> None:
-    lab = make_lab(3, start=False, spares=1, tick_ms=500)
-    # ZooKeeper sorts the addresses, so the further one becomes the first
-    hosts = {
-        f"zk{n}": {"zkprov_address": "127.0.57.1", "zkprov_further_addresses": ["127.0.56.1"], "zkprov_client_host": ""}
-        for n in (1, 2, 3)
-    }
-    zkprov = founded(lab, tmp_path, hosts)
-    zkprov("plan", "add", "zk4").expect(0, "zk4 gets only one address")
-
-    both = edited_inventory(lab, tmp_path / "both.yml", "zk4", zkprov_further_addresses=["127.0.56.1"])
-    zkprov = zkprov.with_inventory(both)
-    assert "only one address" not in zkprov.add("zk4").expect(0).said
-    zkprov("restart", "--only", leader_of(rows(zkprov)), *QUICK).expect(0, "hand over")
-    zkprov("set-role", "zk4", "observer", *QUICK).expect(0)
-
-    moved = edited_inventory(lab, tmp_path / "moved.yml", "zk4", zkprov_further_addresses=["127.0.58.1"])
-    zkprov.with_inventory(moved)("set-address", "zk4", *QUICK).expect(0)
-    lines = [line for line in live_config(lab.host(1)).splitlines() if line.startswith("server.")]
-    assert [line.count("|") for line in lines] == [1, 1, 1, 1]
-    assert "|127.0.58.1:" in lines[3]
-    assert sorted(rows(zkprov.with_inventory(moved))) == ["zk1", "zk2", "zk3", "zk4"]

@@ -12,7 +12,7 @@ from kazoo.security import make_digest_acl
 
 from tests.real.driver import Zkprov, client, wait_for, word
 
-pytestmark = [pytest.mark.real, pytest.mark.xdist_group("other setups")]
+pytestmark = pytest.mark.real
 
 
 def test_too_many_connections_from_here_are_no_lost_quorum(make_lab: Any, tmp_path: Path) -> None:

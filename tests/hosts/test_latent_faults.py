@@ -59,13 +59,6 @@ def booted(machines: Machines, archive: tuple[Path, str], folder: Path) -> Itera
         machine.shell("nft delete table inet latent || true")
 
 
-@pytest.fixture
-def ground(named_members: Machines, zookeeper_archive, tmp_path: Path) -> Iterator[Ground]:
-    """For other files. It boots the machines of `shared` again, so one file cannot use both."""
-    with booted(named_members, zookeeper_archive, tmp_path) as own:
-        yield own
-
-
 @pytest.fixture(scope="module")
 def shared(named_members: Machines, zookeeper_archive, tmp_path_factory) -> Iterator[SharedGround]:
     made = SharedGround(lambda: booted(named_members, zookeeper_archive, tmp_path_factory.mktemp("latent")))

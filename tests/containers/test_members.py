@@ -1,4 +1,4 @@
-"""Servers in containers are added and removed under load."""
+"""Servers in containers are added, removed and replaced under load."""
 
 from __future__ import annotations
 
@@ -57,36 +57,49 @@ def test_a_server_is_added_and_removed_although_zkprov_is_killed(make_site: Make
     site.check_healthy()
 
 
-def assert_removals_that_could_not_be_finished_change_nothing(site: Site) -> None:
-    """Another container requires that of zk2, and a unit runs Compose in the foreground on zk4."""
-    options = f"--name kafka --pod pod_zk --network host --label com.docker.compose.project=zk --requires {CONTAINER}"
-    site.machines["zk2"].shell(f"podman create {options} localhost/zookeeper:{NEW}", timeout_s=120)
-    site.machines["zk4"].shell(
-        f"systemd-run --unit=attached --working-directory={HOME} docker-compose -f compose.yml up --no-deps zookeeper"
-    )
+def assert_removal_changes_nothing(site: Site, name: str, reason: str) -> None:
     before = site.starts()
-
-    site.zkprov("remove-node", "zk2", *QUICK).expect(4, "required by kafka")
-    site.zkprov("remove-node", "zk4", *QUICK).expect(4, "attached.service runs Compose in the foreground")
+    site.zkprov("remove-node", name, *QUICK).expect(4, reason)
     assert site.voters("zk1") == site.founders
     assert site.starts() == before
 
-    site.machines["zk2"].shell("podman rm kafka")
+
+def assert_a_required_container_is_not_removed(site: Site, name: str) -> None:
+    machine = site.machines[name]
+    options = f"--name kafka --pod pod_zk --network host --label com.docker.compose.project=zk --requires {CONTAINER}"
+    machine.shell(f"podman create {options} localhost/zookeeper:{NEW}", timeout_s=120)
+    assert_removal_changes_nothing(site, name, "required by kafka")
+    machine.shell("podman rm kafka")
+
+
+def assert_a_container_with_compose_attached_is_not_removed(site: Site, name: str) -> None:
+    machine = site.machines[name]
+    compose = "docker-compose -f compose.yml up --no-deps zookeeper"
+    machine.shell(f"systemd-run --unit=attached --working-directory={HOME} {compose}")
+    assert_removal_changes_nothing(site, name, "attached.service runs Compose in the foreground")
     # after SIGTERM, Compose would stop the container
-    site.machines["zk4"].shell("systemctl kill --signal=KILL attached")
+    machine.shell("systemctl kill --signal=KILL attached")
 
 
+@pytest.mark.timeout(1500)
 @pytest.mark.usefixtures("has_newer_programs")
-def test_servers_of_other_programs_are_removed_and_added_again(make_site: MakeSite, rng: random.Random) -> None:
+def test_servers_of_other_programs_are_removed_replaced_and_added(make_site: MakeSite, rng: random.Random) -> None:
     site = make_site([ComposePlugin, PodmanCompose, Quadlet, Compose], members=4)
-    assert_removals_that_could_not_be_finished_change_nothing(site)
+    assert_a_required_container_is_not_removed(site, "zk2")
+    assert_a_container_with_compose_attached_is_not_removed(site, "zk4")
 
-    for name in ("zk2", "zk3"):
-        site.zkprov("remove-node", name, *QUICK, timeout_s=300).expect(0)
-        assert_stays_removed(site, name)
-        site.zkprov("add-node", name, *QUICK, *SHORT_PERIOD, "--wait", timeout_s=300).expect(0)
-        assert_files_belong_to_the_server(site, name)
+    site.zkprov("remove-node", "zk2", *QUICK, timeout_s=300).expect(0)
+    assert_stays_removed(site, "zk2")
+
+    with site.under_load(["zk1", "zk2", "zk4"]):
+        site.zkprov("replace-node", "zk3", "zk2", *QUICK, *SHORT_PERIOD, timeout_s=400).expect(0)
+    assert site.voters("zk4") == ["zk1", "zk2", "zk4"]
+    assert_files_belong_to_the_server(site, "zk2")
+    assert_stays_removed(site, "zk3")
+
+    site.zkprov("add-node", "zk3", *QUICK, *SHORT_PERIOD, "--wait", timeout_s=300).expect(0)
     assert site.voters("zk4") == site.founders
+    assert_files_belong_to_the_server(site, "zk3")
 
     # test_growing_a_project.py adds a server with Docker
     remaining = ["zk2", "zk3", "zk4"]

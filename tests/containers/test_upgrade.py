@@ -12,7 +12,7 @@ from tests.containers.layouts import Compose, PodmanUnit
 from tests.containers.site import NEW, OLD, QUICK, Site
 from tests.images import build
 
-pytestmark = [pytest.mark.real, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.real, pytest.mark.timeout(1500)]
 UPGRADE = ("upgrade", "--to", NEW, *QUICK, "--soak", "1s")
 
 

@@ -82,8 +82,9 @@ def test_predicts_what_kubectl_apply_does(
     assert len(namespace.pods()) == 3
 
 
-def install_with_helm(namespace: Namespace, tmp_path: Path, release: str) -> Callable[[Chart, int], None]:
-    """Starts an ensemble. Returns a function that runs the example with a chart, and asserts its exit code."""
+@pytest.mark.parametrize("release", ["3", "4"])
+def test_the_helm_example(namespace: Namespace, tmp_path: Path, release: str) -> None:
+    """Helm 3 patches, and Helm 4 uses server-side apply."""
     helm = conda.installed("helm", [f"kubernetes-helm={release}"]) / "bin"
     environment = {
         **os.environ,
@@ -107,29 +108,13 @@ def install_with_helm(namespace: Namespace, tmp_path: Path, release: str) -> Cal
 
     run(Chart(), 0, "helm", "install", "zk", str(folder), "--namespace", namespace.name)
     namespace.wait_until_serving(3)
+    before = namespace.uids()
     upgrade = (str(EXAMPLES / "helm-upgrade.sh"), namespace.statefulset, "zk", str(folder))
-    return lambda chart, code: run(chart, code, *upgrade)
 
-
-def test_the_example_with_helm_3(namespace: Namespace, tmp_path: Path) -> None:
-    """Helm 3 patches."""
-    upgrade = install_with_helm(namespace, tmp_path, "3")
-    before = namespace.uids()
-
-    upgrade(Chart(7), 3)
-    upgrade(Chart(), 0)
-    assert namespace.uids() == before
-
-
-def test_the_example_with_helm_4(namespace: Namespace, tmp_path: Path) -> None:
-    """Helm 4 uses server-side apply."""
-    upgrade = install_with_helm(namespace, tmp_path, "4")
-    before = namespace.uids()
-
-    upgrade(Chart(7), 3)
-    upgrade(Chart(), 0)
+    run(Chart(7), 3, *upgrade)
+    run(Chart(), 0, *upgrade)
     assert namespace.uids() == before
 
     with no_write_is_lost(namespace):
-        upgrade(Chart(max_clients=100), 0)
+        run(Chart(max_clients=100), 0, *upgrade)
     assert not set(namespace.uids().values()) & set(before.values())

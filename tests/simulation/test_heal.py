@@ -66,3 +66,14 @@ def test_a_server_without_a_leader_whose_disk_is_unread_may_be_another_side(monk
     outcome = scene.play("zkprov heal")
     assert outcome.exit_code == 4
     assert "cannot determine the side of zk1" in outcome.text
+
+
+def test_plan_heal_changes_nothing_and_shows_the_plan_that_heal_runs(scene: Scene) -> None:
+    shown = scene.play("zkprov plan heal --keep zk1 --output json")
+    assert shown.exit_code == 0
+    assert not scene.acts and not scene.fenced and not scene.recorded_runs
+
+    assert scene.play(HEAL).exit_code == 0
+    (run,) = scene.recorded_runs
+    assert run.plan.base == shown.plan.base
+    assert [step.title for step in run.plan.steps] == [step.title for step in shown.plan.steps]

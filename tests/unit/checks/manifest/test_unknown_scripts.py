@@ -79,3 +79,11 @@ def test_the_survey_must_know_the_next_start() -> None:
 def test_the_other_rules_still_apply() -> None:
     expect(healthy().check(rolling(LARGER, maxUnavailable=2)), UNSAFE, "2 pods at once")
     expect(healthy("/tmp/zk").check(with_spec(LARGER, updateStrategy={"type": ROLLING})), UNSAFE, "erase the data")
+
+
+def test_the_finding_names_the_line_that_zkprov_cannot_follow() -> None:
+    script = "true\n/bin/generate-config\nexec /docker-entrypoint.sh zkServer.sh start-foreground"
+    chart = with_container(Chart(), command=["bash", "-c", script])
+    verdict = running(chart).check(with_container(chart, env=[{"name": "SERVERS", "value": "7"}]))
+    expect(verdict, UNKNOWN, "it runs generate-config")
+    assert "line 2 of its command" in verdict.findings[0].evidence[0]

@@ -187,7 +187,7 @@ class TestDamage:
         other.execute("BEGIN EXCLUSIVE")
         with pytest.raises(NotRecorded, match="locked") as caught:
             journal.advance("a", 2)
-        assert "try again" in caught.value.remedy
+        assert caught.value.remedy == "another zkprov is writing to it; try again"
         other.execute("ROLLBACK")
         journal.advance("a", 2)
 

@@ -11,7 +11,7 @@ from tests.unit.operations.heal.test_set_aside_disks import a_heal, ended, journ
 from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.model.errors import BadInput, BusyError
-from zkprov.operations.heal.set_aside_disks import MovedData, find_moved_data, run_named
+from zkprov.operations.heal.set_aside_disks import MovedData, find_moved_data, note_salvaged, nothing_to_heal, run_named
 from zkprov.plan.plan import Plan
 from zkprov.plan.run_state import State
 
@@ -102,3 +102,17 @@ def test_a_heal_without_a_record_is_an_error(journal: Journal) -> None:
     with pytest.raises(BadInput, match=r"^this machine .* no record of a heal") as raised:
         find_moved_data("last", "", everything("aaa"), journal)
     assert raised.value.remedy.startswith("zkprov heal --plan")
+
+
+def test_finds_the_disks_of_an_aborted_heal_that_has_fenced_a_whole_side(journal: Journal) -> None:
+    """No later heal names them, because there is nothing left to heal."""
+    ended(journal, a_heal("aaa"), State.ABORTED, 6, at=1)
+    here = everything("aaa")
+    assert nothing_to_heal("nothing to heal", here, journal).next == ("zkprov salvage from aaa",)
+
+    found = find_moved_data("aaa", "", here, journal)
+    assert read(found) == [f"zk{i}:/var/lib/zookeeper.heal-aaa" for i in range(4, 8)]
+
+    note_salvaged(journal.path, [Path(disk.source) for disk in found.side.disks], Path(found.side.file))
+    afterwards = nothing_to_heal("nothing to heal", here, journal)
+    assert not afterwards.evidence and not afterwards.next

@@ -14,12 +14,13 @@ from tests.hosts.conftest import _boot, ending_connections
 from tests.hosts.machines import Machines
 from tests.hosts.operator import BRIEF, QUICK, Operator
 from tests.real.driver import mode, wait_for
-from tests.real.latent_faults import FAULTS, Ground, SharedGround, Where, Who, name_fault, try_all_commands
+from tests.real.latent_faults import FAULTS, NEW_DATA, Ground, SharedGround, Where, Who, name_fault, try_all_commands
 from zkprov.observe.host.links import LISTEN_S
 
 pytestmark = pytest.mark.real
 OF_JOINER = "a firewall rejects the joiner's quorum port"
 OF_MEMBERS = [name for name, fault in FAULTS.items() if fault.where is Where.HOSTS and name != OF_JOINER]
+ASKED = ("check", "restart")
 DISKS = "three members with names"
 VARIABLES = {"KEPT": "/root/kept", "UNIT": "/etc/systemd/system/zookeeper.service"}
 
@@ -67,10 +68,10 @@ def shared(named_members: Machines, zookeeper_archive, tmp_path_factory) -> Iter
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("name", [*OF_MEMBERS, "the snapshots were deleted"])
+@pytest.mark.parametrize("name", OF_MEMBERS)
 def test_a_latent_fault_is_named_before_any_act(name: str, shared: SharedGround) -> None:
     with shared.borrow() as ensemble:
-        name_fault(ensemble, FAULTS[name], QUICK, ("check", "restart"))
+        name_fault(ensemble, FAULTS[name], QUICK, ASKED)
 
 
 @pytest.mark.timeout(600)
@@ -100,3 +101,10 @@ def test_no_listener_outlives_a_killed_zkprov(shared: SharedGround) -> None:
 def test_a_fault_of_the_joiner_stops_only_its_addition(shared: SharedGround) -> None:
     with shared.borrow() as ensemble:
         try_all_commands(ensemble, FAULTS[OF_JOINER], QUICK)
+
+
+@pytest.mark.timeout(600)
+def test_the_suggested_commands_repair_a_member(shared: SharedGround) -> None:
+    with shared.borrow() as ensemble:
+        ensemble.is_changed = True  # the member becomes a newcomer
+        name_fault(ensemble, FAULTS["the snapshots were deleted"]._replace(repair=NEW_DATA), QUICK, ASKED)

@@ -41,7 +41,8 @@ NEW_DATA = ""
 class Fault(NamedTuple):
     """`source`: where ZooKeeper fails. `said`: a pattern for the cause. `stopped`: the member whose stop would bring the fault out.
 
-    `stopped` is None for a fault of the joiner. `restarts`: whether `plant` and `repair` need a restart to take effect.
+    `stopped` is None for a fault of the joiner, despite which even the leader may stop.
+    `restarts`: whether `plant` and `repair` need a restart to take effect.
     `needs_new_data`: whether zkprov suggests that, because an operator has no copy with which to undo the fault.
     `blocks_joiner`: whether this fault of a member also keeps a new server out.
     """
@@ -391,7 +392,7 @@ def name_fault(ground: Ground, fault: Fault, quick: Sequence[str], asked: Sequen
         try:
             for name in [*asked, "add-node"] if fault.blocks_joiner else asked:
                 _expect_refusal(ground.zkprov(*commands[name], timeout_s=300), fault)
-            if fault.needs_new_data:
+            if fault.needs_new_data and fault.repair != NEW_DATA:
                 _suggested_repair(ground, fault.on)
             assert ground.all_serve()
         finally:
@@ -407,7 +408,10 @@ def try_all_commands(ground: Ground, fault: Fault, quick: Sequence[str]) -> None
         _plant(ground, fault, quick)
         answers = {name: ground.zkprov(*words, timeout_s=300) for name, words in commands.items()}
         refused = [name for name, done in answers.items() if done.code]
-        assert set(refused) >= ({"check", "ok-to-stop", "restart"} if fault.stopped else {"add-node"}), answers
+        if fault.stopped:
+            assert set(refused) >= {"check", "ok-to-stop", "restart"}, answers
+        else:
+            assert refused == ["add-node"], answers
         for name in refused:
             _expect_refusal(answers[name], fault)
         assert ground.all_serve()
@@ -419,7 +423,7 @@ def try_all_commands(ground: Ground, fault: Fault, quick: Sequence[str]) -> None
 
 
 def _commands(ground: Ground, fault: Fault, quick: Sequence[str]) -> dict[str, tuple[str, ...]]:
-    stopped = ground.hosts[fault.stopped or Who.FOLLOWER].name
+    stopped = ground.hosts[fault.stopped or Who.LEADER].name
     return {
         "check": ("check", *PATIENT),
         "ok-to-stop": ("ok-to-stop", stopped, *PATIENT),
@@ -468,6 +472,6 @@ def _suggested_repair(ground: Ground, who: Who) -> tuple[str, str]:
     host = ground.hosts[who]
     (reason,) = ground.zkprov("ok-to-stop", host.name, *PATIENT, "-o", "json").json["reasons"]
     _stop, move, replace = (parse_suggestion(line).command for line in reason["next"])
-    assert move.startswith(f"mv {host.data_dir}/version-2 "), reason
+    assert all(f"mv {folder}/version-2 " in move for folder in (host.data_dir, host.data_log_dir)), reason
     assert replace.startswith(f"zkprov replace-node {host.name} --same-host"), reason
     return move, replace

@@ -87,6 +87,7 @@ def test_ids_0_and_above_255_are_supported(make_lab: Any, tmp_path: Path) -> Non
     assert [(one["id"], one["host"]) for one in retired] == [(0, "zk1")]
 
 
+@pytest.mark.timeout(300)
 def test_several_addresses_and_read_only_mode_are_supported(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(3, start=False, spares=2, tick_ms=500)
     # ZooKeeper sorts the addresses, so the further one becomes the first

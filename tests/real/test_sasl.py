@@ -280,8 +280,7 @@ def test_after_grant_changes_need_no_super_user(
         zkprov("grant", "--yes").expect(
             0, "is already allowed to change members; nothing to do", "without the super user"
         )
-        if kind == "digest":
-            one_grant_is_recorded(zkprov)
+        one_grant_is_recorded(zkprov)
         zkprov("grant", "--to", "sasl:other", "--replace", "--dry-run").expect(0, f"removed {kind}:")
     zkprov("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")
     zkprov("status").expect(0, "SAFE")

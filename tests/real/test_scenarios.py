@@ -23,6 +23,7 @@ CASES = {
 
 
 @pytest.mark.real
+@pytest.mark.timeout(400)
 @pytest.mark.parametrize("case", CASES.values(), ids=list(CASES))
 def test_real_servers_give_the_same_outcome(case: Case, make_lab: MakeLab, tmp_path: Path) -> None:
     script = parse(case.command)

@@ -18,6 +18,7 @@ import pytest
 
 from tests.real.conftest import MakeLab
 from tests.real.driver import QUICK, Done, Zkprov, client, edited_inventory, mode, wait_for, word
+from tests.real.test_tls import listens_on, speaks_tls
 from zkprov.checks.changes.data_size import data_size
 from zkprov.checks.cluster.digest_comparison import DIGEST_EVERY
 from zkprov.ensemble.ensemble import Ensemble
@@ -30,6 +31,7 @@ from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
 from zkprov.lab.sasl import SaslUse
 from zkprov.model.cluster.members import Seat
+from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.security.tls_mode import TlsMode
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.system.user_folders import cache_home
@@ -105,52 +107,66 @@ class Setup:
         return bool(self.prepare or self.lines != self.listed or MAY_REFUSE_LAB_CLIENT & self.lines.keys())
 
 
+NETTY_WITHOUT_ACLS = (
+    "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory skipACL=yes enforceQuota=true "
+    "audit.enable=true electionPortBindRetry=0 quorumListenOnAllIPs=true snapshot.compression.method=snappy "
+    "ensembleAuthName=lab"
+)
+THROTTLED = (
+    "connection_throttle_tokens=20 connection_throttle_fill_time=200 connection_throttle_fill_count=1 "
+    "request_throttle_max_requests=1 globalOutstandingLimit=10 largeRequestThreshold=1024 "
+    "minSessionTimeout=300000 maxSessionTimeout=600000"
+)
+SASL_REQUIRED = "sessionRequireClientSASLAuth=true"
+FEW_CONNECTIONS = "maxCnxns=8 maxClientCnxns=8 minSessionTimeout=1000 maxSessionTimeout=4000"
+DELAYED_OBSERVERS = "observer.reconnectDelayMs=8000 observer.election.DelayMs=2000"
+NEVER_FOR_A_NEW_SERVER = "standaloneEnabled=true peerType=participant oraclePath=/dev/null"
+GROUPS = {"seats": (Seat(1, 1), Seat(2, 1), Seat(3, 1))}
+
 SETUPS = {
     "only srvr, SASL required": Setup(
-        "sessionRequireClientSASLAuth=true",
+        SASL_REQUIRED,
         {"whitelist": "srvr", "admin": False, "secured": SaslUse.CLIENTS},
         digests="no AdminServer is known",
         has_pace=False,
     ),
     "only the AdminServer, small znodes, Netty without ACLs": Setup(
-        "admin.commandURL=/zk/admin admin.idleTimeout=500 admin.snapshot.enabled=false "
-        "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory skipACL=yes enforceQuota=true "
-        "audit.enable=true electionPortBindRetry=0 quorumListenOnAllIPs=true snapshot.compression.method=snappy "
-        "ensembleAuthName=lab",
+        f"admin.commandURL=/zk/admin admin.idleTimeout=500 admin.snapshot.enabled=false {NETTY_WITHOUT_ACLS}",
         {"whitelist": "ruok", "jvm_flags": (*founding.JVM_FLAGS, "-Djute.maxbuffer=65536")},
         has_pace=False,
     ),
     "HTTPS without a CA, throttled": Setup(
-        "admin.forceHttps=true "
-        "connection_throttle_tokens=20 connection_throttle_fill_time=200 connection_throttle_fill_count=1 "
-        "request_throttle_max_requests=1 globalOutstandingLimit=10 largeRequestThreshold=1024 "
-        "minSessionTimeout=300000 maxSessionTimeout=600000",
+        f"admin.forceHttps=true {THROTTLED}",
         {"posture": TlsMode.QUORUM},
         digests="the AdminServers cannot be read",
     ),
     "HTTP and HTTPS, no metrics, few connections": Setup(
         "admin.portUnification=true leader.closeSocketAsync=true learner.closeSocketAsync=true "
-        "metricsProvider.className=org.apache.zookeeper.metrics.impl.NullMetricsProvider "
-        "maxCnxns=8 maxClientCnxns=8 minSessionTimeout=1000 maxSessionTimeout=4000",
+        f"metricsProvider.className=org.apache.zookeeper.metrics.impl.NullMetricsProvider {FEW_CONNECTIONS}",
         {"posture": TlsMode.QUORUM, "whitelist": "*"},
         has_pace=False,
     ),
     "leader without clients, never for a new server": Setup(
         "leaderServes=no",
-        not_inherited="standaloneEnabled=true peerType=participant oraclePath=/dev/null",
+        not_inherited=NEVER_FOR_A_NEW_SERVER,
         has_pace=False,
     ),
     "storage, delayed observers, groups": Setup(
         "syncEnabled=false digest.enabled=false snapshot.compression.method=gz forceSnapshotSync=true snapCount=20 "
         "serializeLastProcessedZxid.enabled=false closeSessionTxn.enabled=false forceSync=no flushDelay=20 "
-        "extendedTypesEnabled=true learner.asyncSending=true "
-        "observer.reconnectDelayMs=8000 observer.election.DelayMs=2000",
-        {"seats": (Seat(1, 1), Seat(2, 1), Seat(3, 1))},
+        f"extendedTypesEnabled=true learner.asyncSending=true {DELAYED_OBSERVERS}",
+        GROUPS,
         role="observer",
         digests="digest.enabled is false",
         says=("an observer waits up to 10 s",),
     ),
 }
+FULLY_MEASURED = {
+    "SASL required, throttled": Setup(f"{SASL_REQUIRED} {THROTTLED}", {"secured": SaslUse.CLIENTS}),
+    "Netty without ACLs, delayed observers, groups": Setup(f"{NETTY_WITHOUT_ACLS} {DELAYED_OBSERVERS}", GROUPS),
+    "few connections, never for a new server": Setup(FEW_CONNECTIONS, not_inherited=NEVER_FOR_A_NEW_SERVER),
+}
+"""In `SETUPS`, each of these shares its ensemble with a setting that hides the digests or the pace."""
 HTTPS_AND_PASSWORD_REQUIRED = Setup(
     "admin.forceHttps=true admin.needClientAuth=true "
     "enforce.auth.enabled=true enforce.auth.schemes=digest enableEagerACLCheck=true",
@@ -240,6 +256,12 @@ def check_status(zkprov: Zkprov, setup: Setup) -> None:
     assert setup.digests in digests["summary"]
 
 
+def check_tls_only_between_servers(lab: Lab, host: InventoryHost) -> None:
+    assert speaks_tls(host.election_port, certificates.client_files(lab.folder / "tls"))
+    assert not listens_on(host.secure_client_port)
+    assert listens_on(host.client_port) == {"127.0.0.1"}
+
+
 def add_server(zkprov: Zkprov, setup: Setup) -> None:
     changed(zkprov.add("zk4", "--role", setup.role), *setup.says)
     new_zoo_cfg = (Path(zkprov.lab.host(4).config_dir) / "zoo.cfg").read_text()
@@ -249,6 +271,8 @@ def add_server(zkprov: Zkprov, setup: Setup) -> None:
         with client(zkprov.lab.host(4), lab=zkprov.lab) as super_user:
             # only the super user may do this
             super_user.set_acls(CONFIG, super_user.get_acls(CONFIG)[0])
+    if setup.lab.get("posture") is TlsMode.QUORUM:
+        check_tls_only_between_servers(zkprov.lab, zkprov.lab.host(4))
 
 
 def restart_leader(zkprov: Zkprov, setup: Setup) -> None:
@@ -267,6 +291,12 @@ def test_status_add_node_and_restart(name: str, make_lab: MakeLab, tmp_path: Pat
     check_status(zkprov, setup)
     add_server(zkprov, setup)
     restart_leader(zkprov, setup)
+
+
+@pytest.mark.parametrize("name", FULLY_MEASURED)
+def test_digests_and_pace_pass(name: str, make_lab: MakeLab, tmp_path: Path) -> None:
+    setup = FULLY_MEASURED[name]
+    check_status(ensemble_with(setup, make_lab, tmp_path), setup)
 
 
 def test_the_size_and_the_times_are_measured_with_the_provider_for_prometheus(

@@ -38,7 +38,6 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.observe.znodes import EnsembleDocument, RetiredDocument
 
 pytestmark = [pytest.mark.real, pytest.mark.xdist_group("refusals")]
-DESPITE_THE_TRIAL = ("--accept", "next-start")
 
 
 @pytest.fixture(scope="module")
@@ -199,7 +198,7 @@ def undone(zkprov: Zkprov, name: str, *members: InventoryHost) -> None:
 def test_a_joiner_that_dies_at_its_start_is_undone_and_its_log_is_quoted(calm: Zkprov, tmp_path: Path) -> None:
     """It is told as `does not start` or `ended by itself`, by whether it was still there at the first look."""
     inventory = edited_inventory(calm.lab, tmp_path / "x.yml", "zk4", zkprov_java="/bin/false")
-    calm.with_inventory(inventory).add("zk4", *DESPITE_THE_TRIAL).expect(4, "zk4: the server ", "undone", "next")
+    calm.with_inventory(inventory).add("zk4").expect(4, "zk4: the server ", "undone", "next")
     undone(calm, "zk4")
 
     # This one starts, and ends for want of a class.
@@ -207,7 +206,9 @@ def test_a_joiner_that_dies_at_its_start_is_undone_and_its_log_is_quoted(calm: Z
     inventory = edited_inventory(
         calm.lab, tmp_path / "y.yml", "zk4", zkprov_classpath=jar, zkprov_jvm_flags=["-Xmx80m"]
     )
-    done = calm.with_inventory(inventory).add("zk4", *DESPITE_THE_TRIAL)
+    incomplete = calm.with_inventory(inventory)
+    incomplete.add("zk4").expect(4, "zk4 would not start.", "fails in a trial start", "ClassNotFoundException")
+    done = incomplete.add("zk4", "--accept", "next-start")
     done.expect(4, "zk4: the server exited after its start", "undone")
     assert "its data was moved to" in done.said and "see its log in" in done.said
     assert re.search(r"zk4: its log says: \w*(Error|Exception): ", done.said)

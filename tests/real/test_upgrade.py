@@ -94,17 +94,16 @@ def test_a_server_that_does_not_start_is_rolled_back_and_an_interrupted_run_is_r
     lab = make_lab(3, spares=0, release="3.8.6", also=["3.9.7"])
     zkprov = Zkprov(lab, tmp_path / "runs")
     first, second = [h for h in lab.founders if mode(h) == "follower"]
-    # the trial start would find the broken jars before a server stops
-    untried = ("upgrade", "--to", "3.9.7", "--accept", "next-start", "--no-backup", *QUICK)
+    upgrade = ("upgrade", "--to", "3.9.7", "--no-backup", *QUICK)
     before = pids(lab)
 
     missing = with_a_broken(lab, tmp_path / "missing.yml", "3.9.7", second.name, there=False)
-    zkprov.with_inventory(missing)(*untried).expect(4, "Stopped at step", "missing:")
+    zkprov.with_inventory(missing)(*upgrade).expect(4, "Stopped at step", "missing:")
     assert pids(lab) == before
 
     with Load(lab.founders, per_s=20) as load:
         half = zkprov.with_inventory(with_a_broken(lab, tmp_path / "half.yml", "3.9.7", second.name))
-        stopped = half(*untried).expect(7, f"{second.name} is back on 3.8.6 and serves again", f"3.9.7 on {first.name}")
+        stopped = half(*upgrade).expect(7, f"{second.name} is back on 3.8.6 and serves again", f"3.9.7 on {first.name}")
         stopped.expect(7, "zkprov resume", "zkprov abort")
         assert restarted_since(before, lab) == {first.name, second.name}
         half("abort").expect(0, "Aborted run", "Rollback in run", "all run 3.8.6")
@@ -127,3 +126,5 @@ def test_a_server_that_does_not_start_is_rolled_back_and_an_interrupted_run_is_r
     zkprov("restart", "--only", first.name, *QUICK[:-2]).expect(0)
     assert releases(lab) == ["3.9.7"] * 3 and restarted_since(before, lab) == {first.name}
     zkprov("check").expect(0, "3.9.7")
+    zkprov("backup", "create").expect(0)
+    zkprov("backup", "verify").expect(0, "release 3.9.7 loaded it")

@@ -20,6 +20,7 @@ from tests.real.busy import (
 from tests.real.busy_changes import DATA, LOAD, QUICK, SEASON, busy_change
 from tests.real.conftest import MakeLab
 from tests.real.driver import Zkprov, edited_inventory, live_config, mode, wait_for, word
+from tests.real.test_bootstrap import started
 from tests.real.test_groups import everywhere
 from zkprov.lab import outage, traffic
 from zkprov.lab.lab import Lab
@@ -66,9 +67,10 @@ def test_complete_a_bootstrap_that_clients_use_then_recover(make_lab: MakeLab, t
     lab = make_lab(start=False, spares=0, data=DATA)
     zkprov = Zkprov(lab, tmp_path / "runs")
     first = zkprov.start("bootstrap", *QUICK, "--samples", "1000")
-    wait_for(lambda: mode(lab.host(1)) == "leader", 60, "the first server")
+    started(first, "is created: members {1}")
     first.signal()
     first.wait().expect(7)
+    zkprov("abort").expect(0)  # it may have begun to add zk2
     traffic.fill_lab(lab, DATA)
     traffic.start_load(lab, LOAD)
     with busy_change(zkprov):

@@ -179,6 +179,7 @@ def attest_wiped(zkprov: Zkprov, server_id: int | None) -> None:
     )
 
 
+@pytest.mark.timeout(300)
 def test_a_server_is_drained_and_its_id_is_used_again_beside_a_silent_host(make_lab: Any, tmp_path: Path) -> None:
     lab = make_lab(4)
     zkprov = Zkprov(lab, tmp_path / "runs")

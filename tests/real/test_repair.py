@@ -17,7 +17,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
 
-pytestmark = pytest.mark.real
+pytestmark = [pytest.mark.real, pytest.mark.timeout(400)]
 Hosts = Sequence[InventoryHost]
 TAKEN = re.compile(r"(?m)^(dynamicConfigFile|reconfigEnabled|standaloneEnabled|db\.auto|4lw|Digest|clientPort).*\n")
 

@@ -69,6 +69,7 @@ def test_an_adopted_server_is_upgraded_keeps_its_own_start_and_is_reverted(
         old.wait_until_all_serve()
     assert load.acknowledged and not load.missing(old.hosts[0])
     old.is_as_before(static=False, added_flag=ADDED_FLAG)
+    assert old.machines[0].shell(f"stat -L -c %U {layout.config_dir}").strip() == layout.owner
     assert not old.machines[0].shell("find /etc/systemd /var/lib /run -name 'zkprov-jars*' -o -name zkprov-start")
     old.zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
 
@@ -162,7 +163,7 @@ def test_if_the_last_member_does_not_start_abort_reverts_all(make_machines: Make
     with Load(old.hosts, per_s=20) as load:
         old.made.variables["host_vars"][leader]["zkprov_releases"] = broken
         zkprov = old.made.of(3)
-        failed = zkprov(*ADOPT, "--accept", "next-start", "--step-timeout", "30", timeout_s=600)
+        failed = zkprov(*ADOPT, "--step-timeout", "30", timeout_s=600)
         failed.expect(7, f"{leader} is back on 3.8.0", "zkprov abort")
         old.wait_until_all_serve()
         assert sorted(old.running()) == ["3.8.0", "3.9.7", "3.9.7"]

@@ -106,22 +106,23 @@ def test_a_drop_in_with_a_command_line_works_and_is_corrected(make_machines, tmp
     freeze_command_line(machine)
     restart_by_hand(old)
     old.change(*UPGRADE).expect(0, "all run 3.9.7")
-    ROLE.add_flag(machine, "-Dadded.later=yes")
+    with old.edits_of_operator():
+        ROLE.add_flag(machine, "-Dadded.later=yes")
 
     # a correction that fails returns to the drop-in, not to the release before the adoption
     machine.shell(f"echo 'exit 1' >>{ROLE.config_dir}/java.env")
-    failed = old.zkprov(*ADOPT, *ALONE, "--accept", "next-start", "--step-timeout", "20", timeout_s=400)
-    failed.expect(4, "is back on 3.9.7")
+    old.zkprov(*ADOPT, *ALONE, "--step-timeout", "20", timeout_s=400).expect(4, "is back on 3.9.7")
     assert MAIN in machine.shell(f"cat {DROP_IN}")
     assert old.running() == ["3.9.7"]
 
-    machine.shell(f"sed -i '$ d' {ROLE.config_dir}/java.env; {JAVA_UPDATE}")
+    with old.edits_of_operator():
+        machine.shell(f"sed -i '$ d' {ROLE.config_dir}/java.env; {JAVA_UPDATE}")
     old.zkprov("restart", *QUICK, *ALONE).expect(4, "bin/java does not exist", "zkprov adopt")
     old.change(*ADOPT, *ALONE).expect(0, "has a fixed Java and fixed flags")
     assert "-Dadded.later=yes" in started_by(machine)
     assert old.running() == ["3.9.7"]
     old.change("adopt", "--revert", "--no-backup", *QUICK, *ALONE).expect(0)
-    assert old.running() == [ROLE.release]
+    old.is_as_before(static=False, added_flag="-Dadded.later=yes")
 
 
 def freeze_command_line(machine):

@@ -27,7 +27,7 @@ QUICK = (
 )  # fmt: skip
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1500)
 def test_a_split_is_detected_and_healed_over_ssh_without_a_loss(
     operator: Callable[[int], Operator], tmp_path: Path, rng: random.Random
 ) -> None:

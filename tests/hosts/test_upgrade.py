@@ -19,6 +19,9 @@ from tests.real.driver import Load, Sampler, Zkprov, epoch, events_in, mode, wai
 pytestmark = pytest.mark.real
 UPGRADE = ("upgrade", "--to", "3.9.7", "--yes", "--samples", "2", "--sample-interval", "0.2", "--soak", "1s")
 NINE = "/opt/zookeeper/apache-zookeeper-3.9.7-bin"
+DROP_INS = "/etc/systemd/system/zookeeper.service.d"
+CLOSES_NEW_RELEASE = f"[Service]\nExecStartPre=+/bin/chmod 700 {NINE}\n"
+"""No check before the stop runs `ExecStartPre`."""
 
 
 def sources(*releases: str) -> dict[str, dict[str, str]]:
@@ -62,7 +65,21 @@ def all_run(old: Old, release: str) -> None:
     old.inventory()("check").expect(0)
 
 
-@pytest.mark.timeout(600)
+def fail_although_the_trial_passes(old: Old) -> None:
+    """The first server is rolled back, and no other is touched."""
+    before = old.pids()
+    old.on_each(f"mkdir -p {DROP_INS}; printf %s '{CLOSES_NEW_RELEASE}' >{DROP_INS}/test.conf; systemctl daemon-reload")
+
+    done = old.inventory()(*UPGRADE, "--no-backup", timeout_s=300)
+    done.expect(4, "exited after its start", "its log says: ClassNotFoundException", "is back on 3.8.6")
+    after = old.pids()
+    assert sum(after[name] != before[name] for name in before) == 1
+    assert old.running() == ["3.8.6"] * 3
+
+    old.on_each(f"rm {DROP_INS}/test.conf; systemctl daemon-reload; chmod 755 {NINE}")
+
+
+@pytest.mark.timeout(900)
 def test_machines_are_brought_to_another_release(operator: Callable[[int], Operator], tmp_path: Path) -> None:
     old = Old(operator(3), "3.8.6", "3.9.7")
     hosts = old.hosts
@@ -93,8 +110,10 @@ def test_machines_are_brought_to_another_release(operator: Callable[[int], Opera
     done.expect(4, f"{first.name}: its log says: ClassNotFoundException", "QuorumPeerMain")
     after = old.pids()
     assert {name for name in before if after[name] != before[name]} == {first.name}
-    all_run(old, "3.8.6")
     old.made.machines[first.name].shell(f"rm -rf {NINE}")
+
+    fail_although_the_trial_passes(old)
+    all_run(old, "3.8.6")
 
     # as an earlier zkprov has installed it with umask 027: the upgrade must repair that
     old.made.machines[second.name].shell(f"chmod 750 {NINE} {NINE}/lib")

@@ -41,6 +41,22 @@ def test_a_run_can_be_ended_after_a_partition_in_a_play(scene: Scene) -> None:
     scene.carried_on(done, NEW)
 
 
+def end_after_a_power_cut(scene: Scene, running: Running, name: str) -> None:
+    """The power returns while the run waits, or after its end."""
+    scene.power_cut(name)
+    scene.go(running)
+    if scene.rng.random() < 0.5:
+        scene.a_while(running, 8)
+        scene.mend()
+    done = running.wait(LIMIT_S)
+    scene.mend()
+    scene.carried_on(done, NEW)
+
+
+def test_a_run_can_be_ended_after_a_power_cut_of_the_joiner(scene: Scene) -> None:
+    end_after_a_power_cut(scene, add(scene, "in configure"), NEW)
+
+
 def test_a_run_is_killed_with_its_children_and_then_cut_off_for_a_while(scene: Scene) -> None:
     scene.kill(add(scene, "in start"), everything=True)
     scene.release()
@@ -59,15 +75,7 @@ def test_a_run_is_killed_in_a_hook_and_then_the_leader_loses_its_power(scene: Sc
     assert scene.orphans(), "nothing is left"
     scene.release()
 
-    running = scene.resume_until(BEFORE_PROMOTION)
-    scene.power_cut(leader)
-    scene.go(running)
-    if scene.rng.random() < 0.5:
-        scene.a_while(running, 8)
-        scene.mend()
-    done = running.wait(LIMIT_S)
-    scene.mend()
-    scene.carried_on(done, NEW)
+    end_after_a_power_cut(scene, scene.resume_until(BEFORE_PROMOTION), leader)
 
 
 def test_orphans_of_a_killed_zkprov_do_no_harm(scene: Scene) -> None:

@@ -10,6 +10,7 @@ import pytest
 import yaml
 
 from tests.hosts.hooks import Waiting
+from tests.hosts.leaving import pids
 from tests.hosts.operator import QUICK, Operator
 from tests.real.driver import Load, Sampler, epoch, events_in, mode, wait_for, word
 
@@ -17,8 +18,8 @@ pytestmark = pytest.mark.real
 ROLL = ("--yes", "--samples", "2", "--sample-interval", "0.2")
 
 
-@pytest.mark.timeout(600)
-def test_a_machine_gets_other_files_and_other_ports(prepared: Operator) -> None:
+@pytest.mark.timeout(900)
+def test_a_machine_gets_other_files_is_rolled_back_and_gets_other_ports(prepared: Operator) -> None:
     """Only the leader gets other files. `test_reboot.py` and `tests/hosts/test_upgrade.py` go through all members."""
     hosts = prepared.hosts()
     leader = next(h for h in hosts if mode(h) == "leader")
@@ -46,10 +47,17 @@ def test_a_machine_gets_other_files_and_other_ports(prepared: Operator) -> None:
     zkprov("plan", "configure", "--detailed-exitcode").expect(0, "no drift")
     zkprov("restart", "--config", *ROLL).expect(0, "nothing to do")
 
-    # a flag with which no server starts
+    # a flag with which no server starts: the trial finds it, and without the trial the first server is rolled back
     broken = prepared.of(3, host_vars=changed, zkprov_jvm_flags=["-XX:+NoSuchFlag"])
     broken("restart", "--config", *ROLL).expect(4, "fails in a trial start", "NoSuchFlag")
+    before = pids(prepared.listed_machines())
+    done = broken("restart", "--config", *ROLL, "--accept", "next-start", "--step-timeout", "15", timeout_s=300)
+    done.expect(4, "undone", "has its former files and serves again")
+    after = pids(prepared.listed_machines())
+    assert sum(old != new for old, new in zip(before, after, strict=True)) == 1, "no other server is touched"
     zkprov = prepared.of(3, host_vars=changed)
+    zkprov("plan", "configure", "--detailed-exitcode").expect(0, "no drift")
+    zkprov("check").expect(0)
 
     # other ports, without a restart; first one that only root may use, then one that another program has
     host = next(h for h in prepared.hosts() if mode(h) == "follower")

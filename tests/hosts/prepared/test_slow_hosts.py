@@ -45,6 +45,7 @@ def test_a_lost_myid_is_named(ground: Ground) -> None:
 
     ground.zkprov("ok-to-stop", name, timeout_s=400).expect(3, "myid is missing")
     ground.zkprov("check", timeout_s=400).expect(4, "DEGRADED", "myid is missing")
+    ground.zkprov("restart", "--only", name, "--yes", timeout_s=400).expect(4, "Refused", "myid is missing")
     assert ground.all_serve()
 
 
@@ -55,12 +56,14 @@ def test_a_firewall_that_rejects_a_quorum_port_is_named(ground: Ground) -> None:
     ground.shell(Who.FOLLOWER, REJECT_QUORUM_PORT)
     replace_sudo(ground, SLOW)
 
+    ground.zkprov("ok-to-stop", leader, timeout_s=400).expect(3, cause)
     ground.zkprov("restart", "--only", leader, "--yes", timeout_s=400).expect(3, "Refused", cause)
     assert ground.all_serve()
 
 
 @pytest.mark.timeout(900)
 def test_a_sudo_without_a_result_gives_no_yes(ground: Ground) -> None:
+    """`tests/simulation/test_silent_hosts.py` has `status` and `--accept` for a host that hangs."""
     name = ground.hosts[Who.FOLLOWER].name
     unknown = f"cannot determine whether {name} would start again"
 

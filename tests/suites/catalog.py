@@ -25,13 +25,13 @@ SUITES = (
     Suite("unit", 0.1, 0.7),
     Suite("cases", 0.1, 0.7, depth=1),
     Suite("simulation", 0.3, 0.8),
-    Suite("real", 50, 1.0),
+    Suite("real", 25, 1.0),
     Suite("faults", 50, 1.0),
-    Suite("hosts", 250, 1.2),
+    Suite("hosts", 100, 1.2),
     Suite("incidents", 50, 1.2),
     Suite("dependents", 120, 1.2),
-    Suite("containers", 200, 1.2),
-    Suite("kubernetes", 140, 1.2, depth=1),  # all its tests share one cluster
+    Suite("containers", 130, 1.2),
+    Suite("kubernetes", 70, 1.2, depth=1),  # all its tests share one cluster
     Suite("soak", 700, 1.2),
 )
 IN_SAMPLE = ("unit", "cases", "simulation", "real", "hosts")

@@ -114,6 +114,17 @@ def test_a_budget_is_waited_for(outdated: Deployed) -> None:
     assert any(BUDGET in str(event.evidence.get("summary")) for event in outcome.events)
 
 
+@pytest.mark.parametrize(("unready_s", "evicted"), [(40, ALL), (9000, ["zk1"])])
+def test_a_pod_that_serves_before_it_is_ready_is_waited_for(outdated: Deployed, unready_s, evicted) -> None:
+    def delay_probe() -> None:
+        outdated.why_not_created = "zk1 is not Ready"
+        outdated.scene.world.after(unready_s, partial(setattr, outdated, "why_not_created", ""))
+
+    outcome = outdated.scene.play(RESTART, at={"after evict zk1": delay_probe})
+    assert outdated.evicted == evicted and (outcome.exit_code == 0) == (evicted == ALL)
+    assert "zk2 may not be stopped now: zk1 is not Ready" in [event.evidence.get("summary") for event in outcome.events]
+
+
 def test_the_gates_are_asked_again_after_a_budget(outdated: Deployed) -> None:
     def use_up_budget() -> None:
         outdated.is_budget_used_up = True

@@ -41,6 +41,7 @@ def read_pod(statefulset: StatefulSet, host: InventoryHost) -> Fact[Disk]:
         is_outdated=pod.template != statefulset.template,
         revision=statefulset.template.revision,
         is_on_restart=True,
+        why_not_created=statefulset.why_not_created,
     )
     return msgspec.structs.replace(fact, value=msgspec.structs.replace(fact.value, recreation=recreation))
 

@@ -58,6 +58,7 @@ class StatefulSet:
     pods: dict[str, Pod] = field(default_factory=dict)
     evicted: list[str] = field(default_factory=list)
     is_budget_used_up: bool = False
+    why_not_created: str = ""
     may_evict: bool = True
     strategy: str = "OnDelete"
     owners: list[Object] = field(default_factory=list)

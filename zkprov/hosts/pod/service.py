@@ -7,7 +7,6 @@ import json
 from zkprov.connect.kubernetes.api import Eviction, EvictionOutcome
 from zkprov.connect.kubernetes.resources import Resource
 from zkprov.connect.kubernetes.statefulset import StatefulSetAccess
-from zkprov.containers.pods.pod_template import why_not_created
 from zkprov.hosts.parts.service import NO_INSTANCE, OtherManager, Service, StopPostponed
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import NotHealthyError
@@ -69,12 +68,7 @@ class PodService(Service):
         uid = self.instance()
         if uid == NO_INSTANCE:
             return ""
-        return self._why_not_created() or _why_blocked(self._api.evict(self._pod, uid, dry_run=True))
-
-    def _why_not_created(self) -> str:
-        document = self._access.definition()
-        pods = map(read_pod, self._access.pods(document).values())
-        return why_not_created(read_statefulset(document), self._pod, pods)
+        return _why_blocked(self._api.evict(self._pod, uid, dry_run=True))
 
     def recreate(self, instance: str, timeout_s: float) -> None:
         """The pod's own grace period applies instead of `timeout_s`."""

@@ -10,7 +10,7 @@ from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.new_container import recreation_of
 from zkprov.checks.health import Condition, Health
-from zkprov.checks.verdict import Evidence, Verdict, failed_gate
+from zkprov.checks.verdict import Evidence, GateResult, Verdict, failed_gate
 from zkprov.engine.journal.event_kinds import GateBlocking
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
@@ -34,6 +34,7 @@ ASK_EVERY_S = 0.5
 """Time between two questions to the host, while a stop must wait or a container is being replaced."""
 
 PLAN_AGAIN = (ABORT, Suggestion("zkprov restart", "plans again, with the present definition"))
+WAIT_FOR_LEAVE = manual_step("wait until the stop is allowed, or change what forbids it; zkprov does not bypass it")
 
 
 def check_definitions(plan: Plan, health: Health) -> None:
@@ -76,11 +77,19 @@ def await_leave_to_stop(run: ActiveRun, host: Host, limit: TimeLimit) -> None:
         run.pause(ASK_EVERY_S)
 
 
+def blocker_of_new_container(health: Health, name: str) -> GateResult | None:
+    """A gate that fails while the server would get no new container, as long as another pod is not Ready."""
+    recreation = recreation_of(health.topology, name)
+    if recreation is None or not recreation.why_not_created:
+        return None
+    return failed_gate(Gate.STOP, _must_wait(name, recreation.why_not_created), remedy=WAIT_FOR_LEAVE)
+
+
 def report_postponed(run: ActiveRun, host: Host, why: str, limit: TimeLimit) -> None:
     event = GateBlocking(
         gate=Gate.STOP,
         verdict=str(Verdict.FAIL),
-        summary=_must_wait(host, why),
+        summary=_must_wait(host.name, why),
         elapsed_s=round(limit.elapsed_s, 1),
         limit_s=round(limit.seconds, 1),
     )
@@ -89,13 +98,12 @@ def report_postponed(run: ActiveRun, host: Host, why: str, limit: TimeLimit) -> 
 
 def check_time_to_wait(host: Host, why: str, limit: TimeLimit) -> None:
     if limit.is_over:
-        remedy = manual_step("wait until the stop is allowed, or change what forbids it; zkprov does not bypass it")
-        gate = failed_gate(Gate.STOP, _must_wait(host, why), remedy=remedy)
+        gate = failed_gate(Gate.STOP, _must_wait(host.name, why), remedy=WAIT_FOR_LEAVE)
         raise GateFailed(gate, limit, more_time_helps=True, is_explained=True)
 
 
-def _must_wait(host: Host, why: str) -> str:
-    return f"{host.name} may not be stopped now: {why}"
+def _must_wait(name: str, why: str) -> str:
+    return f"{name} may not be stopped now: {why}"
 
 
 def await_new_instance(run: ActiveRun, host: Host, former: str) -> None:

@@ -252,7 +252,11 @@ class _Restart:
         run = self._run
         if run.plan.other_members is not None and reordered_plan(run, self._step, health):
             raise OrderOutdated
-        return blocker_during_change(health, self._step.server, run.plan) or readiness(health)
+        return (
+            blocker_during_change(health, self._step.server, run.plan)
+            or recreation_steps.blocker_of_new_container(health, self._step.host)
+            or readiness(health)
+        )
 
     def _prepare_host(self, health: Health) -> None:
         """Take the fence, note the running process in the plan, and check that the files can be written."""

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
 
 RUNNING_SYSTEMD = "/run/systemd/system"
 MOUNT_SETTINGS = ("BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem")
+MEMBER_KEYS = ("server.", "group", "weight")
 UNKNOWN_OPTION = re.compile(r"\A(?:-|-D|-X(?!log)[^=]*|@.*|-Djute\.maxbuffer=.*)?" + UNKNOWN)
 
 
@@ -239,7 +240,11 @@ class StartCommand:
     def next_zoo_cfg(self) -> bytes:
         """Of two lines with the same key, the later one counts."""
         text = self.planned["zoo.cfg"].encode() if "zoo.cfg" in self.planned else content_of(self.zoo_cfg)
-        return b"\n\n".join([text, *(line.encode() for line in self.wanted["new_lines"])])
+        lines = self.wanted["new_lines"]
+        if "dynamicConfigFile" in properties(text.decode("latin-1")):
+            # an earlier attempt has started the server, which has moved its members; the step does not add them again
+            lines = [line for line in lines if not line.startswith(MEMBER_KEYS)]
+        return b"\n\n".join([text, *(line.encode() for line in lines)])
 
     def next_settings(self) -> "Dict[str, str]":
         return properties(self.next_zoo_cfg().decode("latin-1") + "\n")

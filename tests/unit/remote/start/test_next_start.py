@@ -17,8 +17,10 @@ import pytest
 from tests.support.host_readers import real_machines, ssh_reader
 from tests.unit.remote.read.test_host_facts import Here
 from tests.unit.remote.software.test_unit_command import MAIN, Host, host
+from zkprov.hosts.zoo_cfg_edit import with_settings
 from zkprov.model.host.start_facts import StartChange, StartFacts
 from zkprov.model.inventory.hosts import InventoryHost
+from zkprov.remote.files.zoo_cfg import properties
 from zkprov.remote.software.start_software import java_major_of, release_of_jar
 from zkprov.remote.start import command as start_command
 from zkprov.remote.start import next_start
@@ -294,6 +296,16 @@ def test_ports_and_ticks_are_those_after_the_step(host: Host) -> None:
     facts = read(host, unit, files=(planned,), lines=("secureClientPort=2",))
     assert facts.sync_limit_ms == 10
     assert facts.ports == {"secureClientPort": "2", "com.sun.management.jmxremote.port": "3"}
+
+
+@pytest.mark.parametrize("members", ["server.1=0.0.0.0:1:2", "dynamicConfigFile=/zoo.cfg.dynamic"])
+def test_the_trial_gets_the_zoo_cfg_that_the_step_writes(members: str) -> None:
+    before = f"tickTime=2\n{members}\n"
+    settings = {"server.1": "zk1:1:2", "group.1": "1", "weight.1": "1", "tickTime": "3"}
+    command = object.__new__(start_command.StartCommand)
+    command.planned = {"zoo.cfg": before}
+    command.wanted = {"new_lines": [f"{key}={value}" for key, value in settings.items()]}
+    assert command.next_settings() == properties(with_settings(before.encode(), settings, "zoo.cfg").decode())
 
 
 def test_a_file_is_opened_as_the_servers_user(host: Host) -> None:

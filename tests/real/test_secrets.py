@@ -218,7 +218,7 @@ def refuses_bad_files(zkprov: Planted) -> None:
         {"zkprov_jvm_flags": f"-Dpin=a {secret}"},
         {"zkprov_jvm_flags": [f"-Dvendor.password={secret}"]},
         {"zkprov_settings": {"vendor.pin": f"{secret}\nb"}},
-        {"zkprov_settings": {"vendor.pin": [secret]}},
+        {"zkprov_settings": {"vendor.pin": [[secret]]}},
         {"zkprov_settings": {f"vendor.pin={secret}": None}},
         {"zkprov_settings": f"vendor.pin={secret}"},
         {"zkprov_sasl_users": f"kafka {secret}"},

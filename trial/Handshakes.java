@@ -13,6 +13,8 @@ import java.security.cert.CertificateException;
 import java.security.cert.PKIXReason;
 import java.security.cert.X509Certificate;
 import java.util.Arrays;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.FutureTask;
 import javax.net.ssl.KeyManager;
@@ -26,6 +28,12 @@ import javax.net.ssl.X509TrustManager;
 final class Handshakes {
     private static final String OTHER_AUTHORITY =
         "it trusts another CA with the same name. Before 3.9.6, only the last CA of a name in a PEM file counts";
+    private static final Map<String, String> STORE_OF_ERROR = new HashMap<>();
+
+    static {
+        STORE_OF_ERROR.put("KeyManagerException", "keyStore");
+        STORE_OF_ERROR.put("TrustManagerException", "trustStore");
+    }
 
     private Handshakes() {}
 
@@ -60,9 +68,20 @@ final class Handshakes {
         try {
             StartTrial.call(stores, "getDefaultSSLContext");
         } catch (Exception error) {
-            throw new Failure(prefix + ": " + Failure.wordsOf(error));
+            throw new Failure(prefix + ": " + Failure.wordsOf(error) + adviceFor(error, prefix));
         }
         return stores;
+    }
+
+    /** With a wrong password, Java may report only that it cannot parse the store. */
+    private static String adviceFor(Throwable error, String prefix) {
+        for (Throwable each = error; each != null; each = each.getCause()) {
+            String store = STORE_OF_ERROR.get(each.getClass().getSimpleName());
+            if (store != null) {
+                return "; check the file, and " + prefix + "." + store + ".password";
+            }
+        }
+        return "";
     }
 
     /** The server must show a certificate. If it trusts the name of its own CA, it must also accept itself as a peer. */

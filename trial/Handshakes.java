@@ -68,20 +68,20 @@ final class Handshakes {
         try {
             StartTrial.call(stores, "getDefaultSSLContext");
         } catch (Exception error) {
-            throw new Failure(prefix + ": " + Failure.wordsOf(error) + adviceFor(error, prefix));
+            throw new Failure(subjectOf(error, prefix) + ": " + Failure.wordsOf(error));
         }
         return stores;
     }
 
     /** With a wrong password, Java may report only that it cannot parse the store. */
-    private static String adviceFor(Throwable error, String prefix) {
+    private static String subjectOf(Throwable error, String prefix) {
         for (Throwable each = error; each != null; each = each.getCause()) {
             String store = STORE_OF_ERROR.get(each.getClass().getSimpleName());
             if (store != null) {
-                return "; check the file, and " + prefix + "." + store + ".password";
+                return "a store is unusable, or " + prefix + "." + store + ".password does not open it";
             }
         }
-        return "";
+        return prefix;
     }
 
     /** The server must show a certificate. If it trusts the name of its own CA, it must also accept itself as a peer. */

@@ -26,13 +26,13 @@ WAIT_FOR_FILE = """
 import os, time
 with open(ARGUMENTS["log"], "a") as log:
     log.write("begun ")
-print(flush=True)
 while not os.path.exists(ARGUMENTS["go"]):
     time.sleep(0.01)
 with open(ARGUMENTS["log"], "a") as log:
     log.write("ended ")
 print(1)
 """
+"""It prints only at its end, because a program ends if it prints after zkprov is gone."""
 
 
 @pytest.fixture
@@ -105,7 +105,7 @@ def test_a_late_program_delays_no_other_one(connections, keys, sshds, tmp_path):
     files = {"go": str(tmp_path / "go"), "log": str(tmp_path / "log")}
     ready = threading.Event()
     with ThreadPoolExecutor(1) as beside:
-        late = beside.submit(connections.run, host, WAIT_FOR_FILE, files, ready=ready)
+        late = beside.submit(connections.run, host, "print(flush=True)" + WAIT_FOR_FILE, files, ready=ready)
         assert ready.wait(patient(10))
         assert connections.run(host, ECHO, {}) == {}
         assert not late.done()
@@ -122,16 +122,15 @@ def test_an_unanswered_program_runs_once_and_to_its_end(connections, keys, sshds
     connections.run(host, ECHO, {})
     connections.patience_s = 0.0
     timeout_s = paced(0.5) if outcome is FactOutcome.TIMEOUT else patient(10)
-    ready = threading.Event()
     with ThreadPoolExecutor(1) as beside:
-        asked = beside.submit(refusal, connections, host, text, timeout_s=timeout_s, ready=ready)
+        asked = beside.submit(refusal, connections, host, text, timeout_s=timeout_s)
         assert eventually(log.exists)
         if outcome is FactOutcome.TRUNCATED:
             sshd.cut()
         assert asked.result().outcome == outcome
     assert connections.run(host, ECHO, {}) == {}
     (tmp_path / "go").touch()
-    assert eventually(lambda: log.read_text() == "begun ended ")
+    assert eventually(lambda: log.read_text() == "begun ended "), log.read_text()
 
 
 def test_a_worker_that_has_ended_is_replaced(connections, keys, sshds):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -166,10 +166,18 @@ def _merge_facts(facts: ServerFacts, other: ServerFacts) -> ServerFacts:
     for name in ServerFacts.__struct_fields__:
         ours = getattr(facts, name)
         theirs = getattr(other, name)
-        if isinstance(theirs, Fact) and theirs.value is not None and (prefers_other or ours.value is None):
+        if isinstance(theirs, Fact) and _is_better(theirs, ours, is_at_own_address=prefers_other):
             merged[name] = theirs
     known_as = tuple(dict.fromkeys((*facts.known_as, *other.known_as)))
     return msgspec.structs.replace(facts, known_as=known_as, **merged)
+
+
+def _is_better(fact: Fact[Any], former: Fact[Any], *, is_at_own_address: bool) -> bool:
+    """Whether `fact` replaces `former`, which is the same question to the same server under another name."""
+    if fact.value is not None:
+        return is_at_own_address or former.value is None
+    # a balancer cuts each connection that it gives to a server that is down
+    return is_at_own_address and former.is_lost and fact.outcome is not FactOutcome.NOT_ASKED
 
 
 def _has_moved(host: ServerFacts, named: ServerFacts) -> bool:

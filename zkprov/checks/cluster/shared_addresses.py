@@ -14,7 +14,8 @@ def other_ensembles_behind(topology: Topology) -> list[Evidence]:
     for shared in topology.survey.shared:
         others = [name for name in shared.asked if topology.standing.get(name) is ServerStanding.STRANGER]
         compared = (*topology.members, *shared.unreached)
-        if others:
+        # without a configuration, as in an election, all servers count as unrelated
+        if others and topology.live:
             evidence.append(Evidence(shared.name, f"also leads to another ensemble: {listed(others)}"))
         elif any(two_histories(facts, other) for facts in shared.unreached for other in compared):
             evidence.append(Evidence(shared.name, "leads to servers whose data has different histories"))

@@ -10,7 +10,7 @@ from zkprov.checks.changes.stop_or_remove import ok_to_stop
 from zkprov.checks.cluster.quorum_state import QuorumState
 from zkprov.checks.health import Condition, Health, check_health
 from zkprov.model.cluster.server import HostPort
-from zkprov.model.survey.facts import AVOID_BALANCER, Identity, ServerFacts
+from zkprov.model.survey.facts import AVOID_BALANCER, Fact, FactOutcome, Identity, ServerFacts
 from zkprov.observe.aliases import Backend, merge_aliases, separate_shared
 from zkprov.observe.unlisted_servers import behind_balancer
 from zkprov.reports.status.document import status_document
@@ -70,6 +70,17 @@ def test_a_member_that_answers_only_behind_the_address_is_unknown(silent: tuple[
     assert not ok_to_stop(health, ["zk2"]).ok
 
 
+def test_an_election_that_ends_the_sessions_during_a_survey_makes_no_second_ensemble() -> None:
+    """The sessions at the members' own addresses were open, but ended before they had read the configuration."""
+    electing = MADE.down(3).looking(1, 2)
+    named = [msgspec.structs.replace(facts, known_as=("named by 1",), disk=Fact("disk")) for facts in electing.servers]
+    sessions = {"zk1": session_of(1), "zk2": session_of(2)}
+    servers, shared = separate_shared([balancer(), *named], sessions, {"front": [backend(1), backend(2)]})
+    health = check_health(msgspec.structs.replace(electing.survey, servers=tuple(servers), shared=shared))
+    assert health.topology.live is None and shared[0].asked == ("zk1", "zk2")
+    assert health.condition is Condition.UNKNOWN and not ok_to_stop(health, ["zk2"]).ok
+
+
 def test_a_second_server_with_the_id_of_a_member_is_not_safe() -> None:
     health = judged(MADE, backend(1), backend(2), backend(2, started=1))
     assert health.condition is Condition.UNKNOWN and not ok_to_stop(health, ["zk1"]).ok
@@ -92,6 +103,22 @@ def test_a_sticky_balancer_that_has_moved_makes_no_second_leader() -> None:
     named = [msgspec.structs.replace(facts, known_as=("named by 1",)) for facts in MADE.servers]
     merged = merge_aliases([balancer(), *named], sessions)
     assert [facts.srvr.value for facts in merged] == [facts.srvr.value for facts in MADE.servers]
+
+
+@pytest.mark.parametrize(
+    ("at_balancer", "at_member", "kept"),
+    [
+        (FactOutcome.TRUNCATED, FactOutcome.CLOSED, FactOutcome.CLOSED),
+        (FactOutcome.TIMEOUT, FactOutcome.CLOSED, FactOutcome.CLOSED),
+        (FactOutcome.TRUNCATED, FactOutcome.NOT_ASKED, FactOutcome.TRUNCATED),
+        (FactOutcome.CLOSED, FactOutcome.TIMEOUT, FactOutcome.CLOSED),
+    ],
+)
+def test_an_answer_that_a_balancer_has_lost_is_taken_from_the_members_own_address(at_balancer, at_member, kept) -> None:
+    front = msgspec.structs.replace(balancer(), mntr=Fact("mntr", at_balancer))
+    member = msgspec.structs.replace(MADE.servers[0], known_as=("named by 1",), mntr=Fact("mntr", at_member))
+    (merged,) = merge_aliases([front, member], {"front": session_of(1), "zk1": session_of(1) + 1})
+    assert merged.mntr.outcome is kept
 
 
 @pytest.mark.parametrize(("port", "reported", "guessed"), [(9181, "", [2181]), (2181, "2182", [2182]), (2181, "x", [])])

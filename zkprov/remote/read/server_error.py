@@ -17,6 +17,8 @@ MOST_FILES = 4
 TAIL = 256 * 1024
 JOURNAL_S = 5.0
 MOST = 240
+KEPT_END = 60
+"""Of a text that is too long. Java names the file and the first cause last."""
 ENTRY = re.compile(
     r"(?:\[?(?:\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d[.,\d]*\]?\s+)?(?:\[myid:[^]]*\]\s*)?(?:-\s*)?(?:\[.*?\]\s+)?"
     r"(TRACE|DEBUG|INFO|WARN|ERROR|FATAL)\b\s*(?:\[.*?@\d+\]\s*-\s*|\[.*?\]\s+-\s+|[\w.$]+ -- )?(.*)"
@@ -130,7 +132,7 @@ def first_cause(folder: str, unit: str, within_s: float, transactions: str = "",
 def public_line(text: str) -> str:
     """The text without secrets and control characters, and not too long."""
     public = public_text("".join(char if char.isprintable() else " " for char in text))
-    return public if len(public) <= MOST else public[: MOST - 1] + "…"
+    return public if len(public) <= MOST else public[: MOST - KEPT_END - 1] + "…" + public[-KEPT_END:]
 
 
 def read_journal(unit: str, within_s: float) -> str:

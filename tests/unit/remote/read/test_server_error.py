@@ -230,3 +230,9 @@ def test_a_probe_of_the_quorum_port_is_no_cause() -> None:
 )
 def test_secrets_are_hidden_whole(text: str, public: str) -> None:
     assert public_line(text) == public
+
+
+def test_a_long_cause_keeps_the_name_of_its_file() -> None:
+    said = public_line("Unable to auto-detect store file type from file name: " + "/folder" * 50 + "/KEY.PEM")
+    assert len(said) == MOST
+    assert said.startswith("Unable to auto-detect") and said.endswith("/folder/KEY.PEM")

@@ -205,12 +205,13 @@ def test_a_joiner_whose_folders_cannot_be_created_is_reported(calm: Zkprov) -> N
     calm("resume").expect(0, "nothing to resume")
 
 
-def test_a_quorum_or_election_port_in_use_undoes_the_run(calm: Zkprov) -> None:
+def test_a_quorum_or_election_port_in_use_is_refused_and_undoes_a_run_that_accepts_it(calm: Zkprov) -> None:
     """Such a server would follow, be promoted, and end seconds later."""
     host = calm.lab.host(5)
     for port, variable in ((host.election_port, "zkprov_election_port"), (host.quorum_port, "zkprov_quorum_port")):
         with listening(port):
-            calm.add("zk5").expect(4, f"zk5: port {port} ({variable}) is taken", "undone")
+            calm.add("zk5").expect(4, f"{port}: address already in use", "ports that no other program has")
+            calm.add("zk5", "--accept", "next-start").expect(4, f"zk5: port {port} ({variable}) is taken", "undone")
         assert not LocalHost(host).data.has_folders() and LocalHost(host).fence.held_by() is None
     assert "server.5=" not in live_config(*calm.lab.founders)
 

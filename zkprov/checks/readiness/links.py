@@ -68,6 +68,11 @@ class Peer(NamedTuple):
         return self.runs and present.address.election_port == self.server.address.election_port
 
     @property
+    def has_process(self) -> bool:
+        """Whether its server answers, or at least runs on its host."""
+        return self.runs or (self.disk is not None and self.disk.process is not None)
+
+    @property
     def keeps_line(self) -> bool:
         """Whether the disks of the members have its addresses."""
         return self.runs and self.former is None
@@ -228,7 +233,11 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
     listener = of_target.listener
     # a follower has no quorum port, so another program has one of its new ports
     is_new_port_taken = target.former is not None and not target.leads and listener.state is ListenerState.IN_USE
-    if is_new_port_taken or (target.runs and listener.state is ListenerState.NO_SUCH_ADDRESS):
+    # an open port proves the link, and may be the listener of another zkprov
+    is_joiners_port_taken = (
+        not target.has_process and listener.state is ListenerState.IN_USE and outcome != Outcome.OPEN
+    )
+    if is_new_port_taken or is_joiners_port_taken or (target.runs and listener.state is ListenerState.NO_SUCH_ADDRESS):
         why = f"{target.name} cannot listen at its address {listener.detail}"
         return link._replace(verdict=Verdict.FAIL, why=why, is_about_address=True)
     if outcome == Outcome.OPEN:

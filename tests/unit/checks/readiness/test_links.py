@@ -75,6 +75,15 @@ def test_a_new_port_that_another_program_has_is_a_failure_with_its_cause():
     assert judged(peer(1), moving._replace(leads=True), PortKind.QUORUM, Outcome.OPEN, in_use).verdict is Verdict.PASS
 
 
+def test_a_joiners_port_that_another_program_has_is_a_failure_and_not_a_silent_host():
+    joiner = peer(2)._replace(runs=False, disk=None)
+    in_use = ListenerReport(ListenerState.IN_USE, "*:3888: address already in use")
+    link = judged(peer(1), joiner, PortKind.QUORUM, Outcome.REFUSED, in_use)
+    assert (link.verdict, link.is_about_address, link.is_unanswered) == (Verdict.FAIL, True, False)
+    assert link.why == "zk2 cannot listen at its address *:3888: address already in use"
+    assert judged(peer(1), joiner, PortKind.ELECTION, Outcome.OPEN, in_use).verdict is Verdict.PASS
+
+
 def test_a_listener_that_has_given_up_leaves_the_link_unanswered_and_hides_no_failure():
     given_up = judged(peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED, ListenerReport(ListenerState.GIVEN_UP))
     failed = judged(peer(1), peer(2), PortKind.QUORUM, Outcome.REFUSED)

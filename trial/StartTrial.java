@@ -6,6 +6,7 @@ import java.lang.reflect.Method;
 import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
+import java.net.SocketTimeoutException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Paths;
@@ -27,6 +28,8 @@ public final class StartTrial {
 
     private final Scratch scratch;
     private volatile Thread starting = Thread.currentThread();
+    /** A standalone server listens before it has a database. It neither answers nor closes a connection of that time. */
+    private int standaloneAnswerMs = 1000;
 
     private StartTrial(Scratch scratch) {
         this.scratch = scratch;
@@ -138,13 +141,17 @@ public final class StartTrial {
         return server != null && (Boolean) call(server, "isRunning");
     }
 
-    private static boolean opensSession(int port) {
+    private boolean opensSession(int port) {
         // a ConnectRequest: its length, the protocol, the last zxid, the timeout, no session, and an empty password
         ByteBuffer request = ByteBuffer.allocate(48).putInt(44).putInt(0).putLong(0).putInt(30_000).putLong(0).putInt(16);
         try (Socket socket = new Socket(Proxy.NO_PROXY)) {
             socket.connect(new InetSocketAddress(Scratch.LOOPBACK, port));
+            socket.setSoTimeout(scratch.isStandalone ? standaloneAnswerMs : 0);
             socket.getOutputStream().write(request.array());
             return socket.getInputStream().read() >= 0;
+        } catch (SocketTimeoutException error) {
+            standaloneAnswerMs *= 2; // the host may be slow
+            return false;
         } catch (IOException error) {
             return false;
         }

@@ -165,6 +165,17 @@ def test_stores_are_judged_by_zookeeper(make_lab, tmp_path: Path) -> None:
     assert "password" in with_stores(pkcs12(sound), f"ssl.quorum.keyStore.password={SECRET}", name="keys.p12")
 
 
+@pytest.mark.timeout(600)
+def test_a_standalone_server_that_listens_before_it_has_a_database_passes(lab: Lab) -> None:
+    """ZooKeeper neither answers nor closes a connection of that time. Without a compiler, that time is long."""
+    host = lab.host(1)
+    zoo_cfg = f"dataDir={host.data_dir}\nclientPort={host.client_port}\nadmin.enableServer=false\n"
+    for number in range(3):
+        flags = f"-Xint\n-Duser.trial={number}"  # a start that has passed is not tried again
+        facts = read(host, StartChange(files=(("zoo.cfg", zoo_cfg), ("jvm_flags", flags))))
+        assert facts.passed and not facts.obstacles
+
+
 def test_a_keytab_without_a_key_for_java_is_named(make_kerberos_lab) -> None:
     lab = make_kerberos_lab(3, spares=0)
     assert tried(lab) == ""

@@ -202,8 +202,9 @@ def test_files_that_do_not_start_are_rolled_back_on_the_only_server(make_lab: Ma
     path = edited_inventory(lab, tmp_path / "bad.yml", everywhere={"zkprov_settings": bad})
     zkprov = Zkprov(lab, tmp_path / "runs").with_inventory(path)
     before = (Path(lab.host(1).config_dir) / "zoo.cfg").read_text()
-    command = ("restart", "--config", *QUICK, *STEP, "--override", "R4", "--reason", "x", "--accept", "next-start")
-    zkprov(*command).expect(4, "has its former files and serves again")
+    command = ("restart", "--config", *QUICK, *STEP, "--override", "R4", "--reason", "x")
+    zkprov(*command).expect(4, "trial start", "no.such.Factory")
+    zkprov(*command, "--accept", "next-start").expect(4, "has its former files and serves again")
     assert (Path(lab.host(1).config_dir) / "zoo.cfg").read_text() == before
     assert not list(Path(f"{lab.host(1).config_dir}.zkprov").glob("before-*"))
     zkprov("check").expect(0)

@@ -170,7 +170,11 @@ def test_a_member_that_cannot_listen_at_the_new_address_is_rolled_back(lab: Lab,
         # bound, and not listening: nobody who looks finds it
         taken.bind(("127.0.0.1", spare[f"zkprov_{port}"]))
         there = moved(zkprov, tmp_path / "there.yml", host.name, **spare)
-        there("set-address", host.name, *QUICK).expect(
+        command = ["set-address", host.name, *QUICK]
+        if port == "election_port":
+            there(*command).expect(4, "Refused", f"{spare['zkprov_election_port']}: address already in use")
+            command += ["--accept", "next-start"]
+        there(*command).expect(
             4,
             f"does not listen at 127.0.0.1:{spare[f'zkprov_{port}']}",
             f"{host.id} is at {host.server_address}",

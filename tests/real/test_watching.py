@@ -116,9 +116,15 @@ def test_a_transient_state_is_never_reported_as_an_incident(
     zkprov, watch = watched
     up_again(zkprov.lab.founders)
     before = watch.now()
-    with Load(zkprov.lab.founders, per_s=50) as load:
+
+    def was_watched() -> bool:
+        """One slow survey of the watch may outlast a quick election."""
         transient(zkprov, rng)
         up_again(zkprov.lab.founders)
+        return len(watch.looks()) > before[0]
+
+    with Load(zkprov.lab.founders, per_s=50) as load:
+        wait_for(was_watched, 120, "a survey during that state")
         # a digest that a server counted as another than it should be is cleared by an equal one, one every 128 transactions
         watch.after(len(watch.looks()), "safe")
     watch.called_nothing(before)

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from tests.hosts.layouts import DEBIAN, LOG, OLDEST, TARBALL, Layout, started_by
+from tests.hosts.layouts import DEBIAN, LOG, OLDEST, ROLE, TARBALL, Layout, started_by
 from tests.hosts.operator import QUICK
 from tests.hosts.test_adopted_start import ALONE, JAVA_UPDATE, UPGRADE, restart_by_hand
 from tests.hosts.test_playbooks import tarball
@@ -74,6 +74,12 @@ def test_an_adopted_server_is_upgraded_keeps_its_own_start_and_is_reverted(
     old.zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
 
 
+def test_a_server_is_added_to_the_layout_of_an_ansible_role(make_machines: MakeMachines, tmp_path: Path) -> None:
+    old = Years(make_machines, tmp_path, ROLE, 1, spares=1)
+    adopt(old)
+    add_and_remove_zk2(old)
+
+
 @pytest.mark.parametrize("layout", [CONFLUENT], ids=str)
 def test_adopted_members_are_repaired_and_replaced(make_machines, tmp_path, layout):
     """Files of a Kafka broker stay where they are."""
@@ -129,12 +135,13 @@ def kill_adoption(old: Years, events: Path, rng: random.Random) -> str:
 def test_an_adoption_that_is_killed_at_any_moment_is_resumed_and_reverted_without_a_lost_write(
     make_machines: MakeMachines, tmp_path: Path, rng: random.Random
 ) -> None:
-    old = Years(make_machines, tmp_path, TARBALL)
+    old = Years(make_machines, tmp_path, TARBALL, spares=1)
+    members = old.hosts[:3]
     zkprov = old.zkprov
     with Ensemble(read_inventory(str(old.made.inventory)), timeout_s=20) as ensemble:
         # their names do not resolve here, and none may be asked a second time as an unknown host
         assert {facts.known_as for facts in ensemble.survey().servers} == {("inventory",)}
-    with Load(old.hosts, per_s=20) as load, Sampler(SimpleNamespace(hosts=old.hosts)) as sampler:
+    with Load(members, per_s=20) as load, Sampler(SimpleNamespace(hosts=members)) as sampler:
         at = kill_adoption(old, tmp_path / "e.jsonl", rng)
         done = zkprov("resume", timeout_s=400)
         assert done.code == 0, (at, done)
@@ -143,10 +150,14 @@ def test_an_adoption_that_is_killed_at_any_moment_is_resumed_and_reverted_withou
         assert old.running() == [old.adopted_release] * 3, at
         zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
 
+        # before the adoption, each member had 0.0.0.0 in its own line
+        old.change("add-node", "zk4", *QUICK).expect(0, "has the members {1,2,3,4}")
+        old.change("remove-node", "zk4", "--no-backup", "--drain", "0s", *QUICK).expect(0, "has the members {1,2,3}")
+
         old.change("adopt", "--revert", "--no-backup", *QUICK).expect(0, "as before the adoption")
         old.wait_until_all_serve()
     sampler.one_leader()
-    assert load.acknowledged and not any(load.missing(h) for h in old.hosts), at
+    assert load.acknowledged and not any(load.missing(h) for h in members), at
     old.is_as_before(static=False)
     zkprov("check", "--timeout", "20").expect(0, "in memory and on disk")
     # the former folder belongs to root again, so a change of members would be lost

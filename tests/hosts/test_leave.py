@@ -39,11 +39,7 @@ def test_an_adopted_and_upgraded_server_keeps_its_release(make_machines, tmp_pat
     assert started_by(machine) == command
     assert "version=3.9.7" in machine.shell(f"cat {LOG}")
     old.zkprov("check", "--timeout", "20").expect(0, "1 of 1 members can start again")
-    if layout is DEBIAN:
-        adopt_revert_and_leave_again(old)
 
-
-def adopt_revert_and_leave_again(old):
     old.zkprov(*ADOPT, *ALONE, timeout_s=400).expect(0, "sees the jars of zkprov")
     old.zkprov(*ADOPT, *ALONE).expect(0, "nothing to do")
     # the state before this adoption is that after the leave

@@ -65,6 +65,22 @@ def test_the_next_heal_names_what_the_one_before_had_fenced(broken: Broken, tmp_
     salvaged_and_whole(lab, zkprov, healed, tmp_path)
 
 
+def test_an_aborted_heal_that_fenced_a_whole_side_leaves_nothing_to_heal(broken: Broken, tmp_path: Path) -> None:
+    """No later heal could name the moved data, so `nothing to heal` names it until it is salvaged."""
+    lab, _ = broken("outage")
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    keep = lab.founders[0].name
+    told = given_up(zkprov, keep, StepKind.ALONE, 1, tmp_path)
+    stop_writers(lab.folder)
+    every = set_aside(lab)
+    assert sorted(every) == ["zk4", "zk5", "zk6", "zk7"] and all(f"data moved to {n}:" in told.said for n in every)
+    nothing = zkprov("heal", "--yes").expect(0, "nothing to heal", "which was aborted")
+    assert named_in(nothing) == set(every.values())
+    said = zkprov("heal", "--yes", "--output", "json").expect(0).json["result"]
+    assert len(said["evidence"]) == 4 and any(command in nothing.out for command in said["next"])
+    salvaged_and_whole(lab, zkprov, nothing, tmp_path)
+
+
 def salvaged_and_whole(lab: Lab, zkprov: Zkprov, told: Done, home: Path) -> None:
     """What was acknowledged on any side is on the kept one or in the dead letters; then nobody is told of those disks any more."""
     members: list[InventoryHost] = list(lab.founders)

@@ -1,4 +1,7 @@
-"""Hosts whose sudo takes 8 s get the same answers as quick ones, without any option for a time limit."""
+"""Hosts whose sudo takes 8 s get the same answers as quick ones, without any option for a time limit.
+
+zkprov reaches their ports through SSH tunnels.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ REJECT_QUORUM_PORT = (
 
 @pytest.fixture
 def ground(prepared: Operator) -> Iterator[Ground]:
-    zkprov = prepared.of(4)
+    zkprov = prepared.of(4, zkprov_tunnel=True)
     *members, joiner = prepared.hosts()
 
     def run(host: InventoryHost, command: str) -> None:

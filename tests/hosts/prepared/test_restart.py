@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import shlex
 from types import SimpleNamespace
 from typing import Any, cast
 
@@ -16,6 +17,11 @@ from tests.real.driver import Load, Sampler, epoch, events_in, mode, wait_for, w
 
 pytestmark = pytest.mark.real
 ROLL = ("--yes", "--samples", "2", "--sample-interval", "0.2")
+SLOW_STOP = """#!/bin/sh
+until grep -qs -e wait_for_partner -e fifo_open /proc/$(pgrep -f [Q]uorumPeerMain)/task/*/wchan; do sleep 0.1; done
+systemctl stop zookeeper
+rm {data}/currentEpoch.tmp
+"""
 
 
 @pytest.mark.timeout(900)
@@ -77,6 +83,34 @@ def test_a_machine_gets_other_files_is_rolled_back_and_gets_other_ports(prepared
     moved = next(h for h in prepared.hosts() if h.name == host.name)
     assert mode(moved) == "follower" and not mode(host) and machine.shell("pgrep -f [Q]uorumPeerMain") == pid
     zkprov("check").expect(0)
+
+
+@pytest.mark.timeout(600)
+def test_a_leader_that_is_stopped_during_its_sync_starts_again(prepared: Operator) -> None:
+    """A pipe in place of `currentEpoch.tmp` holds the former leader at the moment at which a slow stop can hit it."""
+    hosts = prepared.hosts()
+    leader = next(h for h in hosts if mode(h) == "leader")
+    machine = prepared.machines[leader.name]
+    data = f"{leader.data_dir}/version-2"
+    script = SLOW_STOP.format(data=data)
+    machine.shell(f"printf %s {shlex.quote(script)} >/usr/local/bin/slow-stop; chmod 755 /usr/local/bin/slow-stop")
+    machine.shell(f"mkfifo -m 666 {data}/currentEpoch.tmp")
+    commands = {
+        "zkprov_start_command": "systemctl start zookeeper",
+        "zkprov_stop_command": "/usr/local/bin/slow-stop",
+        "zkprov_is_active_command": "systemctl is-active zookeeper",
+    }
+    zkprov = prepared.of(3, host_vars={leader.name: commands})
+
+    events = prepared.folder / "roll.jsonl"
+    with Load(hosts, per_s=50) as load:
+        wait_for(lambda: len(load.acknowledged) > 20)
+        zkprov("restart", "--only", leader.name, *ROLL, "--events", str(events), timeout_s=300).expect(0)
+
+    assert any("removed currentEpoch" in str(event["evidence"].get("what")) for event in events_in(events))
+    assert machine.shell(f"cat {data}/currentEpoch").strip() == str(epoch(leader))
+    assert not any(load.missing(h) for h in hosts)
+    zkprov("check", "--trees").expect(0)
 
 
 def _variables(document: Any, name: str) -> dict[str, Any]:

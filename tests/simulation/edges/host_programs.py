@@ -67,6 +67,8 @@ class ProgramCall:
             "has_data": lambda: read(lambda machine: machine.data is not None),
             "logged_transaction": lambda: read(host_data.logged_transaction, given["zxid"]) or [],
             "mark_disk": lambda: change("mark-disk", host_data.mark_disk, world),
+            # a simulated server writes its data and its epoch in one step
+            "drop_outdated_epoch": lambda: False,
             "set_aside": lambda: change("set-aside", host_data.set_aside, given["label"]) or [],
         }
 

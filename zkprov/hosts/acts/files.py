@@ -119,6 +119,10 @@ class DropReplaced(FileChange[None], tag="drop_former", frozen=True):
     change = "remove its former files"
 
 
+class DropOutdatedEpoch(FileChange[bool], tag="drop_outdated_epoch", frozen=True):
+    change = "remove an outdated currentEpoch"
+
+
 # -- files with a secret
 
 

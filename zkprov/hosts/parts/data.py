@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from zkprov.hosts.acts.files import FindTransaction, HasData, HasFolders, MarkDisk, SetAside
+from zkprov.hosts.acts.files import DropOutdatedEpoch, FindTransaction, HasData, HasFolders, MarkDisk, SetAside
 from zkprov.hosts.parts.service import Service
 from zkprov.hosts.paths import checked_label, paths_to_move_aside, place_aside, transaction_log_dir
-from zkprov.hosts.transport import Transport
+from zkprov.hosts.transport import FenceHolder, Transport
 from zkprov.model.errors import NotHealthyError
 
 
@@ -45,6 +45,15 @@ class ServerData:
     def mark_disk(self) -> str:
         """The random mark of this disk, which tells it from a wiped or replaced one (`model.host.disk_mark`). Writes it if necessary."""
         return self._transport.perform(MarkDisk())
+
+    def drop_outdated_epoch(self, holder: FenceHolder) -> bool:
+        """Let a server start again that was stopped during a sync. Returns whether it was stopped during one.
+
+        A sync writes the leader's data first and `currentEpoch` last, and no start accepts data of a later epoch than that file
+        (ZOOKEEPER-2354). Without the file, a start takes the epoch of the data, which is right wherever the sync has ended.
+        The server must be stopped, and must have a transaction of its `currentEpoch`, as a former leader has.
+        """
+        return self._transport.perform(DropOutdatedEpoch(holder))
 
     def set_aside(self, label: str) -> str:
         """Move config_file and the folders of config and data to `<path>.<label>`. Nothing is deleted. Returns the new path of the data.

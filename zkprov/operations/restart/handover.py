@@ -81,6 +81,7 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
             try:
                 if not _has_stopped(stopping):
                     host.service.stop(STOP_S)
+                _repair_after_late_stop(run, host)
             finally:
                 outcome = giving_back.result()
 
@@ -134,6 +135,13 @@ def _stop_observer(host: Host, observer: Server, live: Members, ready: threading
         return host.service.stop_observer(ObserverWatch(observer.id, live.version, WATCH_S), STOP_S, ready)
     except ZkprovError:
         return False
+
+
+def _repair_after_late_stop(run: ActiveRun, host: Host) -> None:
+    """A slow stop can end the former leader while it syncs with the new one. If this fails, the start shows whether it was needed."""
+    with contextlib.suppress(ZkprovError):
+        if host.data.drop_outdated_epoch(run.holder):
+            run.events.emit(Acting(what=f"{host.name}: removed currentEpoch, because it was stopped during a sync"))
 
 
 def _has_stopped(stopping: Future[bool]) -> bool:

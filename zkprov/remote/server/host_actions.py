@@ -18,7 +18,7 @@ from ..process.fence import check_fence, fence, holder, unfence
 from ..process.programs import answer_of
 from ..process.service import at_rest, expect_server, is_active
 from ..process.systemd import systemctl, unit_state
-from .data_folders import content_of_folder, holds_data, set_aside
+from .data_folders import content_of_folder, drop_outdated_epoch, holds_data, set_aside
 from .disabled_marker import enable, enable_after_repair, is_disabled, marker_in, note_unit_was_enabled, write_marker
 from .operator_commands import OperatorCommands
 from .repair_files import logged_transaction, newest_dynamic_file, write_dynamic_file
@@ -78,6 +78,7 @@ FENCED = frozenset(
     [
         "check_files",
         "drop_former",
+        "drop_outdated_epoch",
         "edit_zoo_cfg",
         "lay_files",
         "put_back",
@@ -153,6 +154,7 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
         "has_data": lambda: any(holds_data(folder) for folder in arguments["data_folders"]),
         "logged_transaction": lambda: logged_transaction(arguments["folder"], arguments["zxid"]),
         "mark_disk": lambda: mark_disk(arguments["data_folders"]),
+        "drop_outdated_epoch": lambda: drop_outdated_epoch(arguments["data_dir"]),
         "set_aside": lambda: set_aside(folders, arguments["label"]),
         # the files
         "check_files": lambda: check_files(arguments["files"]),

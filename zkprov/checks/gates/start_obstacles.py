@@ -59,7 +59,6 @@ METRICS_PORT = "metricsProvider.httpPort"
 PORTS = {
     "clientPort": ("client", "clientPortAddress"),
     "secureClientPort": ("secure client", "secureClientPortAddress"),
-    "observerMasterPort": ("observer master", ""),
     "admin.serverPort": ("admin", "admin.serverAddress"),
     METRICS_PORT: ("metrics", "metricsProvider.httpHost"),
     "com.sun.management.jmxremote.port": ("JMX", ""),
@@ -234,19 +233,23 @@ class _Socket(NamedTuple):
 def _sockets_of(disk: Disk, ports: Mapping[str, str] | None) -> Iterator[_Socket]:
     """The sockets that the server opens, by its files. `ports`: as in `StartFacts`."""
     settings = disk.effective
+    named = {METRICS_PORT: "7000", **(settings if ports is None else ports)}
     everywhere = "::"
     line = disk.acting.members.get(disk.my_id) if disk.acting and disk.my_id is not None else None
     if line is not None:
         listens_everywhere = settings.get("quorumListenOnAllIPs", "").lower() == "true"
+        # only a follower opens this port, at the address of its quorum port (`ObserverMaster.start`)
+        master_port = integer(named.get("observerMasterPort", "")) if line.votes else None
         for address in line.addresses:
             host = everywhere if listens_everywhere else address.host
             yield _Socket("quorum", host, address.quorum_port)
             yield _Socket("election", host, address.election_port)
+            if master_port:
+                yield _Socket("observer master", host, master_port)
         for purpose, client in (("client", line.client), ("secure client", line.secure)):
             if client is not None:
                 yield _Socket(purpose, client.host or everywhere, client.port)
 
-    named = {METRICS_PORT: "7000", **(settings if ports is None else ports)}
     if not named.get("metricsProvider.className", "").endswith(".PrometheusMetricsProvider"):
         del named[METRICS_PORT]
     for name, (purpose, address_key) in PORTS.items():

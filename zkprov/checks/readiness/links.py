@@ -123,7 +123,7 @@ def _test_of(peer: Peer, host: InventoryHost, attempts: Sequence[Attempt]) -> Li
     disk = peer.disk
     listens = {}
     # a leader has the port itself, but the attempt still shows whether its address is on its host
-    if peer.server.votes:
+    if peer.server.votes and (peer.has_election_port or not _keeps_quorum_port_open(peer, host)):
         listens[PortKind.QUORUM] = _own_places(peer, host, PortKind.QUORUM)
     if not peer.has_election_port:
         listens[PortKind.ELECTION] = _own_places(peer, host, PortKind.ELECTION)
@@ -136,6 +136,14 @@ def _test_of(peer: Peer, host: InventoryHost, attempts: Sequence[Attempt]) -> Li
         store_settings=_store_settings(peer, host),
         answers_in_s=peer.answers_in_s,
     )
+
+
+def _keeps_quorum_port_open(peer: Peer, host: InventoryHost) -> bool:
+    """Whether it leads, and moves without its quorum port. A listener that tried that port would open no other one."""
+    if not peer.leads or peer.former is None:
+        return False
+    present = peer._replace(server=peer.former)
+    return _own_places(present, host, PortKind.QUORUM) == _own_places(peer, host, PortKind.QUORUM)
 
 
 def _store_settings(peer: Peer, host: InventoryHost) -> dict[str, str]:
@@ -231,8 +239,8 @@ def _judge_attempt(  # noqa: PLR0913, PLR0917 - both ends, and what each has see
     link: Link, source: Peer, target: Peer, at: HostPort, outcome: str, of_target: LinkReport
 ) -> Link:
     listener = of_target.listener
-    # a follower has no quorum port, so another program has one of its new ports
-    is_new_port_taken = target.former is not None and not target.leads and listener.state is ListenerState.IN_USE
+    may_be_own_port = target.leads and target.has_election_port
+    is_new_port_taken = target.former is not None and not may_be_own_port and listener.state is ListenerState.IN_USE
     # an open port proves the link, and may be the listener of another zkprov
     is_joiners_port_taken = (
         not target.has_process and listener.state is ListenerState.IN_USE and outcome != Outcome.OPEN

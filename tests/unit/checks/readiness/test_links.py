@@ -75,6 +75,19 @@ def test_a_new_port_that_another_program_has_is_a_failure_with_its_cause():
     assert judged(peer(1), moving._replace(leads=True), PortKind.QUORUM, Outcome.OPEN, in_use).verdict is Verdict.PASS
 
 
+@pytest.mark.parametrize(
+    ("former_ports", "listens"),
+    [((2888, 3999), {PortKind.ELECTION}), ((2999, 3999), {PortKind.QUORUM, PortKind.ELECTION})],
+)
+def test_a_leader_that_moves_is_tried_only_at_its_new_ports(former_ports, listens):
+    former = msgspec.structs.replace(server(2), addresses=(ServerAddress("10.0.0.2", *former_ports),))
+    leader = peer(2)._replace(leads=True, former=former)
+    assert set(link_tests([peer(1), leader])[1].listens) == listens
+    in_use = ListenerReport(ListenerState.IN_USE, "10.0.0.2:3888: address already in use")
+    link = judged(peer(1), leader, PortKind.ELECTION, Outcome.REFUSED, in_use)
+    assert (link.verdict, link.is_about_address) == (Verdict.FAIL, True)
+
+
 def test_a_joiners_port_that_another_program_has_is_a_failure_and_not_a_silent_host():
     joiner = peer(2)._replace(runs=False, disk=None)
     in_use = ListenerReport(ListenerState.IN_USE, "*:3888: address already in use")

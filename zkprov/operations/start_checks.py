@@ -73,9 +73,9 @@ def pass_start(run: PlanRun, start: PlannedStart, verdict: StartVerdict) -> None
     """Raises `GateFailed` for an obstacle that the operator has not accepted. What is unknown is reported, and stops nothing."""
     verdict = not_accepted(verdict, run.plan)
     if verdict.obstacles:
-        evidence = tuple(Evidence(start.host, line) for line in verdict.lines)
-        summary = f"{start.host} {verdict.lines[0]}"
-        raise GateFailed(failed_gate(Gate.NEXT_START, summary, evidence=evidence, remedy=verdict.next))
+        first, *others = verdict.lines
+        evidence = tuple(Evidence(start.host, line) for line in others)
+        raise GateFailed(failed_gate(Gate.NEXT_START, f"{start.host} {first}", evidence=evidence, remedy=verdict.next))
     if verdict.unknown:
         summary = f"cannot determine whether {start.host} would start: {verdict.unknown[0]}"
         run.events.emit(GateBlocking(gate=Gate.NEXT_START, verdict=str(Verdict.UNKNOWN), summary=summary))

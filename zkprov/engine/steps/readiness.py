@@ -61,8 +61,9 @@ class ReadinessGate:
             return None
 
         for risk in not_waived(risks_of_step(topology, readiness, run.whole_plan, self._step), run.plan):
-            evidence = [Evidence("", line) for line in risk.evidence]
-            summary = f"{risk.what}: {risk.evidence[0]}"
+            first, *others = risk.evidence
+            summary = f"{risk.what}: {first}"
+            evidence = [Evidence("", line) for line in others]
             result = unknown_gate if risk.is_unanswered else failed_gate
             return result(risk.gate, summary, rule=risk.rule, evidence=evidence, remedy=risk.next)
         for gate, lines in unmeasured(topology, readiness).items():

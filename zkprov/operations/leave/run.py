@@ -188,7 +188,7 @@ class LeaveRun(QuorumlessRun):
         """Returns what is unknown, or was accepted. Raises `GateFailed` if the server would not start again as it runs now."""
         verdict = judge_next_start(self.ensemble, topology, name, change)
         if lines := why_start_unproved(verdict, self.plan.options, replaces_drop_in=replaces_drop_in):
-            evidence = tuple(Evidence(name, line) for line in lines)
+            evidence = tuple(Evidence(name, line) for line in lines[1:])
             raise GateFailed(failed_gate(Gate.NEXT_START, f"{name} {lines[0]}", evidence=evidence, remedy=verdict.next))
         return (*verdict.unknown, *verdict.lines)
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from unittest.mock import Mock
+
 import pytest
 
 from tests.simulation.edges.host import SimulatedHost
@@ -15,6 +17,8 @@ from tests.support.surveys import NOW_MS, OTHERS, FakeSurvey, healthy, inventory
 from zkprov.checks.cluster.newcomers import SEASON_S
 from zkprov.checks.verdict import Purpose, Verdict
 from zkprov.engine.run.gates import GateFailed
+from zkprov.hosts.parts.data import ServerData
+from zkprov.model.errors import NotHealthyError
 from zkprov.operations.add_node import steps as add_steps
 from zkprov.operations.restart.handover import hand_over_and_stop
 from zkprov.plan.plan import Options
@@ -118,6 +122,29 @@ def test_after_a_lost_answer_a_fresh_survey_is_enough_to_stop_the_leader():
     at = {"after reconfig": count, "before stop zk3": count}
     assert scene.play("restart --only zk3", "at before reconfig: lose answer", at=at).exit_code == 0
     assert counts[0] == counts[1]
+
+
+@pytest.mark.parametrize(
+    ("answer", "notes"),
+    [
+        (False, []),
+        (True, ["zk3 was stopped during a sync: removed currentEpoch"]),
+        (NotHealthyError("no answer"), ["zk3 may keep an outdated currentEpoch: no answer"]),
+    ],
+)
+def test_the_repair_after_a_handover_is_reported_and_never_prevents_the_start(monkeypatch, answer, notes):
+    monkeypatch.setattr(ServerData, "drop_outdated_epoch", Mock(side_effect=[answer]))
+    outcome = Scene("healthy 3").play("restart --only zk3")
+    assert [note["what"] for note in evidence_of(outcome.events, "mend")] == notes
+    assert outcome.exit_code == 0
+
+
+@pytest.mark.parametrize("fault", ["lose java zk1", "close quorum port zk3"])
+def test_an_obstacle_that_came_after_the_plan_is_named_once(fault):
+    result = Scene("healthy 3").play("restart --only zk1 --step-timeout 5s", f"before step 1: {fault}").result
+    assert result.headline.startswith("Stopped at step 1")
+    for line in result.evidence:
+        assert line.removeprefix("zk1: ") not in result.headline
 
 
 class WatchingHost(SimulatedHost):

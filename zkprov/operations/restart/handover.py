@@ -11,7 +11,7 @@ from zkprov.checks.changes.stop_or_remove import ok_to_stop, voters_in_sync
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import failed_gate
-from zkprov.engine.journal.event_kinds import Acting, Answered
+from zkprov.engine.journal.event_kinds import Acting, Answered, Fixing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.steps.reconfiguration import live_of
@@ -139,9 +139,11 @@ def _stop_observer(host: Host, observer: Server, live: Members, ready: threading
 
 def _repair_after_late_stop(run: ActiveRun, host: Host) -> None:
     """A slow stop can end the former leader while it syncs with the new one. If this fails, the start shows whether it was needed."""
-    with contextlib.suppress(ZkprovError):
+    try:
         if host.data.drop_outdated_epoch(run.holder):
-            run.events.emit(Acting(what=f"{host.name}: removed currentEpoch, because it was stopped during a sync"))
+            run.events.try_emit(Fixing(what=f"{host.name} was stopped during a sync: removed currentEpoch"))
+    except ZkprovError as error:
+        run.events.try_emit(Fixing(what=f"{host.name} may keep an outdated currentEpoch: {error}"))
 
 
 def _has_stopped(stopping: Future[bool]) -> bool:

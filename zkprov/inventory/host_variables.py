@@ -19,6 +19,7 @@ from zkprov.model.text.saved_text import odd_character
 
 _CONNECTION_NAME = re.compile(r"[A-Za-z0-9_.]{1,100}")
 MAX_ERRORS_SHOWN = 50
+MAX_HOSTS_SHOWN = 10
 PREFIX = "zkprov_"
 DECRYPTED = "decrypted by Ansible"
 """Key among a host's variables: the names of those that have a `!vault` value."""
@@ -297,11 +298,12 @@ def raise_all(errors: Sequence[BadInput]) -> None:
     errors = _joined(errors)
     if not errors:
         return
-    if len(errors) == 1:
+    if len(errors) == 1 and len(hosts_at(errors[0].place)) <= MAX_HOSTS_SHOWN:
         raise errors[0]
 
-    lines = [f"{len(errors)} errors in the inventory:"]
-    lines += [_with_remedy(error) for error in errors[:MAX_ERRORS_SHOWN]]
+    count = "1 error" if len(errors) == 1 else f"{len(errors)} errors"
+    lines = [f"{count} in the inventory:"]
+    lines += [_line_of(error) for error in errors[:MAX_ERRORS_SHOWN]]
     if len(errors) > MAX_ERRORS_SHOWN:
         lines.append(f"and {len(errors) - MAX_ERRORS_SHOWN} more")
     raise BadInputs("\n  ".join(lines), errors)
@@ -315,15 +317,26 @@ def hosts_at(place: str) -> list[str]:
 
 def _joined(errors: Sequence[BadInput]) -> list[BadInput]:
     """One error for all hosts that have the same, which usually comes from a variable of their group."""
-    joined: dict[tuple[str, str], BadInput] = {}
+    alike: dict[tuple[str, str], list[BadInput]] = {}
     for error in errors:
-        hosts = hosts_at(error.place)
-        key = (error.problem, "" if hosts else error.place)
-        first = joined.setdefault(key, error)
-        if hosts and hosts[0] not in hosts_at(first.place):
-            joined[key] = BadInput(first.problem, place=", ".join([first.place, *hosts]), remedy=first.remedy)
-    return list(joined.values())
+        key = (error.problem, "" if hosts_at(error.place) else error.place)
+        alike.setdefault(key, []).append(error)
+
+    joined = []
+    for first, *others in alike.values():
+        hosts = list(dict.fromkeys(host for error in (first, *others) for host in hosts_at(error.place)))
+        joined.append(first if hosts == hosts_at(first.place) else _for_hosts(first, ", ".join(hosts)))
+    return joined
 
 
-def _with_remedy(error: BadInput) -> str:
+def _for_hosts(error: BadInput, hosts: str) -> BadInput:
+    file, _, _ = error.place.rpartition(": ")
+    return BadInput(error.problem, place=f"{file}: {hosts}", remedy=error.remedy)
+
+
+def _line_of(error: BadInput) -> str:
+    """The error with its first hosts and its remedy."""
+    hosts = hosts_at(error.place)
+    if len(hosts) > MAX_HOSTS_SHOWN:
+        error = _for_hosts(error, f"{', '.join(hosts[:MAX_HOSTS_SHOWN])} and {len(hosts) - MAX_HOSTS_SHOWN} more")
     return f"{error} ({error.remedy})" if error.remedy else str(error)

@@ -13,7 +13,7 @@ import pytest
 
 from zkprov.inventory import ansible as ansible_inventory
 from zkprov.inventory.ansible import Listing
-from zkprov.inventory.host_variables import host_of
+from zkprov.inventory.host_variables import host_of, hosts_at
 from zkprov.inventory.passwords import password
 from zkprov.inventory.read import inventory_of, read_inventory
 from zkprov.inventory.ssh_access import access_of
@@ -170,11 +170,16 @@ def test_each_error_is_printed_on_its_own_line(tmp_path: Path, monkeypatch: pyte
     assert "zk1: zkprov_heap" in lines[1] and "zk2: unknown variable zkprov_unti" in lines[2]
 
 
-def test_ten_thousand_errors_give_a_short_message() -> None:
-    hosts: dict[str, dict[str, Any]] = {f"zk{n}": {"zkprov_heap": "x"} for n in range(10_000)}
+@pytest.mark.parametrize(
+    ("heap", "expected"), [("x{n}", "10000 errors"), ("x", "zk8, zk9 and 9990 more: zkprov_heap: not a heap size")]
+)
+def test_ten_thousand_errors_give_a_short_message(heap, expected) -> None:
+    hosts: dict[str, dict[str, Any]] = {f"zk{n}": {"zkprov_heap": heap.format(n=n)} for n in range(10_000)}
     with pytest.raises(BadInputs) as refused:
         inventory_of(Listing({"zk": tuple(hosts)}, hosts), "i.ini", None)
-    assert "10000 errors" in str(refused.value) and len(str(refused.value)) < 10_000
+    assert expected in str(refused.value) and len(str(refused.value)) < 10_000
+    # a fleet finds the affected ensembles by these hosts
+    assert [host for error in refused.value.each for host in hosts_at(error.place)] == list(hosts)
 
 
 class TestThePassword:

@@ -217,8 +217,9 @@ def test_an_unanswered_question_does_not_disturb_another_one(connections: Connec
 
     sshd = sshds(behave)
     host = keys.host(sshd)
+    connections.patience_s = 0.5
     with ThreadPoolExecutor(1) as pool:
-        late = pool.submit(connections.run, host, ECHO, {"patient": 1})
+        late = pool.submit(connections.run, host, ECHO, {"patient": 1}, timeout_s=patient(10))
         assert reached.wait(patient(10))
         assert refusal(connections, host, timeout_s=paced(0.3)).outcome == FactOutcome.TIMEOUT
         go.set()

@@ -15,7 +15,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@e3214c81f82aa10ed4ce6ce06082e1d22d8f253d'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@bffe6e3a02150e772a69b54568d1c790af5fe9b1'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.

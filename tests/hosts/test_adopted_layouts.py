@@ -165,16 +165,27 @@ def test_an_adoption_that_is_killed_at_any_moment_is_resumed_and_reverted_withou
     zkprov("plan", "set-role", "zk3", "observer").expect(3, "R12", why, "zkprov adopt")
 
 
+def release_without_server(folder: Path) -> dict[str, dict[str, str]]:
+    empty = tarball(folder / "apache-zookeeper-3.9.7-bin.tar.gz")
+    return {"3.9.7": {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}}
+
+
+def test_a_release_without_a_server_is_refused_before_the_stop(make_machines: MakeMachines, tmp_path: Path) -> None:
+    old = Years(make_machines, tmp_path, DEBIAN, 1, known=("3.9.7",))
+    pid = old.machines[0].shell("pgrep java")
+    zkprov = old.made.of(1, zkprov_releases=release_without_server(tmp_path))
+    zkprov(*ADOPT, *ALONE, timeout_s=400).expect(4, "fails in a trial start", "zookeeper.jar is damaged")
+    assert old.machines[0].shell("pgrep java") == pid
+
+
 def test_if_the_last_member_does_not_start_abort_reverts_all(make_machines: MakeMachines, tmp_path: Path) -> None:
     """The others have a dynamic configuration by then. It joins them with its former unit, and they can all return."""
     old = Years(make_machines, tmp_path, DEBIAN, known=("3.9.7",))
     leader = next(m.name for m, h in zip(old.machines, old.hosts, strict=True) if mode(h) == "leader")
-    empty = tarball(tmp_path / "apache-zookeeper-3.9.7-bin.tar.gz")
-    broken = {"3.9.7": {"archive": empty["zkprov_archive"], "sha512": empty["zkprov_archive_sha512"]}}
     with Load(old.hosts, per_s=20) as load:
-        old.made.variables["host_vars"][leader]["zkprov_releases"] = broken
+        old.made.variables["host_vars"][leader]["zkprov_releases"] = release_without_server(tmp_path)
         zkprov = old.made.of(3)
-        failed = zkprov(*ADOPT, "--step-timeout", "30", timeout_s=600)
+        failed = zkprov(*ADOPT, "--accept", "next-start", "--step-timeout", "30", timeout_s=600)
         failed.expect(7, f"{leader} is back on 3.8.0", "zkprov abort")
         old.wait_until_all_serve()
         assert sorted(old.running()) == ["3.8.0", "3.9.7", "3.9.7"]

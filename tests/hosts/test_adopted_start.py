@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.hosts.host_state import HostState
-from tests.hosts.layouts import LINKED, LOG, MAIN, ROLE, Layout, started_by, write
+from tests.hosts.layouts import DEBIAN, LINKED, LOG, MAIN, ROLE, Layout, started_by, write
 from tests.hosts.operator import QUICK
 from tests.hosts.years import ADOPT, Years
 from tests.real.driver import mode, wait_for
@@ -97,6 +97,25 @@ def test_adopt_repairs_lost_files_a_replaced_link_and_an_edited_unit(make_machin
     old.change(*ADOPT, *ALONE).expect(0, "a drop-in that suits zookeeper.service")
     assert old.running() == ["3.9.7"]
     old.change(*ADOPT, *ALONE).expect(0, "nothing to do")
+
+
+@pytest.mark.parametrize(
+    ("layout", "lost", "reason"),
+    [
+        (DEBIAN, "/opt/zookeeper/current/lib/metrics-core-*.jar", "com/codahale/metrics"),
+        (ROLE, "/opt/zookeeper/current", "does not lead to ZooKeeper's jars"),
+    ],
+    ids=["a jar", "the link"],
+)
+def test_the_hidden_jars_do_not_make_up_for_a_damaged_release(make_machines, tmp_path, layout, lost, reason):
+    old = Years(make_machines, tmp_path, layout, 1)
+    (machine,) = old.machines
+    old.change(*ADOPT, *ALONE).expect(0)
+    pid = machine.shell("pgrep java")
+
+    machine.shell(f"rm {lost}")
+    old.zkprov("restart", *QUICK, *ALONE, timeout_s=400).expect(4, "would not start again", reason)
+    assert machine.shell("pgrep java") == pid
 
 
 def test_a_drop_in_with_a_command_line_works_and_is_corrected(make_machines, tmp_path):

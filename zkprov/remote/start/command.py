@@ -1,5 +1,6 @@
 """Finds the command that would start the server after a step: its Java, its jars, its options and its zoo.cfg. It runs nothing."""
 
+import copy
 import os
 import re
 import shlex
@@ -34,6 +35,7 @@ from ..software.unit_command import (
     unit_variables,
 )
 from ..software.unit_files import drop_ins_of, fragment_of, service_name, unit_settings
+from .mounted_jars import classpath_with_release, replace_release
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -47,7 +49,10 @@ UNKNOWN_OPTION = re.compile(r"\A(?:-|-D|-X(?!log)[^=]*|@.*|-Djute\.maxbuffer=.*)
 
 
 class StartCommand:
-    """`facts`: the fields of `StartFacts`, as far as they have been read. `planned`: name → text of each file that the step writes."""
+    """`facts`: the fields of `StartFacts`, as far as they have been read. `planned`: name → text of each file that the step writes.
+
+    `own_start`: the unit's start without any mounts. `mounts_release`: whether zkprov's drop-in shows it other jars.
+    """
 
     def __init__(self, wanted: "Dict[str, Any]") -> None:
         self.wanted = wanted
@@ -59,6 +64,8 @@ class StartCommand:
         self.start = JavaStart()
         self.unit = ""
         self.has_own_mounts = False
+        self.own_start = JavaStart()
+        self.mounts_release = False
         self.java_files = []  # type: List[str]
         self.option_files = []  # type: List[str]
         self.opened = open_by(self.pid) if self.pid else None
@@ -94,6 +101,11 @@ class StartCommand:
             return
         self.read_java(start)
         self.read_jars(start)
+        if self.mounts_release:
+            # `read_jars` has seen only the release, but the trial also needs the operator's jars
+            lib = os.path.dirname(start.classpath[0])
+            mounted_jar = "" if self.wanted["as_before_adoption"] else start_folder(self.unit) + "/current.jar"
+            start.classpath = classpath_with_release(self.own_start, lib, mounted_jar)
 
     def flags_of(self, word: str) -> "List[str]":
         """The word, or the flags that its file will have."""
@@ -155,6 +167,7 @@ class StartCommand:
             self.add_unknown(service_name(unit) + " sees other files than the host, because it has mounts of its own")
             return None
         start = start_of_unit(unit, self.settings, manager_environment())
+        self.own_start = copy.deepcopy(start)
         has_mounts = any(self.settings.get(key) for key in MOUNT_SETTINGS)
         has_drop_in = RELEASE_DROP_IN in map(os.path.basename, drop_ins_of(unit))
         is_adopted = has_drop_in and not self.wanted["as_before_adoption"]
@@ -170,7 +183,7 @@ class StartCommand:
         return start
 
     def apply_drop_in(self, start: "JavaStart", unit: str) -> None:
-        """Changes `start` to what the unit sees through the mounts of zkprov's drop-in."""
+        """Gives `start` the release that the unit sees through the mounts of zkprov's drop-in."""
         missing = missing_parts_of_drop_in(unit, self.settings)
         if missing:
             start.needs += missing
@@ -178,8 +191,8 @@ class StartCommand:
 
         install_dir = self.wanted["install_dir"]
         if starts_current(install_dir, unit):
-            # the operator's own jars stay visible
-            start.classpath = [install_dir + "/current/lib/*", *start.classpath]
+            self.mounts_release = True
+            start.classpath = [install_dir + "/current/lib/*"]
             start.complete = True
         else:
             self.facts["outdated_drop_in"] = True
@@ -190,9 +203,11 @@ class StartCommand:
         folder = folder_of(self.wanted["install_dir"], self.wanted["release"]) + "/"
         if not is_installed(self.wanted["install_dir"], self.wanted["release"]):
             self.add_obstacle("jars", "{} is not installed in {}".format(self.wanted["release"], folder[:-1]))
-        if self.wanted["as_before_adoption"]:
-            start.classpath.insert(0, folder + "lib/*")
-        elif not any(entry.startswith(link) for entry in start.classpath) and start.complete:
+        elif self.wanted["as_before_adoption"]:
+            self.mounts_release = True
+            start.classpath = [folder + "lib/*"]
+        follows_link = self.wanted["as_before_adoption"] or any(entry.startswith(link) for entry in start.classpath)
+        if start.complete and not follows_link:
             self.add_obstacle("release", "{} does not start the release in {}".format(service_name(unit), link[:-1]))
         for at, entry in enumerate(start.classpath):
             if entry.startswith(link):
@@ -287,12 +302,7 @@ def apply_plain_drop_in(start: "JavaStart", unit: str, settings: "Dict[str, List
     linked = [os.path.realpath(f"{plain}/jars/{name}") for name in jars_in_folder(plain + "/jars")]
     # only inside the unit, `former` shows the folder that the mount hides
     jars = [jar.replace(os.path.realpath(plain) + "/former", record.get("fixed", ""), 1) for jar in linked]
-    others = [
-        entry
-        for entry in start.classpath
-        if replaced.isdisjoint(map(os.path.realpath, (entry, os.path.dirname(entry))))
-    ]
-    start.classpath = [*record.get("logging", []), *jars, *others]
+    start.classpath = replace_release(start.classpath, [*record.get("logging", []), *jars])
     start.complete = True
 
 

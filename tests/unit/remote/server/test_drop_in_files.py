@@ -1,5 +1,6 @@
 """The files that let an operator's unit start the release in `current`."""
 
+import os
 import subprocess
 
 import pytest
@@ -10,6 +11,7 @@ from zkprov.remote.server import drop_in_setup as start_setup
 from zkprov.remote.server import server_files
 from zkprov.remote.server.drop_in_files import drop_in, link_script, shell_file
 from zkprov.remote.server.drop_in_setup import check_install_dir, command_with_file, describe_start
+from zkprov.remote.start.mounted_jars import linked_jars
 
 NEW = ("zookeeper-3.9.5.jar", "netty-common-4.1.130.Final.jar", "slf4j-api-2.0.13.jar", "logback-classic-1.3.15.jar")
 OLD = ("zookeeper-3.8.4.jar", "netty-common-4.1.105.Final.jar", "netty-all-4.1.29.Final.jar")
@@ -44,10 +46,13 @@ def fill(folder, names):
 
 
 def links(tmp_path, start, folder="jars"):
-    """Runs the script, and returns the names of the files that the links lead to."""
+    """Runs the script, and returns the names of the files that the links lead to. A trial must get the same jars."""
     script = link_script(start, start_paths.start_folder("zookeeper"), start_paths.links_folder("zookeeper"))
     subprocess.run(["sh"], input=script, text=True, check=True)
-    return {link.readlink().name for link in (tmp_path / "LINK_FOLDERS/zookeeper" / folder).iterdir()}
+    names = {link.readlink().name for link in (tmp_path / "LINK_FOLDERS/zookeeper" / folder).iterdir()}
+    of_trial = linked_jars(start["install_dir"] + "/current/lib", start["folder"])
+    assert sorted(map(os.path.basename, of_trial)) == sorted(name for name in names if name.endswith(".jar"))
+    return names
 
 
 def test_the_release_replaces_its_own_jars_and_keeps_the_others(tmp_path, start):

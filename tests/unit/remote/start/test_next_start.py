@@ -190,6 +190,45 @@ def trials(host: Host) -> list[str]:
     return asked.read_text().splitlines() if asked.exists() else []
 
 
+def classpath_of_trial(host: Host) -> list[str]:
+    words = trials(host)[-1].split()
+    return host.short(*words[words.index("-cp") + 1].split(":")[:-1])
+
+
+def mount_current(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+    host.write("etc/zk.service.d/zkprov-release.conf", "[Service]\nBindPaths=ROOT/links:ROOT/zk/lib")
+    monkeypatch.setattr(start_command, "starts_current", lambda *_: True)
+    monkeypatch.setattr(start_command, "missing_parts_of_drop_in", lambda *_: [])
+
+
+@pytest.mark.usefixtures("server_port")
+@pytest.mark.parametrize("is_adoption", [True, False], ids=["adoption", "upgrade"])
+@pytest.mark.parametrize(
+    ("former", "kept"),
+    [("ROOT/old/*", ["ROOT/old/ours.jar"]), ("ROOT/old/zookeeper.jar", [])],
+    ids=["a folder", "a single jar"],
+)
+def test_a_trial_gets_no_jar_that_the_drop_in_hides(host, monkeypatch, is_adoption, former, kept) -> None:
+    for jar in ("old/zookeeper.jar", "old/ours.jar", "first.jar", "plugins/last.jar"):
+        host.write(jar)
+    if not is_adoption:
+        mount_current(host, monkeypatch)
+    unit = BY_CURRENT.replace("ROOT/opt/current/lib/*", f"ROOT/first.jar:{former}:ROOT/plugins/*")
+
+    facts = read(host, unit, release="3.9.5", as_before_adoption=is_adoption, gets_drop_in=is_adoption)
+
+    assert facts.obstacles == ()
+    release = "ROOT/opt/apache-zookeeper-3.9.5-bin/lib/zookeeper-3.9.5.jar"
+    assert classpath_of_trial(host) == ["ROOT/first.jar", release, *kept, "ROOT/plugins/*"]
+
+
+def test_an_adopted_unit_needs_the_link_although_its_former_jars_remain(host, monkeypatch) -> None:
+    mount_current(host, monkeypatch)
+    assert read(host, BY_SCRIPT).obstacles == ()
+    (host.root / "opt/current").unlink()
+    assert obstacles(host, read(host)) == ["jars: ROOT/opt/current does not lead to ZooKeeper's jars"]
+
+
 @pytest.mark.usefixtures("server_port")
 def test_the_command_line_of_a_trial_has_no_effects_and_no_secrets(host: Host) -> None:
     facts = read(host, with_options("-Xmx1g -XX:+AlwaysPreTouch -XX:OnError=reboot -agentlib:jdwp -Dsecret=1"))

@@ -1,0 +1,65 @@
+"""The classpath inside a unit, where the mounts of a drop-in hide the former release. The trial runs outside these mounts."""
+
+import os
+import re
+
+from ..software.jar_places import jar_places, jars_in_folder, logging_jars_of
+from ..software.start_software import jars_of_entry
+from ..software.unit_command import JavaStart
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import List
+
+
+LOGGING_PREFIXES = ("slf4j-", "logback-", "log4j-", "reload4j-")
+
+
+def classpath_with_release(own: JavaStart, lib: str, mounted_jar: str) -> "List[str]":
+    """The classpath of the unit's `own` start under zkprov's drop-in, with the release whose jars are in `lib`.
+
+    `mounted_jar`: the jar that the drop-in shows in place of single jars; empty if the drop-in is not written yet
+    """
+    places = jar_places(own.classpath)
+    if not places:
+        return [lib + "/*", *own.classpath]
+    manifests = [mounted_jar or jar for jar in places["files"]]
+    logging = [jar for manifest in filter(os.path.exists, manifests) for jar in logging_jars_of(manifest)]
+    classpath = replace_release(own.classpath, logging + linked_jars(lib, places["folder"]))
+    # an unknown entry may have the logging library, so that of the release stands in
+    return classpath if own.complete else [*classpath, lib + "/*"]
+
+
+def linked_jars(lib: str, former_folder: str) -> "List[str]":
+    """The jars that `drop_in_files.LINK_JARS` would link. That script writes, so a survey cannot run it; a test compares both."""
+    new = jars_in_folder(lib)
+    former = jars_in_folder(former_folder)
+    both_have_logback = all("logback-classic" in map(library_of, names) for names in (new, former))
+    if not both_have_logback:
+        new = [name for name in new if not name.startswith(LOGGING_PREFIXES)]
+    replaced = {"netty-all", *map(library_of, new)}
+    kept = [name for name in former if library_of(name) not in replaced]
+    return [lib + "/" + name for name in new] + [former_folder + "/" + name for name in kept]
+
+
+def library_of(name: str) -> str:
+    """The name of a jar without its version."""
+    return re.sub(r"(-[0-9].*)?\.jar\Z", "", name)
+
+
+def replace_release(classpath: "List[str]", jars: "List[str]") -> "List[str]":
+    """The classpath with `jars` in the place of its release, or in front if it has none."""
+    places = jar_places(classpath)
+    if not places:
+        return jars + classpath
+    folder = places["folder"] and os.path.realpath(places["folder"])
+
+    def is_hidden(jar: str) -> bool:
+        return os.path.realpath(jar) in places["files"] or os.path.realpath(os.path.dirname(jar)) == folder
+
+    entries = []  # type: List[str]
+    for entry in classpath:
+        named = jars_of_entry(entry)
+        visible = [jar for jar in named if not is_hidden(jar)]
+        entries += [entry] if visible == named else jars + visible
+    return list(dict.fromkeys(entries))

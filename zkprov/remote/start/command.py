@@ -241,7 +241,7 @@ class StartCommand:
         hidden = hidden or any(file_test("-e", entry) is None for entry in start.classpath)
         # a vendor may have ZooKeeper in a jar of another name
         had_one = had_server_jar(self.opened) and not self.wanted["release"]
-        expected = had_one or not any(jars_of_entry(entry) for entry in start.classpath)
+        expected = had_one or self.mounts_release or not any(jars_of_entry(entry) for entry in start.classpath)
         if hidden or not start.complete or not expected:
             self.add_unknown("the start command does not show which jars it uses")
         elif any(folder.startswith(link + "/") for folder in folders):

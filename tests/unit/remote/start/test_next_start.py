@@ -222,10 +222,12 @@ def test_a_trial_gets_no_jar_that_the_drop_in_hides(host, monkeypatch, is_adopti
     assert classpath_of_trial(host) == ["ROOT/first.jar", release, *kept, "ROOT/plugins/*"]
 
 
-def test_an_adopted_unit_needs_the_link_although_its_former_jars_remain(host, monkeypatch) -> None:
+@pytest.mark.parametrize("removed", ["opt/current", "opt/current/lib/zookeeper-3.8.6.jar"])
+def test_an_adopted_unit_needs_its_release_although_its_former_jars_remain(host, monkeypatch, removed) -> None:
+    host.write("opt/current/lib/metrics-core-4.1.jar")
     mount_current(host, monkeypatch)
     assert read(host, BY_SCRIPT).obstacles == ()
-    (host.root / "opt/current").unlink()
+    (host.root / removed).unlink()
     assert obstacles(host, read(host)) == ["jars: ROOT/opt/current does not lead to ZooKeeper's jars"]
 
 

@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@bffe6e3a02150e772a69b54568d1c790af5fe9b1'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@f945f7e9a188395a35c40065aa34ac6468c609c6'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

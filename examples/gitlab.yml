@@ -15,7 +15,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@bffe6e3a02150e772a69b54568d1c790af5fe9b1'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@f945f7e9a188395a35c40065aa34ac6468c609c6'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.

@@ -26,7 +26,7 @@ from zkprov.checks.incidents.lost_history import (
     lost_transactions,
     wiped_history,
 )
-from zkprov.checks.incidents.sides import Side, by_data, by_groups, left_over
+from zkprov.checks.incidents.sides import Side, by_data, by_groups, left_over, unknown_data
 from zkprov.checks.incidents.stuck_leader import stuck_leader_evidence
 from zkprov.checks.incidents.uncommitted_reconfig import pending_reconfig, suggest_ending_wait
 from zkprov.checks.incidents.unjoinable import members_that_cannot_join, origin, voters_left_alone
@@ -143,7 +143,9 @@ def different_data(
     sides = by_data(topology, observations.earlier)
     led_by = f"one leader ({leaders[0].name})" if len(leaders) == 1 else "one ensemble"
     what = f"{led_by}, but {_versions_text(sides)}"
-    return make_incident(Shape.MERGED, what, sides, danger.evidence, steps=(NAME_DIFFERENCES, HEAL))
+    unknown = unknown_data(topology, sides) if len(sides) > 1 else {}
+    evidence = [*danger.evidence, *(Evidence(name, f"its side is unknown: {why}") for name, why in unknown.items())]
+    return make_incident(Shape.MERGED, what, sides, evidence, steps=(NAME_DIFFERENCES, HEAL))
 
 
 def _versions_text(sides: Iterable[Side]) -> str:

@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from zkprov.checks.cluster.digest_comparison import Agreement, compare_digests, logged_digests
+from zkprov.checks.cluster.digest_comparison import Agreement, compare_digests
 from zkprov.checks.cluster.grouping import group_alike
 from zkprov.checks.cluster.server_reports import epoch_of, member_at, own_config, two_histories
 from zkprov.checks.cluster.topology import ServerStanding, Topology
@@ -44,6 +44,7 @@ class Side(msgspec.Struct, frozen=True):
     `members`: the configuration that they use
     `zxid`: the highest that one of them shows
     `has_closed_znodes`: whether ACLs hide the identity on one of them
+    `why_data_unknown`: set for a single server that may have the data of any other side
     """
 
     name: str
@@ -58,6 +59,7 @@ class Side(msgspec.Struct, frozen=True):
     identity: Identity | None = None
     clients: tuple[SideClient, ...] = ()
     has_closed_znodes: bool = False
+    why_data_unknown: str = ""
 
     @property
     def is_identity_unread(self) -> bool:
@@ -108,22 +110,48 @@ def by_data(topology: Topology, earlier: Survey | None = None) -> tuple[Side, ..
     """The servers that serve, grouped by equal data.
 
     Two servers differ if their digests prove it (`digest_comparison`, from 3.6), or if their znodes
-    cannot belong to one history. There is one side if no difference is known. A server without a
-    digest or identity joins the largest group.
+    cannot belong to one history. There is one side if no difference is known. A server that could
+    belong to several sides, such as one without digests, is on none.
     """
 
+    def differ(one: Sequence[ServerFacts], other: Sequence[ServerFacts]) -> bool:
+        return any(_differ(left, right, earlier) for left in one for right in other)
+
     def has_equal_data(facts: ServerFacts, group: Sequence[ServerFacts]) -> bool:
-        return not any(_differ(facts, other, earlier) for other in group)
+        return any(_agreement(facts, other, earlier) is Agreement.EQUAL for other in group) and not differ(
+            [facts], group
+        )
 
     serving = [facts for facts in topology.survey.servers if facts.serving and facts.name not in topology.beside]
-    comparable = [facts for facts in serving if logged_digests(facts) or facts.identity.value]
-    groups = [[facts.name for facts in group] for group in group_alike(comparable, has_equal_data)]
-    if len(groups) < 2:
-        return sides_of(topology)
+    equals = group_alike(serving, has_equal_data)
+    # the groups that differ from most others tell the sides apart best
+    telling_first = sorted(equals, key=lambda group: -sum(differ(group, other) for other in equals))
 
-    groups.sort(key=lambda names: (-len(names), min(names)))
-    groups[0] += [facts.name for facts in topology.members if facts.serving and facts not in comparable]
-    return by_groups(topology, groups)
+    sides: list[list[ServerFacts]] = []
+    others = []
+    for group in telling_first:
+        if all(differ(group, side) for side in sides):
+            sides.append(group)
+        else:
+            others.append(group)
+    if len(sides) < 2:
+        return sides_of(topology)
+    for group in others:
+        possible = [side for side in sides if not differ(group, side)]
+        if len(possible) == 1:
+            possible[0].extend(group)
+
+    groups = [[facts.name for facts in side] for side in sides]
+    return by_groups(topology, sorted(groups, key=lambda names: (-len(names), min(names))))
+
+
+def unknown_data(topology: Topology, sides: Sequence[Side]) -> dict[str, str]:
+    """Name → why its data is unknown, for each member that serves and is on none of the sides of `by_data`."""
+    on_sides = {name for side in sides for name in side.servers}
+    left_out = [facts for facts in topology.members if facts.serving and facts.name not in on_sides]
+    return {
+        facts.name: "no digest to compare" if facts.hash.value else f"no digests ({facts.hash})" for facts in left_out
+    }
 
 
 def by_groups(topology: Topology, groups: Sequence[Sequence[str]]) -> tuple[Side, ...]:
@@ -137,10 +165,12 @@ def by_groups(topology: Topology, groups: Sequence[Sequence[str]]) -> tuple[Side
 
 
 def _differ(one: ServerFacts, other: ServerFacts, earlier: Survey | None) -> bool:
-    if two_histories(one, other):
-        return True
+    return two_histories(one, other) or _agreement(one, other, earlier) is Agreement.DIFFERENT
+
+
+def _agreement(one: ServerFacts, other: ServerFacts, earlier: Survey | None) -> Agreement:
     comparison = compare_digests(one, other, earlier)
-    return comparison is not None and comparison.agreement is Agreement.DIFFERENT
+    return comparison.agreement if comparison else Agreement.UNDECIDED
 
 
 def _leaderless(topology: Topology, leaders: Sequence[Leader]) -> list[list[ServerFacts]]:

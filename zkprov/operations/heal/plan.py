@@ -122,6 +122,8 @@ def _why_on_no_side(facts: ServerFacts, possible: Sequence[Side]) -> str:
 
 
 def _suggest_keeping(side: Side, remark: str = "") -> Suggestion:
+    if side.why_data_unknown:
+        remark = ", whose data is unknown"
     return Suggestion(f"zkprov heal --keep {side.name}", f"keeps {', '.join(side.servers)}{remark}")
 
 
@@ -133,6 +135,9 @@ def refuse_without_side(sides: Sequence[Side], proposal: Proposal, survey: Surve
         down = [facts.name for facts in topology_of(survey).members if not facts.serving and facts.name not in on_sides]
         if down:
             suggestions.append(manual_step(f"if possible, bring {', '.join(down)} back first: that may break the tie"))
+    unknown = [name for side in sides if side.why_data_unknown for name in side.servers]
+    if unknown and not proposal.side:
+        suggestions.append(Suggestion("zkprov check --trees", f"shows the side of {', '.join(unknown)}"))
     remark = f"; supported by: {proposal.by}"
     suggestions += [_suggest_keeping(side, remark) for side in sides if side.name == proposal.side]
     suggestions += [_suggest_keeping(side) for side in sides if side.name != proposal.side]

@@ -56,9 +56,11 @@ def propose(
 
     `unread`: the sides whose permanent znodes could not be read
     `remembered`: the histories (`path@czxid/ctime`) that earlier runs knew
-    `by_data`: whether one leader leads all sides, and their data differs. Then a majority counts more
-        than clients
+    `by_data`: whether one leader leads all sides, and their data differs. Then a majority counts, and
+        clients and epochs do not
     """
+    unknown = {side.name: side.why_data_unknown for side in sides if side.why_data_unknown}
+    sides = [side for side in sides if side.name not in unknown]
     outdated = {side.name for side in sides if any(_may_be_earlier_state(side, other) for other in sides)}
     identity = _not_for(outdated, _weigh_identity(sides, unread, remembered))
     history = _not_for(outdated, _weigh_history(sides, unread))
@@ -66,7 +68,12 @@ def propose(
     evidence = [identity, configuration, history]
     if by_data:
         evidence.append(_weigh_quorum(sides))
-    evidence += [_weigh_clients(sides), _weigh_epoch(sides)]
+    if unknown:
+        evidence.append(Weighed("unknown", unknown))
+    circumstances = [_weigh_clients(sides), _weigh_epoch(sides)]
+    if by_data:
+        circumstances = [msgspec.structs.replace(row, favours="") for row in circumstances]
+    evidence += circumstances
 
     # as long as it is unknown which data is the original, clients and epochs prove nothing
     may_decide = [identity, configuration] if unread or outdated else evidence

@@ -17,7 +17,7 @@ from zkprov.checks.gates.digests import awaits_digest
 from zkprov.checks.gates.leaders import one_leader
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.incidents.incident import Shape
-from zkprov.checks.incidents.sides import LETTERS, Side, by_data, sides_of
+from zkprov.checks.incidents.sides import LETTERS, Side, by_data, by_groups, sides_of, unknown_data
 from zkprov.checks.verdict import Verdict
 from zkprov.engine.journal.store import Journal
 from zkprov.ensemble.ensemble import Ensemble
@@ -162,10 +162,22 @@ def _sides_by_data(topology: Topology, earlier: Survey) -> tuple[Side, ...]:
     """The groups of serving servers with the same data. Each gets the configuration of the leader."""
     serving = {facts.name for facts in topology.survey.servers if facts.serving}
     sides = tuple(side for side in by_data(topology, earlier) if serving & set(side.servers))
+    if len(sides) > 1:
+        sides = _with_unknown_data(topology, sides)
     leading = next((side for side in sides if side.leader), None)
     if leading is None:
         return sides
     return tuple(msgspec.structs.replace(side, members=leading.members) for side in sides)
+
+
+def _with_unknown_data(topology: Topology, sides: Sequence[Side]) -> tuple[Side, ...]:
+    """Adds a side for each member whose data is unknown, so that it is fenced. It could otherwise spread wrong data as a leader."""
+    unknown = unknown_data(topology, sides)
+    groups = [*(side.servers for side in sides), *((name,) for name in unknown)]
+    return tuple(
+        msgspec.structs.replace(side, why_data_unknown=unknown.get(side.servers[0], ""))
+        for side in by_groups(topology, groups)
+    )
 
 
 def _check_data_was_read(topology: Topology, *, has_sides: bool) -> None:

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from itertools import permutations
+
 import msgspec
+import pytest
 
 from tests.support.surveys import ZXID, FakeSurvey, found, healthy, outage
+from zkprov.checks.cluster.digest_comparison import DISABLED
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.incidents.sides import by_data, sides_of
+from zkprov.checks.incidents.sides import by_data, sides_of, unknown_data
 from zkprov.model.survey.facts import Digests, Survey
 
 
@@ -30,6 +34,14 @@ def test_after_a_merge_the_sides_are_told_by_digests() -> None:
     made = _with_digests(healthy(3), {1: 0xBAD, 2: 0xD16E57, 3: 0xD16E57})
     kept, other = by_data(topology_of(made))
     assert (kept.ids, kept.leader_id, other.ids, other.leader) == (frozenset({2, 3}), 3, frozenset({1}), "")
+
+
+@pytest.mark.parametrize(("damaged", "sound", "unknown"), list(permutations((1, 2, 3))))
+def test_a_server_without_digests_is_on_no_side(damaged: int, sound: int, unknown: int) -> None:
+    topology = topology_of(_with_digests(healthy(3), {damaged: 0xBAD, sound: 0xD16E57, unknown: DISABLED}))
+    sides = by_data(topology)
+    assert {side.ids for side in sides} == {frozenset({damaged}), frozenset({sound})}
+    assert list(unknown_data(topology, sides)) == [f"zk{unknown}"]
 
 
 def test_a_digest_that_is_told_twice_says_nothing() -> None:

@@ -85,3 +85,9 @@ def test_after_a_merge_a_quorum_counts_more_than_clients() -> None:
     five = members(range(1, 6))
     few = side("A", ids=(1, 2), members=five, clients=sessions("zk1", "0x1"))
     assert decided(few, side("B", ids=(3, 4, 5), members=five), by_data=True) == ("B", "servers")
+
+
+def test_after_a_merge_clients_break_no_tie() -> None:
+    three = members((1, 2, 3))
+    visited = side("A", ids=(1,), members=three, clients=sessions("zk1", "0x1"))
+    assert decided(visited, side("B", ids=(2,), members=three), by_data=True) == ("", "")

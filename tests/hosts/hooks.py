@@ -12,13 +12,13 @@ from tests.real.driver import Running, wait_for
 class Waiting:
     """The hook `name` in a folder of playbooks. It says that it was called, and ends when it may."""
 
-    def __init__(self, folder: Path, name: str) -> None:
+    def __init__(self, folder: Path, name: str, exit_code: int = 0) -> None:
         # beside the folder: a plan is bound to all that lies within
         self._calls_file = folder.with_name("called")
         self._may_end = folder.with_name("may-end")
-        folder.mkdir(exist_ok=True)
+        folder.mkdir(parents=True, exist_ok=True)
         waits = f"while [ ! -e '{self._may_end}' ]; do sleep 0.05; done"
-        (folder / name).write_text(f"#!/bin/sh\necho >>'{self._calls_file}'\n{waits}\n")
+        (folder / name).write_text(f"#!/bin/sh\necho >>'{self._calls_file}'\n{waits}\nexit {exit_code}\n")
         (folder / name).chmod(0o755)
         self.options = ("--playbooks", str(folder))
 
@@ -29,6 +29,6 @@ class Waiting:
     @contextmanager
     def held(self, running: Running) -> Iterator[None]:
         """From the moment in which it is called, for as long as this lasts. From then on it does not wait any more."""
-        wait_for(lambda: self._calls_file.exists() or running.process.poll() is not None, 120, "the hook")
+        wait_for(lambda: self._calls_file.exists() or running.process.poll() is not None, 400, "the hook")
         yield
         self._may_end.touch()

@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from zkprov.checks.changes.start_again import CORRECT_FILES
 from zkprov.checks.cluster.absent_members import suggest_bringing_back
+from zkprov.checks.cluster.overwritten import REPAIR_ZOO_CFG
+from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import check_health
 from zkprov.engine.journal.result import Outcome
 from zkprov.engine.run.active_run import ActiveRun
@@ -13,7 +16,7 @@ from zkprov.engine.run.ending import aborted, fences_left
 from zkprov.model.cluster.members import Members
 from zkprov.model.exit_codes import ExitCode
 from zkprov.model.host.disk_facts import CONTROL
-from zkprov.model.suggestion import NarrowSuggestion, Suggestions
+from zkprov.model.suggestion import STATUS, NarrowSuggestion, Suggestions
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.plan.plan import Leaver
@@ -54,7 +57,7 @@ def aborted_outcome(run: ActiveRun, abort: Abort, state: ServerState) -> Outcome
         now += f"; {state.text}"
     now += _fences_left(run, fenced, known)
 
-    commands = list(state.needs)
+    commands = list(_with_correction_of_files(run, state.needs)) if state.needs else []
     if known:
         hosts = ", ".join(known)
         commands.append(NarrowSuggestion(f"make {hosts} reachable, then: zkprov abort", "cleans up there"))
@@ -65,6 +68,16 @@ def aborted_outcome(run: ActiveRun, abort: Abort, state: ServerState) -> Outcome
         stands=now,
         next=tuple(commands),
     )
+
+
+def _with_correction_of_files(run: ActiveRun, needs: Suggestions) -> Suggestions:
+    """The commands for a member, which are refused as long as a zoo.cfg is overwritten or allows a second quorum."""
+    health = check_health(run.ensemble.survey(clients=False))
+    if any(REPAIR_ZOO_CFG in gate.next for gate in health.gates):
+        return REPAIR_ZOO_CFG, STATUS  # the repair also starts the member
+    if health.gate(Gate.ONE_QUORUM).is_danger:
+        return *CORRECT_FILES, STATUS
+    return needs
 
 
 def with_missing_members(run: ActiveRun, outcome: Outcome, *, start_options: str = "") -> Outcome:

@@ -354,7 +354,7 @@ class Executor(ActiveRun):
         alternatives = self.handler.commands_skipping_failed_member(self, failure.step)
         if REPAIR_ZOO_CFG in failure.advice:
             # `adopt` cannot repair zoo.cfg while this run is unfinished
-            return each_once(*self.handler.advice_before_repair(self), RESUME, ABORT, REPAIR_ZOO_CFG)
+            return each_once(*self.handler.advice_before_repair(self), ABORT, REPAIR_ZOO_CFG)
         # `abort` ends a restart cleanly, but would leave a change of members half done
         if not alternatives and (failure.undone is not None or failure.step.kind is StepKind.RESTART):
             alternatives = (ABORT,)

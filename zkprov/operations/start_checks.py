@@ -23,12 +23,15 @@ from zkprov.operations.configure.diff import UNIT
 from zkprov.operations.configure.request import render_files, unit_of
 from zkprov.plan.plan import Plan
 from zkprov.plan.rules.start_checks import (
+    READ_FROM_HOST,
     PlannedStart,
     judge_new_server,
     judge_planned,
     not_accepted,
     planned_starts,
+    start_after_undo,
 )
+from zkprov.plan.step import Step
 from zkprov.system.tasks import at_once
 
 HOOKS_BEFORE_FIRST_START = ("before-configure", "after-configure", "before-start")
@@ -67,6 +70,14 @@ def try_new_server(ensemble: Ensemble, name: str, files: Mapping[str, str]) -> t
 def check_start(run: PlanRun, topology: Topology, start: PlannedStart, facts: Fact[StartFacts]) -> None:
     """Raises `GateFailed` if the server would not start as planned."""
     pass_start(run, start, judge_planned(topology, start, facts))
+
+
+def why_former_start_fails(run: PlanRun, step: Step, topology: Topology) -> str:
+    """Why the server would not start after the undo of `step`, in words; empty if it would."""
+    start = start_after_undo(run.plan, step)
+    facts = run.ensemble.hosts.read_next_start(start.host, start.change)
+    verdict = not_accepted(judge_planned(topology, start, facts), run.plan).only(*READ_FROM_HOST)
+    return f"after a rollback it {verdict.lines[0]}" if verdict.obstacles else ""
 
 
 def pass_start(run: PlanRun, start: PlannedStart, verdict: StartVerdict) -> None:

@@ -16,7 +16,13 @@ from tests.simulation.language.script import NEWCOMERS, Fault, Operator, Setup
 from tests.simulation.language.simulated_stage import SimulatedStage
 from tests.simulation.language.stage import Listener, Running
 from tests.simulation.outcome import CommandOutcome
-from tests.simulation.world.oracle import has_lost_writes, is_healthy, live_config, two_leaders_are_possible
+from tests.simulation.world.oracle import (
+    has_lost_writes,
+    is_healthy,
+    live_config,
+    two_leaders_are_possible,
+    two_quorums_run,
+)
 from zkprov.checks.overall import Condition
 from zkprov.engine.journal.event_kinds import StepBegun
 from zkprov.engine.journal.events import Event
@@ -52,6 +58,7 @@ _MEMBERS = re.compile(r"members (\{[\d,]+\}(?: \+\d+o)*)")
 
 class Promise(StrEnum):
     ONE_QUORUM = "two leaders are possible"
+    ONE_LEADER = "a second quorum runs"
     NO_LOST_WRITE = "an acknowledged write is lost"
     RESTORED_DATA = "the data is not that of the backup"
     NEWCOMERS = "newcomers are a quorum"
@@ -68,7 +75,9 @@ class Promise(StrEnum):
     NO_CRASH = "zkprov has crashed"
 
 
-HARM = frozenset({Promise.ONE_QUORUM, Promise.NO_LOST_WRITE, Promise.QUORUM_KEPT, Promise.SPARE_KEPT})
+HARM = frozenset(
+    {Promise.ONE_QUORUM, Promise.ONE_LEADER, Promise.NO_LOST_WRITE, Promise.QUORUM_KEPT, Promise.SPARE_KEPT}
+)
 """The promises whose breach harms the ensemble's clients."""
 
 
@@ -84,6 +93,8 @@ class Moment(NamedTuple):
     leaders: frozenset[int]
     working: frozenset[int]
     is_safe: bool
+    is_split: bool
+    """Whether two quorums run. A fault may have made them possible long before."""
     is_stalled: bool
     """Whether clients cannot write while a firewall closes a quorum port."""
 
@@ -141,11 +152,13 @@ class CheckedStage(SimulatedStage):
     def _now(self) -> Moment:
         world = self.world
         has_closed_port = any(machine.quorum_port_closed for machine in world.machines.values())
+        is_safe = not two_leaders_are_possible(world)
         return Moment(
             config=live_config(world),
             leaders=frozenset(leader.id for leader in world.leaders),
             working=truth.working_servers(world),
-            is_safe=not two_leaders_are_possible(world),
+            is_safe=is_safe,
+            is_split=not is_safe and two_quorums_run(world),
             is_stalled=has_closed_port and not truth.can_write(world),
         )
 
@@ -290,6 +303,8 @@ class CheckedStage(SimulatedStage):
             return None
         if before.is_safe and not after.is_safe:
             return Promise.ONE_QUORUM
+        if after.is_split and not before.is_split:
+            return Promise.ONE_LEADER
         if before.config is None or after.config is None or purpose in REPAIRS:
             return None  # a repair stops a quorum, or begins with one voter, on purpose
         if "--override" in self._purpose:

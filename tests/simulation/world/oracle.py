@@ -16,6 +16,15 @@ def two_leaders_are_possible(world: World) -> bool:
     return _two_leaders(tuple(filter(None, map(_as_voter, world.machines.values()))))
 
 
+def two_quorums_run(world: World) -> bool:
+    """Whether the servers that run could elect two leaders, without any further start."""
+    running = [
+        brute_force.Physical(s.id, (_acts(s.id, s.config, s.proposed),), not s.data.may_vote, s.reconfig_enabled)
+        for s in world.servers
+    ]
+    return _two_leaders(tuple(running))
+
+
 @lru_cache(maxsize=65536)
 def _two_leaders(servers: tuple[brute_force.Physical, ...]) -> bool:
     return brute_force.two_leaders(list(servers), assume=False)

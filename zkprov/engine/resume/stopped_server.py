@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 
 from zkprov.checks.changes.missing_leader import suggest_for_quorum
+from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.engine.journal.event_kinds import Fixing
@@ -17,9 +18,10 @@ from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.logged_causes import logged_causes
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
+from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError
-from zkprov.model.suggestion import STATUS
+from zkprov.model.suggestion import RESUME, STATUS, Suggestions
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.durations import short_duration
 from zkprov.plan.plan import Plan, Restarted
@@ -46,7 +48,7 @@ def _maybe_stopped(plan: Plan, step: Step) -> list[Restarted]:
 
 
 def can_start(plan: Plan, step: Step, survey: Survey) -> bool:
-    """Whether the survey shows a server that `start_stopped` would start."""
+    """Whether the survey shows a server that only `start_stopped` can start, because its host has the run's fence."""
     for member in _maybe_stopped(plan, step):
         disk = survey.disk(member.host)
         if disk is None or disk.fence != plan.id or disk.active:
@@ -67,7 +69,7 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
     for member in _maybe_stopped(run.plan, step):
         starter.try_start(member)
 
-    if starter.running:
+    if starter.has_started or (starter.running and not starter.corrections):
         if not starter.notes:
             _announce_wait(run)
         if served := await_leader(run, step, survey):
@@ -77,11 +79,12 @@ def start_stopped(run: PlanRun, step: Step, survey: Survey) -> Survey:
     done = "; ".join(starter.notes) or f"run {run.plan.id} has stopped no server that is still down"
     with contextlib.suppress(ZkprovError):
         run.events.emit(Fixing(what=done))
-    raise NotHealthyError(
-        f"no member of the ensemble could be read; {done}",
-        place=run.ensemble.inventory.path,
-        remedy=(*suggest_for_quorum(topology_of(run.ensemble.survey(clients=False))), STATUS),
-    )
+    if starter.corrections:
+        remedy = (*starter.corrections, RESUME)
+    else:
+        remedy = (*suggest_for_quorum(topology_of(run.ensemble.survey(clients=False))), STATUS)
+    problem = f"no member of the ensemble could be read; {done}"
+    raise NotHealthyError(problem, place=run.ensemble.inventory.path, remedy=remedy)
 
 
 def await_leader(run: PlanRun, step: Step, survey: Survey) -> Survey | None:
@@ -110,6 +113,9 @@ class _Starter:
         """What was done, and what has failed, in words."""
         self.running: list[str] = []
         """The servers that were started or are running, so that there may be an election."""
+        self.has_started = False
+        self.corrections: Suggestions = ()
+        """What the operator must do before the step's server may be started. No other command starts it meanwhile."""
 
     def try_start(self, member: Restarted) -> None:
         """Starts the member if it is down and its host has the run's fence. An error of the host becomes a note."""
@@ -144,10 +150,11 @@ class _Starter:
 
     def _start(self, member: Restarted, host: Host) -> None:
         run = self._run
-        facts = self._survey.by_name(member.host)
-        disk = facts.disk.value if facts else None
-        if obstacle := why_not_start(disk, member.server):
-            self.notes.append(f"{member.host} is not started: {obstacle} (R5)")
+        survey = run.ensemble.survey(clients=False)  # its files may have been put back since the last one
+        if blocker := start_blocker(survey, member.host, member.server, self._step.before):
+            self.notes.append(f"{member.host} is not started: {blocker}")
+            if member.server.id == self._step.server:
+                self.corrections = blocker.next
             return
 
         if member.server.id == self._step.server:
@@ -158,7 +165,9 @@ class _Starter:
         planned_release = releases_before(run.plan, self._step.number).get(member.server.id, "")
         report_other_release(run, member.host, planned_release)
 
+        repair_interrupted_sync(run, host, survey)
         host.service.start_as_before()
+        self.has_started = True
         self.running.append(member.host)
         self.notes.append(f"{member.host} was started")
 

@@ -14,10 +14,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
 
 from zkprov.checks.changes.missing_leader import Rescue, Stall, change_of_leader_s, choose_rescue
+from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.gates import GateFailed
@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from zkprov.engine.journal.events import Events
     from zkprov.engine.journal.store import Journal
     from zkprov.ensemble.ensemble import Ensemble
+    from zkprov.hosts.host import Host
     from zkprov.hosts.transport import FenceHolder
     from zkprov.plan.plan import Plan
     from zkprov.system.clock import Clock
@@ -177,14 +178,25 @@ class LeaderWatch:
                 if host.fence.held_by() != run.holder.run:
                     continue
                 host.fence.take(run.holder)
-                line = topology.member_on(host.host)
-                if line and not host.service.is_active() and not why_not_start(topology.survey.disk(name), line):
-                    run.events.try_emit(Fixing(what=f"this run stopped {name}: start it"))
-                    host.service.start()
-                    notes.append(f"zkprov started {name} again")
+                if not host.service.is_active():
+                    notes += self._start_again(host, topology)
                 if name not in run.whole_plan.hosts:
                     host.fence.release(run.holder)
         return notes
+
+    def _start_again(self, host: Host, topology: Topology) -> list[str]:
+        """Starts a member that a rescue has stopped, if that is safe. Returns what it did."""
+        name = host.name
+        line = topology.member_on(host.host)
+        if line is None or topology.live is None:
+            return []
+        if blocker := start_blocker(topology.survey, name, line, topology.live):
+            note = f"{name} stays down: {blocker}"
+            self._run.events.try_emit(Fixing(what=note))
+            return [note]
+        self._run.events.try_emit(Fixing(what=f"this run stopped {name}: start it"))
+        host.service.start()
+        return [f"zkprov started {name} again"]
 
     def _other_serves(self, watched: _Watched) -> bool:
         return any(self._run.ensemble.probes.ask(name).serving for name in watched.others)

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Set
 from typing import NamedTuple
 
+from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.server_reports import epoch_of, leads
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.checks.incidents.stuck_leader import SHUT_S
 from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pending_reconfig
 from zkprov.engine.journal.event_kinds import Fixing
@@ -96,7 +96,7 @@ def start_joiner(run: PlanRun, step: Step, survey: Survey) -> Survey:
     host = run.ensemble.host(step.host)
     if host.fence.held_by() != run.plan.id or host.service.is_active():
         return survey
-    if why_not_start(facts.disk.value, run.plan.server(step.server)):
+    if start_blocker(survey, step.host, run.plan.server(step.server), step.before):
         return survey
 
     run.ensure_alone()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
+from zkprov.checks.changes.data_size import data_size, write_s
 from zkprov.checks.cluster.newcomers import ledger_of
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
@@ -11,12 +12,13 @@ from zkprov.checks.gates.data_consistency import joining_voter
 from zkprov.checks.gates.start_obstacles import StartVerdict, judge_start, unread_start
 from zkprov.checks.readiness.links import Link, Peer, better_result, judge_links, link_tests
 from zkprov.checks.readiness.pace import LogCounters, Pace, keeping_pace, log_counters, logging_times, pace_of
+from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.machines.protocol import is_accessible
 from zkprov.ensemble.server_files import with_kept_settings
 from zkprov.model.cluster.server import Server
-from zkprov.model.host.start_facts import UNTRIED, StartChange
+from zkprov.model.host.start_facts import UNCHANGED, UNTRIED, StartChange
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 from zkprov.system.clock import sleep
 from zkprov.system.tasks import at_once
@@ -26,6 +28,18 @@ AGAIN_S = 0.5
 NEEDS_METRICS = "it needs mntr with metrics, from 3.6 on"
 PACE_PAUSES_S = (0.0, 0.05, 0.1, 0.2, 0.4, 0.8, 1.5)
 """A voter is slow only if it is so after each of these pauses. A busy disk or a pause of Java passes within that time."""
+
+
+def measure_readiness(
+    ensemble: Ensemble, topology: Topology, change: StartChange = UNCHANGED, why_unmeasured: str = ""
+) -> Readiness:
+    """The latent faults of all members. `why_unmeasured`: why links and pace are left out; empty to measure them."""
+    starts = judge_starts(ensemble, topology, [facts.name for facts in topology.members], change)
+    if why_unmeasured:
+        return Readiness(starts, why_unmeasured=why_unmeasured)
+    size = data_size(topology.survey)
+    snapshot_s = write_s(size.at_least) if size else 0.0
+    return Readiness(starts, try_links(ensemble, topology), measure_pace(ensemble, topology), snapshot_s)
 
 
 def judge_starts(

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from zkprov.checks.changes.data_size import data_size, write_s
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.readiness.risks import Readiness
 from zkprov.checks.verdict import Verdict
 from zkprov.ensemble.ensemble import Ensemble
-from zkprov.ensemble.surveys.readiness import judge_starts, measure_pace, try_links, why_not_during_run
+from zkprov.ensemble.surveys.readiness import (
+    measure_readiness,
+    why_not_during_run,
+)
 from zkprov.model.host.start_facts import StartChange
 
 MAX_AGE_S = 300.0
@@ -41,7 +43,7 @@ class RecentReadiness:
         roles = [(facts.serving, leads(facts)) for facts in topology.members]
         state = (why_not, topology.live, roles, [process.id if process else "" for process in processes])
         if self._kept is None or self._kept.state != state or clock.monotonic() >= self._kept.until:
-            readiness = self._measure(topology, why_not)
+            readiness = measure_readiness(self._ensemble, topology, self._change, why_not)
             self._kept = _Kept(state, clock.monotonic() + self._max_age_s(readiness), readiness)
         return self._kept.readiness
 
@@ -51,15 +53,6 @@ class RecentReadiness:
         if _has_unanswered(readiness):
             return MAX_AGE_OF_FAULT_S if was_unanswered else 0.0
         return MAX_AGE_OF_FAULT_S if _has_fault(readiness) else MAX_AGE_S
-
-    def _measure(self, topology: Topology, why_not: str) -> Readiness:
-        ensemble = self._ensemble
-        starts = judge_starts(ensemble, topology, [facts.name for facts in topology.members], self._change)
-        if why_not:
-            return Readiness(starts, why_unmeasured=why_not)
-        size = data_size(topology.survey)
-        snapshot_s = write_s(size.at_least) if size else 0.0
-        return Readiness(starts, try_links(ensemble, topology), measure_pace(ensemble, topology), snapshot_s)
 
 
 def _why_not_now(topology: Topology) -> str:

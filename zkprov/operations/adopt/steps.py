@@ -36,7 +36,7 @@ from zkprov.model.disclosure import HIDDEN
 from zkprov.model.errors import NotHealthyError, ZkprovError
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.inventory.hosts import Inventory
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import RESUME, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.adopt.findings import known_settings, member_disks, members_behind
 from zkprov.operations.adopt.plan import ZOO_CFG, stuck_first
@@ -255,7 +255,7 @@ class AdoptHandler(RollingHandler):
         # a member that was away when the configuration became dynamic has a static zoo.cfg too, until it rejoins
         topology = topology_of(run.ensemble.survey(clients=False))
         if not_serving(topology):
-            return (suggest_bringing_back(topology),)
+            return suggest_bringing_back(topology), RESUME
         return super().advice_before_repair(run)
 
     def without_forgeries(self, plan: Plan, survey: Survey, inventory: Inventory) -> Plan:

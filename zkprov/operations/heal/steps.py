@@ -15,6 +15,7 @@ import msgspec
 from zkprov import __version__
 from zkprov.checks.changes.data_size import time_for_data_s
 from zkprov.checks.changes.effects import why_not_stopped
+from zkprov.checks.changes.start_again import second_quorum_by_start
 from zkprov.checks.cluster.topology import Topology, release_of, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.gates.leaders import leaders_of
@@ -405,6 +406,9 @@ class HealSteps(QuorumlessRun):
                 if facts.disk.value is None:
                     continue
                 raise NotHealthyError(f"{name} was not started: {why}", place="R5 disk", remedy=STATUS)
+            if blocker := second_quorum_by_start(topology_of(survey, self.members), name):
+                summary = f"{name} was not started: {blocker.what}"
+                raise GateFailed(failed_gate(Gate.ONE_QUORUM, summary, rule=blocker.rule, remedy=blocker.next))
 
             host = self.ensemble.host(name)
             take_fence(self, host, step)

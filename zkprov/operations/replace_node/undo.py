@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from zkprov.checks.changes.stop_or_remove import ok_to_stop
-from zkprov.checks.health import check_health
 from zkprov.engine.abort import ServerState
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.server_start import log_advice
+from zkprov.engine.steps.stop_in_undo import prepare_stop
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, ZkprovError
@@ -42,8 +41,8 @@ def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> str | None:
     if host.fence.held_by() != run.plan.id:
         return NOTHING_CHANGED
     host.fence.take(run.holder)
-    if host.service.is_active() and not _prepare_stop(run, host):
-        run.report_not_undone(f"{step.host} keeps running: without it the others are no quorum (R4)")
+    if host.service.is_active() and (obstacle := prepare_stop(run, host)):
+        run.report_not_undone(f"{step.host} keeps running: {obstacle}")
         return None
     if not host.data.has_folders():
         return NOTHING_CHANGED
@@ -55,20 +54,6 @@ def _stop_and_move_aside(run: ActiveRun, host: Host, step: Step) -> str | None:
     undone = f"{step.host} is stopped again; its files were moved to {folder}"
     run.events.emit(Undoing(what=undone))
     return undone
-
-
-def _prepare_stop(run: ActiveRun, host: Host) -> bool:
-    """Runs the operator's hook if the server may be stopped. Returns whether it still may."""
-    if not _may_stop(run, host):
-        return False
-    has_run_hook = host.service.run_hook_before_stop()
-    # the hook may take long, so survey again after it
-    return not has_run_hook or _may_stop(run, host)
-
-
-def _may_stop(run: ActiveRun, host: Host) -> bool:
-    health = check_health(run.ensemble.survey(clients=False))
-    return ok_to_stop(health, [host.name]).ok
 
 
 def set_aside_label(run: ActiveRun) -> str:

@@ -11,9 +11,10 @@ from zkprov.checks.changes.stop_or_remove import ok_to_stop, voters_in_sync
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import failed_gate
-from zkprov.engine.journal.event_kinds import Acting, Answered, Fixing
+from zkprov.engine.journal.event_kinds import Acting, Answered
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.steps.outdated_epoch import drop_outdated_epoch
 from zkprov.engine.steps.reconfiguration import live_of
 from zkprov.engine.steps.server_start import PROBE_INTERVAL_S
 from zkprov.ensemble.write import reconfig
@@ -81,7 +82,8 @@ def hand_over_and_stop(run: ActiveRun, host: Host, step: Step, health: Health) -
             try:
                 if not _has_stopped(stopping):
                     host.service.stop(STOP_S)
-                _repair_after_late_stop(run, host)
+                # a slow stop can end the former leader while it syncs with the new one
+                drop_outdated_epoch(run, host)
             finally:
                 outcome = giving_back.result()
 
@@ -135,15 +137,6 @@ def _stop_observer(host: Host, observer: Server, live: Members, ready: threading
         return host.service.stop_observer(ObserverWatch(observer.id, live.version, WATCH_S), STOP_S, ready)
     except ZkprovError:
         return False
-
-
-def _repair_after_late_stop(run: ActiveRun, host: Host) -> None:
-    """A slow stop can end the former leader while it syncs with the new one. If this fails, the start shows whether it was needed."""
-    try:
-        if host.data.drop_outdated_epoch(run.holder):
-            run.events.try_emit(Fixing(what=f"{host.name} was stopped during a sync: removed currentEpoch"))
-    except ZkprovError as error:
-        run.events.try_emit(Fixing(what=f"{host.name} may keep an outdated currentEpoch: {error}"))
 
 
 def _has_stopped(stopping: Future[bool]) -> bool:

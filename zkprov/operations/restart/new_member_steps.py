@@ -5,6 +5,7 @@ from __future__ import annotations
 from zkprov.checks.changes.stop_or_remove import in_sync_during_change
 from zkprov.checks.cluster.releases import running_releases
 from zkprov.checks.cluster.server_reports import reported_release
+from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
@@ -16,6 +17,7 @@ from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.server_start import await_serving, start_server
+from zkprov.engine.steps.stop_in_undo import prepare_stop
 from zkprov.ensemble.preflight import next_container
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.suggestion import ABORT, STATUS
@@ -87,11 +89,15 @@ def _check_release(health: Health, step: Step) -> None:
 
 
 def undo_creation(run: ActiveRun, step: Step, cause: UndoCause) -> str | None:
-    """No member counts the new server yet, so it may stop. Its container and its volumes remain."""
+    """Stops the new server. Its container and its volumes remain. None if the members count it by now, and need it."""
     host = run.ensemble.host(step.host)
     if host.fence.held_by() != run.plan.id:
         return NOTHING_CHANGED
     host.fence.take(run.holder)
+    is_voter = step.server in topology_of(run.ensemble.survey(clients=False)).live_voters
+    if is_voter and host.service.is_active() and (obstacle := prepare_stop(run, host)):
+        run.report_not_undone(f"{step.host} keeps running: {obstacle}")
+        return None
     host.service.stop(STOP_S)
     host.fence.release(run.holder)
     undone = f"{step.host} is stopped"

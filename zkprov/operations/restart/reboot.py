@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Sequence
 
+from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
@@ -183,6 +184,11 @@ def await_server(run: ActiveRun, host: Host, step: Step) -> None:
 
     _await_boot(run, host, step, why_wait)
     if not host.service.is_active():
+        # a configuration manager often runs at the boot
+        survey = run.ensemble.survey(clients=False)
+        if blocker := start_blocker(survey, step.host, run.plan.server(step.server), step.before):
+            summary = f"{step.host} is not started: {blocker.what}"
+            raise GateFailed(failed_gate(Gate.REBOOT, summary, rule=blocker.rule, remedy=blocker.next or STATUS))
         run.events.emit(Acting(what=f"{step.host}: start, because it did not start with its host"))
         start_server(run, step, host.service.start)
 

@@ -26,6 +26,7 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
+from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
 from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import await_reconfig, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import ExitWatch, await_serving, start_server
@@ -169,6 +170,8 @@ class _Restart:
         others_are_quorum = self._watch_leader(health)
         changes_host = bool(step.reboots or step.release or step.files or step.settings)
         outage = _Outage(began_at=run.clock.monotonic(), handed_over=hands_over)
+        if step.begun:
+            repair_interrupted_sync(run, host, health.topology.survey)
 
         if hands_over:
             hand_over_and_stop(run, host, step, health)

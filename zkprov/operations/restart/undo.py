@@ -5,11 +5,9 @@ from __future__ import annotations
 import contextlib
 from typing import NamedTuple
 
-from zkprov.checks.changes.stop_or_remove import ok_to_stop
+from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import topology_of
-from zkprov.checks.gates.own_disk import why_not_start
-from zkprov.checks.health import check_health
 from zkprov.engine.handler import UndoCause
 from zkprov.engine.journal.event_kinds import Undoing
 from zkprov.engine.run.active_run import ActiveRun
@@ -17,15 +15,17 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
+from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
 from zkprov.engine.steps.server_start import await_serving, start_server
+from zkprov.engine.steps.stop_in_undo import prepare_stop
 from zkprov.engine.steps.undo import give_vote_back, planned_server_in_config
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError, ZkprovError
-from zkprov.model.rules import Rule
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.reboot import may_have_rebooted
 from zkprov.operations.restart.restarted import process_of, was_recreated
+from zkprov.operations.start_checks import why_former_start_fails
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.restarts import former_release_of, releases_before
 from zkprov.plan.step import Step
@@ -179,17 +179,20 @@ def _why_not_restored(run: ActiveRun, step: Step, changes: _HostChanges, survey:
         return f"{changes.former_release} is no longer installed there, so it keeps {step.release}"
     if not changes.server_runs:
         return ""
-    obstacle = _why_not_stopped(run, step, survey, files_written=changes.files_written)
-    if not obstacle and changes.host.service.run_hook_before_stop():
-        # the hook may have taken long, so survey again
-        return _why_not_stopped(run, step, run.ensemble.survey(clients=False), files_written=changes.files_written)
-    return obstacle
+    facts = survey.by_name(step.host)
+    obstacle = ""
+    if facts is not None and facts.serving:
+        obstacle = why_former_start_fails(run, step, topology_of(survey))
+    obstacle = obstacle or prepare_stop(run, changes.host)
+    new = step.release if changes.switched else "the new files"
+    return f"it runs with {new}, and {obstacle}" if obstacle else ""
 
 
 def _stop_and_restore(run: ActiveRun, step: Step, changes: _HostChanges, survey: Survey) -> list[str]:
     """Returns what the server has again, in words."""
     host = changes.host
     host.service.stop(STOP_S)
+    run.server_state = f"{step.host} was stopped for the rollback"
     restored = []
     if changes.switched:
         # this comes first, because it may return zoo.cfg to its place
@@ -208,9 +211,11 @@ def _stop_and_restore(run: ActiveRun, step: Step, changes: _HostChanges, survey:
 
 def _try_start(run: ActiveRun, host: Host, step: Step, survey: Survey, *, on_abort: bool) -> bool:
     """Returns whether the server was started. A failed start must not keep an operator from ending the run."""
-    if why := why_not_start(survey.disk(step.host), run.plan.server(step.server)):
-        _report_not_undone(run, step, f"{why} (R5)")
+    if blocker := start_blocker(survey, step.host, run.plan.server(step.server), step.before):
+        run.report_not_undone(f"{step.host} stays down: {blocker}")
+        run.server_state = f"{step.host} is down"
         return False
+    repair_interrupted_sync(run, host, survey)
     report_other_release(run, step.host, releases_before(run.plan, step.number).get(step.server, ""))
     try:
         start_server(run, step, host.service.start_as_before)
@@ -230,17 +235,6 @@ def _serves_again(run: ActiveRun, host: Host, step: Step, since: float) -> bool:
     except GateFailed as failure:
         run.report_not_undone("the rollback failed: " + "; ".join(failure.gate.lines))
         return False
-
-
-def _why_not_stopped(run: ActiveRun, step: Step, survey: Survey, *, files_written: bool) -> str:
-    """Why a running server is not stopped, in words; empty if it may be. Even if it does not serve, it may vote."""
-    reasons = ok_to_stop(check_health(survey), [step.host]).reasons
-    if not reasons or Rule.SPARE_VOTER in run.plan.options.overrides:
-        return ""
-    new = "the new files" if files_written else step.release
-    is_needed = any(reason.rule == Rule.SPARE_VOTER for reason in reasons)
-    why = "without it the others are no quorum (R4)" if is_needed else str(reasons[0])
-    return f"it runs with {new}, and {why}"
 
 
 def _report_not_undone(run: ActiveRun, step: Step, why: str) -> None:

@@ -20,9 +20,9 @@ from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Fact
 from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import Plan, Refusal
-from zkprov.plan.restarts import releases_before
+from zkprov.plan.restarts import former_release_of, releases_before
 from zkprov.plan.rules.refusals import AGAIN
-from zkprov.plan.step import FORMER, Step
+from zkprov.plan.step import CURRENT, FORMER, Step
 from zkprov.plan.step_kinds import StepKind
 
 OTHER_RELEASE = "other-release"
@@ -75,6 +75,13 @@ def start_of_step(plan: Plan, step: Step) -> PlannedStart:
     installs = step.layout not in ("", FORMER)
     gets_snapshot = any(other.host == step.host and TRUST_EMPTY in other.settings for other in plan.steps)
     return PlannedStart(step.host, change, rendered, installs=installs, former=former, gets_snapshot=gets_snapshot)
+
+
+def start_after_undo(plan: Plan, step: Step) -> PlannedStart:
+    """The start with the release and the unit from before `step`. It is judged with the present zoo.cfg."""
+    layout = {CURRENT: FORMER, FORMER: CURRENT}.get(step.layout, "")
+    back = msgspec.structs.replace(step, release=former_release_of(plan, step), layout=layout, files=(), settings=())
+    return start_of_step(plan, back)
 
 
 def planned_starts(plan: Plan) -> list[PlannedStart]:

@@ -35,7 +35,7 @@ from zkprov.operations.adopt.conversion.plan import MYID
 from zkprov.operations.adopt.conversion.request import request_conversion
 from zkprov.operations.adopt.steps import settings_of
 from zkprov.operations.backup.copy_progress import copy_progress
-from zkprov.operations.start_checks import check_start
+from zkprov.operations.start_checks import check_start, why_former_start_fails
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
 from zkprov.plan.restarts import former_release_of
@@ -196,6 +196,7 @@ class ConversionSteps(QuorumlessRun):
 
             if not keeps_running:
                 self._check_has_data()
+                self._check_would_return(step)
                 self.events.emit(Undoing(what=f"{self.name}: stop, restore its files, start as a standalone server"))
                 host.service.stop(STOP_S)
                 self.host.transport.perform(ForgetDynamicConfig(self.holder))
@@ -210,6 +211,13 @@ class ConversionSteps(QuorumlessRun):
             host.service.start()
             self._await(is_standalone, "serve", began)
         return f"{self.name} has its former files, and serves as a standalone server again"
+
+    def _check_would_return(self, step: Step) -> None:
+        """Raises `NotHealthyError` if the server serves, and would not start again after the rollback."""
+        if not self.ensemble.probes.ask(self.name).serving:
+            return
+        if why := why_former_start_fails(self, step, topology_of(self.ensemble.survey(clients=False))):
+            raise NotHealthyError(f"{self.name} keeps running: {why}", remedy="zkprov check")
 
     def _check_has_data(self) -> None:
         """Raises `NotHealthyError` if the data is gone. With its former zoo.cfg, the server would start empty."""

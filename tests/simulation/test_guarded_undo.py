@@ -1,0 +1,69 @@
+"""What an undo checks before it starts or stops a member, where `scenarios/guarded_undo.txt` cannot show it."""
+
+from __future__ import annotations
+
+from unittest.mock import Mock
+
+import pytest
+
+from tests.simulation.edges import host_software
+from tests.simulation.explore.properties import Promise, Violation
+from tests.simulation.scene import Scene
+from zkprov.hosts.parts.data import ServerData
+from zkprov.model.host.start_facts import Obstacle, StartFacts, StartPart
+from zkprov.operations.restart import undo
+
+ZK2_IS_STOPPED = ("healthy 3", "new setting", "restart --config", "at after stop zk2: kill", "wait 20s")
+
+
+def test_the_promises_notice_the_start_of_a_second_leader(monkeypatch):
+    monkeypatch.setattr(undo, "start_blocker", lambda *_: None)
+    with pytest.raises(Violation, match=Promise.ONE_LEADER):
+        Scene(*ZK2_IS_STOPPED, "old list zk2", "abort")
+
+
+def test_abort_says_that_the_server_stays_down_and_names_the_repair():
+    aborted = Scene(*ZK2_IS_STOPPED, "old list zk2").play("abort")
+    assert aborted.exit_code == 4
+    assert "zk2 stays down: its start could complete a second quorum (R1)" in aborted.result.evidence
+    assert aborted.result.next[0].startswith("zkprov adopt")
+
+
+def test_without_a_quorum_the_advice_leads_out():
+    scene = Scene(*ZK2_IS_STOPPED)
+    files = dict(scene["zk2"].files)
+    refused = scene.play("old list zk2", "crash zk3", "wait 20s", "resume").render()
+    assert "restore these files" in refused and "zkprov resume" in refused
+    assert "zkprov restart" not in refused
+
+    scene["zk2"].files = files
+    scene.play("resume")
+    assert len(scene.world.leaders) == 1 and scene["zk2"].server.serves
+
+
+def test_a_serving_member_is_not_stopped_for_a_former_release_that_cannot_start(monkeypatch):
+    upgrade = ("zkprov upgrade --to 3.9.5 --soak 1s", "at after start zk1: kill", "wait 20s")
+    scene = Scene("healthy 3", "release 3.8.6", *upgrade)
+    next_start = host_software.next_start
+    damaged = StartFacts((Obstacle(StartPart.JARS, "a jar is missing"),))
+    monkeypatch.setattr(
+        host_software, "next_start", lambda m, change: damaged if change.release == "3.8.6" else next_start(m, change)
+    )
+    scene.play("abort")
+    assert scene.acts == [] and scene.releases[0] == "3.9.5"
+    assert "after a rollback it would not start again: a jar is missing" in scene.undo_notes
+
+
+@pytest.mark.parametrize("command", ["resume", "abort"])
+@pytest.mark.parametrize("faults", [(), ("crash zk1",)])
+def test_an_outdated_epoch_is_removed_before_the_start(monkeypatch, command, faults):
+    scene = Scene("healthy 3", "restart --only zk3", "at after reconfig #2: kill", "crash zk3", *faults, "wait 20s")
+    data = scene["zk3"].data
+    data.current_epoch = data.accepted_epoch - 1
+    servers_at_removal = []
+    removal = Mock(side_effect=lambda _: servers_at_removal.append(scene["zk3"].server))
+    monkeypatch.setattr(ServerData, "drop_outdated_epoch", removal)
+
+    scene.play(command)
+    assert servers_at_removal[0] is None
+    assert scene["zk3"].server.serves

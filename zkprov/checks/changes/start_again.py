@@ -1,0 +1,112 @@
+"""Decides whether a run may start a member that it has stopped, where no gates come first: in an undo or a rescue.
+
+The ensemble may be waiting for this server. So only what the start itself could cause counts, and not the health of the others.
+"""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+import msgspec
+
+from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states
+from zkprov.checks.cluster.electorate import servers_of
+from zkprov.checks.cluster.topology import Topology, topology_of
+from zkprov.checks.gates.own_disk import why_not_start
+from zkprov.model.cluster.members import Members
+from zkprov.model.cluster.server import Server
+from zkprov.model.rules import Rule
+from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.survey.facts import Survey
+from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
+from zkprov.proof.prove import prove
+
+CORRECT_FILES = (
+    Suggestion("zkprov prove", "names the files that allow a second quorum"),
+    manual_step("restore these files, and stop the program that changed them"),
+)
+MOUNT_OR_DO_WITHOUT = (
+    manual_step("mount its disk, or start the other voters with their data"),
+    manual_step("if neither is possible, start it manually; acknowledged writes can be lost"),
+)
+
+
+class StartBlocker(NamedTuple):
+    """Why a server must stay down. `next`: what the operator can do while the run is unfinished; may be empty."""
+
+    rule: Rule
+    what: str
+    next: Suggestions = ()
+
+    def __str__(self) -> str:
+        return f"{self.what} ({self.rule})"
+
+
+def start_blocker(survey: Survey, name: str, server: Server, planned: Members) -> StartBlocker | None:
+    """The first rule that forbids starting the member `server` on the host `name`.
+
+    `survey`: of all hosts, taken after the last change of the server's files
+    `planned`: the configuration that the run has last seen
+    """
+    if why := why_not_start(survey.disk(name), server):
+        return StartBlocker(Rule.EMPTY_JOINER, why)
+    topology = topology_of(survey)
+    if not any(facts.serving for facts in topology.members):
+        # the only file that was read may be the wrong one
+        topology = topology_of(survey, planned)
+    return second_quorum_by_start(topology, name) or _quorum_without_data(topology, server.id)
+
+
+def second_quorum_by_start(topology: Topology, name: str) -> StartBlocker | None:
+    """R1. If the server's own files have the right members, a later start of another server is no reason against this one."""
+    live = topology.live
+    assert live is not None  # noqa: S101 - a member serves, or the run has named its configuration
+    servers = [_with_config_if_unread(server, live) for server in servers_of(topology)]
+    own_configs = [config.members for server in servers if server.name == name for config in server.lists]
+    if all(config.ids == live.ids for config in own_configs):
+        servers = [server if server.name == name else _until_its_next_start(server, topology) for server in servers]
+
+    proof = prove(servers)
+    if proof.safe:
+        return None
+    what = "its start could complete a second quorum"
+    if proof.reason:
+        what = f"cannot prove that its start completes no second quorum: {proof.reason}"
+    return StartBlocker(Rule.ONE_QUORUM, what, CORRECT_FILES)
+
+
+def _with_config_if_unread(server: ServerUnderProof, live: Members) -> ServerUnderProof:
+    if server.seen:
+        return server
+    return msgspec.structs.replace(server, supposed=(ObservedConfig(live, "the configuration of this run"),))
+
+
+def _until_its_next_start(server: ServerUnderProof, topology: Topology) -> ServerUnderProof:
+    """The server without doubts about a new container. If it serves, it has only the configuration in its memory."""
+    facts = topology.survey.by_name(server.name)
+    in_memory = facts.config.value if facts is not None and facts.serving else None
+    configs = server.lists
+    if in_memory is not None and in_memory == topology.live:
+        configs = tuple(config for config in configs if config.members.same_config(in_memory))
+    return msgspec.structs.replace(server, lists=configs, why_unknown="")
+
+
+def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | None:
+    """R5: the stopped server has missed writes, so a voter that has lost them must not help to elect it."""
+    if topology.live is None or not lacks_quorum(topology):
+        return None
+    disks = {topology.member_id(facts): facts.disk.value for facts in topology.members if facts.disk.value}
+    wiped = {number for number, disk in disks.items() if disk.wiped}
+    wiped |= ids_with(member_states(topology), MemberState.EMPTY)
+    if server_id in wiped:
+        return StartBlocker(Rule.EMPTY_JOINER, "its data was wiped, or is not mounted", MOUNT_OR_DO_WITHOUT)
+
+    running = {topology.member_id(facts) for facts in topology.members if facts.up}
+    running |= {number for number, disk in disks.items() if disk.active}
+    running.add(server_id)
+    is_quorum = topology.live.quorums.contains_quorum
+    if is_quorum(running) and not is_quorum(running - wiped):
+        names = topology.names_of(running & wiped)
+        stop = manual_step(f"stop the server on {names}")
+        return StartBlocker(Rule.EMPTY_JOINER, f"the quorum would need {names}, whose data was wiped", (stop,))
+    return None

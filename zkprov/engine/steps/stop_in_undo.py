@@ -1,0 +1,47 @@
+"""Asks whether an undo may stop a running member."""
+
+from __future__ import annotations
+
+from zkprov.checks.changes.ok_to import complete_stop
+from zkprov.checks.changes.stop_or_remove import Reason, ok_to_stop
+from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.cluster.unheard import unheard_servers
+from zkprov.checks.health import check_health
+from zkprov.engine.run.active_run import ActiveRun
+from zkprov.ensemble.surveys.readiness import measure_readiness
+from zkprov.hosts.host import Host
+from zkprov.model.rules import Rule
+
+
+def prepare_stop(run: ActiveRun, host: Host) -> str:
+    """Runs the operator's hook if the server may be stopped. Returns why it must keep running; empty if it may stop now."""
+    reason = _stop_blocker(run, host.name)
+    if reason is None and host.service.run_hook_before_stop():
+        reason = _stop_blocker(run, host.name)  # the hook may have taken long
+    if reason is None:
+        return ""
+    return ": ".join([str(reason), *reason.evidence[:1]])
+
+
+def _stop_blocker(run: ActiveRun, name: str) -> Reason | None:
+    """A member that may serve needs the yes of `ok-to-stop`. Any other may still vote, so the others must be a quorum."""
+    options = run.plan.options
+    accepts_outage = Rule.SPARE_VOTER in options.overrides
+    health = check_health(run.ensemble.survey(clients=False))
+    if not _may_serve(health.topology, name):
+        reasons = () if accepts_outage else ok_to_stop(health, [name]).reasons
+        return min(reasons, key=lambda reason: reason.rule is not Rule.SPARE_VOTER, default=None)
+
+    readiness = measure_readiness(run.ensemble, health.topology)
+    # the measurements take longer than a survey may be old at a stop
+    health = check_health(run.ensemble.survey(clients=False), earlier=health.topology.survey, readiness=readiness)
+    reasons = complete_stop(ok_to_stop(health, [name]), health, options.accepted).reasons
+    if accepts_outage:
+        reasons = tuple(reason for reason in reasons if reason.rule is not Rule.SPARE_VOTER)
+    return next(iter(reasons), None)
+
+
+def _may_serve(topology: Topology, name: str) -> bool:
+    facts = topology.survey.by_name(name)
+    is_unheard = any(unheard.server == name for unheard in unheard_servers(topology))
+    return is_unheard or (facts is not None and facts.serving)

@@ -7,7 +7,7 @@ The folder counts as a backup once it is sealed.
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible.module_utils.zkprov.backup.actions import backup_problem, copy, seal
+from ansible.module_utils.zkprov.backup.actions import backup_problem, copy, drop, seal, unusable_data
 from ansible.module_utils.zkprov.files.safe_files import follow_no_links_in
 from ansible.module_utils.zkprov_failure import failing_on_problem
 
@@ -32,6 +32,9 @@ def main() -> None:
     with failing_on_problem(module, lambda error: backup_problem(error, params)):
         saved = copy(params, module.check_mode)
         if params["seal"] and not module.check_mode:
+            if "damage" in saved:
+                drop(params)
+                raise unusable_data(saved["damage"])
             seal(params)
     changed = saved.pop("changed")
     module.exit_json(changed=changed, zkprov_result=saved)

@@ -5,6 +5,7 @@ empty.
 from __future__ import annotations
 
 import shutil
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +16,7 @@ from tests.real.driver import Zkprov, client, live_config, mode, version_of, wai
 from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.lab.outage import kill
+from zkprov.remote.files.data_format import LogReader
 
 pytestmark = pytest.mark.real
 QUICK = ("--yes", "--settle", "0s", "--samples", "1", "--sample-interval", "0.1", "--step-timeout", "30")
@@ -106,3 +108,32 @@ def test_a_permanently_lost_quorum_is_rebuilt(lost: Lost) -> None:
     zkprov("recover", *QUICK).expect(0, "nothing to recover")
     zkprov("add-node", "zk3", *QUICK, "--wait", "--season", "1s", "--reason", "a test").expect(0)
     assert mode(lost.hosts[2]) == "follower"
+
+
+def test_the_only_disk_is_recovered_up_to_its_damage_with_the_advised_command(make_lab, tmp_path: Path) -> None:
+    lab = make_lab(3, spares=0, tick_ms=1000)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    host = lab.host(1)
+    with client(host) as session:
+        for path in ("/kept", "/damaged", "/later"):
+            session.create(path)
+    zkprov("backup", "create", "--data-of", "zk1").expect(0)
+    (log,) = Path(host.data_log_dir).glob("version-2/log.*")
+    with log.open("r+b") as file:
+        record = next(at for at, _, body in LogReader(file) if b"/damaged" in body)
+        file.seek(record + 9)
+        file.write(b"\1")  # in its length
+    zkprov("backup", "create", "--data-of", "zk1").expect(4, f"damaged at byte {record}")
+
+    for number in (1, 2, 3):
+        kill(lab, number)
+    for other in lab.founders[1:]:
+        for place in {other.data_dir, other.data_log_dir}:
+            shutil.rmtree(place)
+    recover = ("recover", *QUICK, "--wiped", "zk2=new disk", "--wiped", "zk3=new disk")
+    refused = zkprov(*recover).expect(4, "cannot determine the last write on the disk of zk1")
+    (cut,) = (line for line in (refused.out + refused.err).splitlines() if "truncate" in line)
+    subprocess.run(["sh", "-c", cut], check=True)
+    zkprov(*recover).expect(0, "is rebuilt")
+    with client(host) as session:
+        assert session.exists("/kept") and not session.exists("/later")

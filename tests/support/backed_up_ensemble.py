@@ -8,9 +8,9 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.support.backups import Server
+from tests.support.backups import Server, log
 from tests.support.fake_ensemble import FakeMachines, FixedServers, inventory_of
-from tests.support.surveys import FakeSurvey, inventory
+from tests.support.surveys import ZXID, FakeSurvey, inventory
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.local.host import LocalHost
 from zkprov.operations.backup.steps import make_backup
@@ -25,7 +25,9 @@ class Here(Ensemble):
     def __init__(self, folder: Path, made: FakeSurvey, count: int) -> None:
         hosts = []
         for host in inventory(count).hosts:
-            Server(folder / host.name)
+            server = Server(folder / host.name)
+            server.snapshot(f"snapshot.{ZXID - 1:x}")
+            server.log(f"log.{ZXID:x}", log(ZXID))
             places = {f"{kind}_dir": str(folder / host.name / kind) for kind in ("config", "data", "data_log")}
             hosts.append(msgspec.structs.replace(host, **places))
         machines = FakeMachines(LocalHost, hooks=("before-backup", "after-backup"))

@@ -21,7 +21,7 @@ from zkprov.hosts.transport import Act
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.backup import BackupInfo, ServerFigures
 from zkprov.remote.backup import actions as program
-from zkprov.remote.backup import files
+from zkprov.remote.files.data_format import SNAPSHOT_END
 
 NAME = "20261128T235508Z-4f1c2a"
 LATER = "20261129T000000Z-by-hand"
@@ -38,7 +38,7 @@ ABOUT = BackupInfo(
     {"0": 1},
 )
 TREE = b"ZKSN" + bytes(92)
-SNAPSHOT = TREE + struct.pack(">q", zlib.adler32(TREE)) + files.SEAL
+SNAPSHOT = TREE + struct.pack(">q", zlib.adler32(TREE)) + SNAPSHOT_END
 
 
 def txn(zxid: int, size: int = 40) -> bytes:
@@ -67,7 +67,7 @@ class Server:
             (self.data / "version-2" / name).write_text(text)
         self.snapshot("snapshot.0")
         self.snapshot("snapshot.100000005")
-        self.log("log.100000001", log(0x100000001, 0x100000005))
+        self.log("log.100000001", log(*range(0x100000001, 0x100000006)))
         self.log("log.100000006", log(0x100000006, 0x100000007))
 
     def snapshot(self, name: str, content: bytes = SNAPSHOT) -> None:

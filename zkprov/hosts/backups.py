@@ -16,15 +16,28 @@ from zkprov.hosts.acts.backup import DataHistory, Saved
 from zkprov.hosts.host import Host
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.repair.backup import Backup, BackupInfo, DataExtent, LoadResult, Manifest, check_format
+from zkprov.remote.backup.actions import unusable_data
 
 PIECE = 2_000_000
 """Bytes of a file that are read at once. In base64, this is far below the limit for an answer."""
 MANIFEST = "manifest.json"
 
 
-def copy(host: Host, name: str, run: str, *, data: bool) -> Saved:
-    """Copies files for the backup `name`, which is incomplete until `seal`. If it fails, nothing is left."""
-    return host.transport.perform(acts.CopyBackup(name, run, data))
+def copy(host: Host, name: str, run: str, *, data: bool, keep_damaged: bool = False) -> Saved:
+    """Copies files for the backup `name`, which is incomplete until `seal`. If it fails, nothing is left.
+
+    Raises `NotHealthyError` for damaged data. With `keep_damaged`, the backup gets the state `damaged` instead.
+    """
+    saved = host.transport.perform(acts.CopyBackup(name, run, data))
+    if saved.damage and not keep_damaged:
+        drop(host, name)
+        raise unusable_data_error(host, saved.damage)
+    return saved
+
+
+def unusable_data_error(host: Host, reason: str) -> NotHealthyError:
+    problem = unusable_data(reason)
+    return NotHealthyError(problem.text, place=host.name, remedy=problem.remedy)
 
 
 def data_size(host: Host) -> int:

@@ -83,15 +83,14 @@ def fetched(ensemble: str, copies: Sequence[tuple[Backup, Path]]) -> BackupDocum
 
 
 def row(backup: Backup) -> BackupRow:
-    whole = backup.state == "whole"
     return BackupRow(
         name=backup.name,
         host=backup.host,
         state=backup.state,
-        server=backup.server if whole else None,
-        time=rfc3339(backup.made_at) if whole else None,
+        server=backup.server if backup.has_manifest else None,
+        time=rfc3339(backup.made_at) if backup.has_manifest else None,
         release=backup.release or None,
-        what=backup.what.split(", ") if whole else [],
+        what=backup.what.split(", ") if backup.has_manifest else [],
         size=backup.size,
         zxid=f"{backup.zxid:#x}" if backup.data else None,
         by=backup.by or None,

@@ -26,7 +26,7 @@ from zkprov.remote.files import safe_files
 from zkprov.remote.read import server_setup
 from zkprov.remote.shell import trace as shell_trace
 from zkprov.runbooks import document, yaml_reader
-from zkprov.storage import snapshot, txn_log
+from zkprov.storage import snapshot
 from zkprov.system.notify import sender
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -50,8 +50,7 @@ DEFINED_ELSEWHERE = [
     Limit("a file that a step copies, compares or edits", safe_files.LARGEST_FILE),
     Limit("the archive of a release, packed or unpacked", constant_of("playbooks/library/zkprov_release.py", "MOST")),
     Limit("the manifest of a backup", backup_folder.LARGEST_MANIFEST),
-    Limit("a record in the data of a backup", backup_files.LARGEST_RECORD),
-    Limit("a transaction that `salvage` reads", txn_log.MOST),
+    Limit("a transaction in a log, or a znode in a backup", backup_files.LARGEST_RECORD),
     Limit("a znode of a snapshot that `salvage` reads", snapshot.MOST),
     Limit("an answer of a server, an AdminServer or a host", answer_size.MAX_ANSWER),
     Limit("the headers of an AdminServer's answer", http_response.MAX_HEAD),

@@ -83,18 +83,18 @@ def test_a_manifest_is_not_accepted(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 def test_a_record_of_a_backup_is_damage(tmp_path: Path) -> None:
     most = backup_files.LARGEST_RECORD
-    with pytest.raises(ValueError, match=f"a transaction of {most + 1} bytes"):
+    with pytest.raises(ValueError, match=f"a length of {most + 1} bytes"):
         list(backup_files.records(str(log_beyond(tmp_path, most))))
     with pytest.raises(ValueError, match=f"a record of {most + 1} bytes"):
         backup_files.JuteReader(io.BytesIO(zk.i(most + 1))).text()
 
 
 def test_a_transaction_for_salvage_is_damage(tmp_path: Path) -> None:
-    path = log_beyond(tmp_path, txn_log.MOST)
+    path = log_beyond(tmp_path, backup_files.LARGEST_RECORD)
     flaws: list[Flaw] = []
     with path.open("rb") as file:
-        assert not list(txn_log.records(file, "log.1", path.stat().st_size, flaws.append))
-    assert f"a length of {txn_log.MOST + 1} bytes" in str(flaws)
+        assert not list(txn_log.records(file, "log.1", flaws.append))
+    assert f"a length of {backup_files.LARGEST_RECORD + 1} bytes" in str(flaws)
 
 
 def test_an_item_of_a_snapshot_is_damage() -> None:

@@ -30,7 +30,7 @@ acls = st.lists(
 
 def read(data: bytes) -> tuple[list[Transaction], list[Flaw]]:
     flaws: list[Flaw] = []
-    return [transaction(b) for _, b in records(io.BytesIO(data), "log.1", len(data), flaws.append)], flaws
+    return [transaction(b) for _, b in records(io.BytesIO(data), "log.1", flaws.append)], flaws
 
 
 def snap(data: bytes, ending: str = "") -> Tree:
@@ -174,7 +174,7 @@ def test_a_damaged_transaction_is_reported_and_skipped() -> None:
         (b"ZKLG", "not a ZooKeeper transaction log"),
         (b"#!/bin/sh and so on", "not a ZooKeeper transaction log"),
         (zk.snapshot([]), "not a ZooKeeper transaction log"),
-        (zk.log(padding=0) + zk.q(1) + zk.i(50_000_000) + bytes(100), "a length of 50000000 bytes"),
+        (zk.log(padding=0) + zk.q(1) + zk.i(500_000_000) + bytes(100), "a length of 500000000 bytes"),
         (zk.log(padding=0) + zk.q(1) + zk.i(-5) + bytes(100), "a length of -5 bytes"),
         (zk.log(padding=0) + zk.q(7) + zk.i(40) + bytes(100), "only partly written"),
         (zk.log(padding=0) + zk.q(7) + zk.i(40) + b"x" * 100, "does not end where it should"),
@@ -191,7 +191,7 @@ def test_a_log_with_changed_bytes_raises_no_unexpected_error(rng: random.Random,
     for _ in range(changes):
         data[rng.randrange(len(data))] = rng.randrange(256)
     flaws: list[Flaw] = []
-    for _, body in records(io.BytesIO(bytes(data)), "log", len(data), flaws.append):
+    for _, body in records(io.BytesIO(bytes(data)), "log", flaws.append):
         with suppress(DamagedData):
             transaction(body)
 

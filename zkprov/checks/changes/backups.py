@@ -86,7 +86,7 @@ def _completion_order(parts: Sequence[Backup]) -> TopologicalSorter[str]:
     """The names of the backups, each before those that some host has completed earlier."""
     order: TopologicalSorter[str] = TopologicalSorter({part.name: () for part in parts})
     for host in {part.host for part in parts}:
-        complete = [part for part in parts if part.host == host and part.state == "whole"]
+        complete = [part for part in parts if part.host == host and part.has_manifest]
         complete.sort(key=lambda part: part.number, reverse=True)
         for newer, older in pairwise(complete):
             order.add(older.name, newer.name)
@@ -124,7 +124,16 @@ def check_loaded_backup(backup: Backup, loaded: LoadResult) -> tuple[Check, ...]
     )
 
 
+def lacks_writes(saved: int, reported: int) -> bool:
+    """Whether a copy ends before the zxid that its server had reported. Only that shows a lost end of the newest log."""
+    # a new leader reports the zxid 0 of its epoch, which is no transaction
+    return saved < reported and reported & 0xFFFFFFFF != 0
+
+
 def _compare_zxid(backup: Backup, loaded: LoadResult) -> Check:
+    reported = backup.looks[0].zxid if backup.looks else 0
+    if lacks_writes(backup.zxid, reported):
+        return Check("zxid", ok=False, said=f"{backup.zxid:#x} was saved, but the server had {reported:#x} before")
     if loaded.zxid == backup.zxid:
         return Check("zxid", ok=True, said=f"reaches {loaded.zxid:#x}, the last saved transaction")
     return Check("zxid", ok=False, said=f"reaches {loaded.zxid:#x}, but {backup.zxid:#x} was saved")

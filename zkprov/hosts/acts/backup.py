@@ -15,11 +15,15 @@ SLOW_S = 3600.0
 
 
 class Saved(msgspec.Struct, frozen=True):
-    """`size`: bytes copied. `zxid`: of the last complete transaction, 0 if no data was copied."""
+    """`size`: bytes copied. `zxid`: of the last complete transaction, 0 if no data was copied.
+
+    `damage`: why ZooKeeper would not load all of the data; empty if it would
+    """
 
     size: int
     zxid: int = 0
     snapshot: int = 0
+    damage: str = ""
 
 
 class DataHistory(msgspec.Struct, frozen=True):

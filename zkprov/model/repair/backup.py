@@ -49,7 +49,8 @@ class Backup(msgspec.Struct, frozen=True):
     """One backup on one host.
 
     `state`: `whole`, `partial` (interrupted or still being written) or `damaged` (its manifest
-        cannot be read)
+        cannot be read, or it has `damage`)
+    `damage`: what was wrong with the data that a repair has saved
     `size`: bytes
     `zxid`: last complete transaction saved; 0 without data
     `snapshot`: zxid of the snapshot; 0 without data
@@ -75,10 +76,15 @@ class Backup(msgspec.Struct, frozen=True):
     data: bool = False
     format: int = 1
     number: int = 0
+    damage: str = ""
+
+    @property
+    def has_manifest(self) -> bool:
+        return self.state == "whole" or bool(self.damage)
 
     @property
     def what(self) -> str:
-        if self.state != "whole":
+        if not self.has_manifest:
             return ""
         return "config, epochs, data" if self.data else "config, epochs"
 
@@ -86,7 +92,7 @@ class Backup(msgspec.Struct, frozen=True):
 class LoadResult(msgspec.Struct, frozen=True):
     """What ZooKeeper made of a backup that it loaded.
 
-    `damaged`: files that differ from what was saved
+    `damaged`: files that differ from what was saved, or were damaged before
     `said`: why the backup could not be loaded
     `mismatches`: transactions after which the data differs from the digest in the log; None if the
         release has no digests
@@ -107,6 +113,13 @@ class LoadResult(msgspec.Struct, frozen=True):
     once: LoadResult | None = None
 
 
+class SoundPart(msgspec.Struct, frozen=True):
+    """What remains of damaged data, up to `zxid`. `cuts`: (path, bytes to keep) of the files to cut; 0 to remove one."""
+
+    zxid: int
+    cuts: tuple[tuple[str, int], ...]
+
+
 class DataExtent(msgspec.Struct, frozen=True):
     """How far the data on a server's disk reaches.
 
@@ -114,7 +127,8 @@ class DataExtent(msgspec.Struct, frozen=True):
     `zxid`: last complete transaction in the log, otherwise of the newest complete snapshot
     `last_ms`: time of that transaction by the leader's clock, in ms since 1970; 0 if only a
         snapshot shows it
-    `damaged`: what cannot be read before that point, in words
+    `damaged`: why ZooKeeper would not load all of the data, in words. The disk may then have writes after `zxid`
+    `sound_part`: only for damaged data that has a snapshot
     """
 
     accepted: int | None = None
@@ -123,6 +137,7 @@ class DataExtent(msgspec.Struct, frozen=True):
     snapshot: int = 0
     last_ms: int = 0
     damaged: str = ""
+    sound_part: SoundPart | None = None
 
     @property
     def epoch(self) -> int:

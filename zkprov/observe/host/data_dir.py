@@ -16,6 +16,7 @@ import msgspec
 
 from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.errors import BadInput
+from zkprov.remote.files.data_format import is_gap
 from zkprov.remote.files.safe_files import open_file
 from zkprov.storage.damage import DamagedData, Flaw
 from zkprov.storage.data_tree import Tree
@@ -174,7 +175,7 @@ def _open(path: str) -> BinaryIO:
 def _records(path: str, flawed: Flawed) -> Iterator[tuple[int, bytes]]:
     try:
         with _open(path) as stream:
-            yield from records(stream, path, os.fstat(stream.fileno()).st_size, flawed)
+            yield from records(stream, path, flawed)
     except OSError as error:
         if isinstance(error, PermissionError):
             _raise_unreadable(error)
@@ -182,16 +183,13 @@ def _records(path: str, flawed: Flawed) -> Iterator[tuple[int, bytes]]:
 
 
 def gap_between(last: int, zxid: int) -> str:
-    """Which transactions are missing between two neighbours in the logs; empty if none are.
-
-    A leader numbers its proposals without gaps, from 1 in each epoch.
-    """
+    """Which transactions are missing between two neighbours in the logs; empty if none are."""
+    if not is_gap(last, zxid):
+        return ""
     if zxid >> 32 == last >> 32:
-        if zxid == last + 1:
-            return ""
         return f"no log has the transactions {last + 1:#x} to {zxid - 1:#x}"
     counter = zxid & 0xFFFFFFFF
-    return f"no log has the first {counter - 1} transactions of epoch {zxid >> 32}" if counter > 1 else ""
+    return f"no log has the first {counter - 1} transactions of epoch {zxid >> 32}"
 
 
 def transactions(files: DataFiles, flawed: Flawed, beyond: int = -1) -> Iterator[Transaction]:

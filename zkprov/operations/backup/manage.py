@@ -144,7 +144,7 @@ def verify(
     """Check each part: by loading its data if it has any, otherwise by checksums."""
     results = []
     for part in parts:
-        if part.state != "whole":
+        if not part.has_manifest:
             no_manifest = Check("manifest", ok=False, said=f"{part.state}: no readable manifest")
             results.append(VerifiedBackup(part, (no_manifest,)))
             continue
@@ -181,7 +181,7 @@ def fetch(
     """
     places = []
     for part in parts:
-        if part.state != "whole":
+        if not part.has_manifest:
             raise NotHealthyError(f"{part.name} is {part.state} there", place=part.host, remedy="zkprov backup list")
         place = into / part.name / part.host
         places.append((part, place))

@@ -92,7 +92,8 @@ def copy_disks(
         if failed.is_set() or stop.is_set():
             return
         try:
-            backups.copy(host, backup.name, backup.run, data=True)
+            # a damaged disk may be the reason for the repair, and `salvage` can use its intact part
+            backups.copy(host, backup.name, backup.run, data=True, keep_damaged=True)
         except BaseException:
             failed.set()
             raise

@@ -23,7 +23,7 @@ from functools import partial
 import msgspec
 
 from zkprov import __version__
-from zkprov.checks.changes.backups import data_source
+from zkprov.checks.changes.backups import data_source, lacks_writes
 from zkprov.checks.cluster.topology import Topology
 from zkprov.checks.health import Health
 from zkprov.engine.journal.event_kinds import Acting, BackupCompleted
@@ -42,10 +42,13 @@ from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
 from zkprov.plan.step import Step
+from zkprov.system.waiting import Deadline, wait_until
 
 SEALED_S = 0.5
 REMOVED_S = 3.2
 """After a signal, how long to wait for manifests, and for the removal of copies. Before that, a play takes 2 s to end."""
+LOGGED_S = 10.0
+"""How long to wait until a server has logged the writes that it has applied."""
 MOST_DIGESTS = 32
 """How many digests of a server a manifest keeps."""
 
@@ -157,7 +160,9 @@ class _NewBackup:
     def copy(self, meters: Meters) -> None:
         """Copy on all hosts. Raises the error of the source first, then that of any member that is up."""
         ensemble = self._ensemble
-        calls = {name: partial(part.copy, self._run, data=name == self._data_of) for name, part in self._copies.items()}
+        calls = {name: partial(part.copy, self._run, data=False) for name, part in self._copies.items()}
+        if self._source is not None:
+            calls[self._data_of] = partial(self._copy_data, self._source)
         with_data = [host for name, host in self.hosts.items() if name == self._data_of]
         with copy_progress(with_data, self.name, meters, ensemble.tasks):
             results = on_all(calls, ensemble.stop, tasks=ensemble.tasks)
@@ -171,6 +176,29 @@ class _NewBackup:
                 raise error
             del self.hosts[name]
             self.missing[name] = error.problem
+
+    def _copy_data(self, source: ServerFacts) -> Saved:
+        """Raises NotHealthyError if the disk lacks writes that the server has reported, as after the deletion of a log."""
+        part = self._copies[source.name]
+        host = self.hosts[source.name]
+        reported = source.srvr.value.zxid if source.srvr.value else 0
+        saved = part.copy(self._run, data=True)
+        if not lacks_writes(saved.zxid, reported):
+            return saved
+
+        def is_logged() -> bool:
+            return backups.read_data_extent(host).zxid >= reported
+
+        # a server with a slow disk applies a write before its own log has it
+        has_caught_up = wait_until(
+            is_logged, Deadline(LOGGED_S, self._ensemble.clock), every_s=1.0, stop=self._ensemble.stop
+        )
+        self._check_no_signal()
+        if not has_caught_up:
+            raise backups.unusable_data_error(
+                host, f"its disk ends at {saved.zxid:#x}, but the server has {reported:#x}"
+            )
+        return part.copy(self._run, data=True)
 
     def describe_parts(self, topology: Topology, by: str) -> dict[str, BackupInfo]:
         """Host → what its manifest says."""
@@ -238,6 +266,7 @@ class _HostCopy:
         self._ended = threading.Event()
 
     def copy(self, run: str, *, data: bool) -> Saved:
+        self._ended.clear()
         try:
             return backups.copy(self._host, self._name, run, data=data)
         finally:

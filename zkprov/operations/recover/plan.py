@@ -32,7 +32,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import FactOutcome, ServerFacts, Survey
 from zkprov.model.text.durations import utc
-from zkprov.model.text.shell import plain_name
+from zkprov.model.text.shell import plain_name, shell_command
 from zkprov.operations.recover.confirmations import (
     REPLACE_WHY,
     Attested,
@@ -105,10 +105,16 @@ class _RecoveryPlanner:
         survivors = self._find_survivors(reached)
         if isinstance(survivors, Refusal):
             return survivors
-        surviving_ids = frozenset(survivor.id for survivor in survivors)
-        if self.base.quorums.contains_quorum(surviving_ids):
+        damaged = [survivor for survivor in survivors if survivor.reached.damaged]
+        survivors = [survivor for survivor in survivors if not survivor.reached.damaged]
+        if self.base.quorums.contains_quorum(frozenset(survivor.id for survivor in survivors)):
             return _refuse_quorum_has_data(self.base, survivors)
+        if damaged:
+            return self._refuse_damaged(max(damaged, key=_sound_zxid), survivors)
+        return self._plan_without_quorum(survivors, attested)
 
+    def _plan_without_quorum(self, survivors: list[Survivor], attested: Attested) -> Recovery | Refusal:
+        surviving_ids = {survivor.id for survivor in survivors}
         without_data = [server for server in self.base.servers if server.votes and server.id not in surviving_ids]
         if self.base.hierarchical:
             return self._refuse_groups(survivors, without_data)
@@ -125,7 +131,7 @@ class _RecoveryPlanner:
         return next((host for host in self.inventory.hosts if host.is_server(server)), None)
 
     def _find_survivors(self, reached: Mapping[str, DataExtent | str]) -> list[Survivor] | Refusal:
-        """The voters whose disks have data; refused if that of one cannot be judged."""
+        """The voters whose disks have data; refused if that of one cannot be read."""
         survivors = []
         for server in self.base.servers:
             host = self._host_of(server)
@@ -140,10 +146,32 @@ class _RecoveryPlanner:
             extent = reached.get(host.name, "its data was not read")
             if isinstance(extent, str):
                 return _refuse_unread(host, extent)
-            if extent.damaged:
-                return _refuse_unread(host, extent.damaged)
             survivors.append(Survivor(server.id, host.name, members=newest_on(disk) or self.base, reached=extent))
         return survivors
+
+    def _refuse_damaged(self, damaged: Survivor, sound: list[Survivor]) -> Refusal:
+        """A damaged disk cannot be ranked. The operator must give up the writes after the damage, or the whole disk."""
+        host = next(host for host in self.inventory.hosts if host.name == damaged.host)
+        part = damaged.reached.sound_part
+        evidence = [damaged.reached.damaged]
+        if part:
+            evidence.append(f"{host.name}: readable up to {part.zxid:#x}; it may have had later writes")
+        evidence += map(str, sound)
+
+        steps = [manual_step(f"stop ZooKeeper on {host.name}")]
+        # a disk keeps its epoch when it is cut, so it could win against one with more data
+        if part and all(part.zxid > other.reached.zxid for other in sound):
+            commands = " && ".join(_cut_command(path, size) for path, size in part.cuts)
+            steps.append(Suggestion(commands, f"on {host.name}; gives up the damaged part, and keeps a copy"))
+        else:
+            steps.append(manual_step(f"to give up its data, move {_data_folders(host)} aside"))
+        return Refusal(
+            Rule.ASK_EVERY_SERVER,
+            f"cannot determine the last write on the disk of {host.name}.",
+            evidence=tuple(evidence),
+            next=(*steps, RECOVER) if sound else (*steps, RECOVER, BACKUPS),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
 
     def _rank(self, survivor: Survivor) -> _Rank:
         """A disk that was partly wiped can have kept a later epoch than its data, so the epoch of its last zxid counts."""
@@ -386,12 +414,27 @@ def _refuse_unread(host: InventoryHost, why: str) -> Refusal:
         f"cannot determine the last write on the disk of {host.name}.",
         evidence=(why,),
         next=(
-            manual_step(f"make {host.data_dir} on {host.name} readable; if it is damaged, look at it first"),
+            manual_step(f"make {host.data_dir} on {host.name} readable"),
             manual_step(f"if its data is lost, move {_data_folders(host)} aside"),
             RECOVER,
         ),
         exit_code=ExitCode.NOT_HEALTHY,
     )
+
+
+def _sound_zxid(damaged: Survivor) -> int:
+    part = damaged.reached.sound_part
+    return part.zxid if part else 0
+
+
+def _cut_command(path: str, size: int) -> str:
+    """The command that leaves `size` bytes of a snapshot or a log, and the original under another name."""
+    folder, _, name = path.rpartition("/")
+    # ZooKeeper would still read the file with a suffix
+    original = f"{folder}/damaged-{name}"
+    if not size:
+        return shell_command("mv --backup=numbered {} {}", path, original)
+    return shell_command("cp -p --backup=numbered {} {} && truncate -s {} {}", path, original, size, path)
 
 
 def _data_folders(host: InventoryHost) -> str:

@@ -14,6 +14,7 @@ import json
 import os
 from typing import Any, BinaryIO, Dict, List, Optional
 
+from ..files.data_format import CHUNK
 from ..files.file_changes import (
     create_file,
     discard,
@@ -28,25 +29,19 @@ from ..files.file_changes import (
 from ..files.safe_files import Refused, follow_no_links_in, is_folder, is_there, list_folder, status_of
 from ..problem import BECOME_ROOT, Problem, refusal, result_of
 from .files import (
-    CHUNK,
-    COMPRESSED,
     LOG,
     SNAPSHOT,
     ZEROS,
     DataFiles,
-    check_snapshot,
     config_files,
     data_files,
     epoch_files,
     filled,
-    last_zxid,
     older_files,
     opened,
     read_history,
-    read_progress,
     saved_size,
     size_in_bytes,
-    zxid_of,
 )
 from .folder import (
     FOLDERS,
@@ -69,6 +64,7 @@ from .folder import (
     remove_unfinished,
     sealed_manifest,
 )
+from .replay import Replay, read_progress
 
 RESERVE = 100_000_000
 """Bytes that stay free on ZooKeeper's disk, because a full one can cause a split (ZOOKEEPER-3701)."""
@@ -77,14 +73,14 @@ DATA = "data/version-2/"
 """The folder of a backup that has snapshots, logs and epochs."""
 UNFINISHED = ".version-2.part"
 """The name of `version-2` while it is restored."""
-SUMMARY_KEYS = ("size", "zxid", "snapshot")
+SUMMARY_KEYS = ("size", "zxid", "snapshot", "damage")
 """The part of a manifest that `copy` returns."""
 
 
 def copy(request: Dict[str, Any], check: bool = False) -> Dict[str, Any]:
     """Copies configuration and epochs, and with `data` also snapshots and logs, for `seal`. A complete backup of that name stays as it is.
 
-    `check`: copy nothing.
+    Damaged data is copied too. The result then has `damage`, and the caller decides. `check`: copy nothing.
     """
     target = folder_of_backup(request)
     if check:
@@ -98,28 +94,33 @@ def copy(request: Dict[str, Any], check: bool = False) -> Dict[str, Any]:
     with locked(request["dir"]):
         existing = sealed_manifest(request, target)
         if existing is not None:
-            return {"changed": False, **{key: existing.get(key) for key in SUMMARY_KEYS}}
+            return {"changed": False, **summary_of(existing)}
         check_not_given_up(request)
         remove_unfinished(request)
         return {"changed": True, **copy_with_retries(request, target)}
 
 
 def copy_with_retries(request: Dict[str, Any], target: str) -> Dict[str, Any]:
-    """Like `copy_files`. A failed attempt leaves nothing."""
+    """Like `copy_files`. A failed attempt leaves nothing. ZooKeeper may truncate a log or purge a file meanwhile."""
     reason = ""
-    for _ in range(TRIES):
+    for attempt in range(1, TRIES + 1):
         make_target(target)
         try:
-            return copy_files(request, target)
+            summary = copy_files(request, target)
+            if "damage" not in summary or attempt == TRIES:
+                return summary
         except (ValueError, FileNotFoundError) as error:
-            # ZooKeeper wrote to a log while it was read, or purged a file
-            discard(target)
             reason = str(error)
         except BaseException:
             discard(target)
             raise
-    remedy = "back up the data of another server (--data-of SERVER); see zkprov check"
-    raise Problem("unhealthy", f"cannot back up: {reason}", remedy)
+        discard(target)
+    raise unusable_data(reason)
+
+
+def unusable_data(reason: str) -> Problem:
+    remedy = "back up the data of another server: zkprov backup create --data-of SERVER"
+    return Problem("unhealthy", f"cannot back up: {reason}", remedy)
 
 
 def data_size(request: Dict[str, Any]) -> int:
@@ -144,49 +145,35 @@ def copy_files(request: Dict[str, Any], target: str) -> Dict[str, Any]:
         make_folder(os.path.join(target, folder))
 
     files = [save(source, target, path) for source, path in config]
-    files += [save_snapshot(source, target, path_in_backup(source)) for source in snapshots]
-    files += [save(source, target, path_in_backup(source)) for source in older.snapshots]
-    files += [save_log(source, target, path_in_backup(source)) for source in older.logs]
-    log_zxid = 0
-    for source in logs:
-        path = path_in_backup(source)
-        files.append(save_log(source, target, path))
-        try:
-            log_zxid = last_zxid(os.path.join(target, path)) or log_zxid
-        except ValueError as error:
-            raise ValueError(f"{source}: {error}") from None
+    files += [save(source, target, path_in_backup(source)) for source in snapshots + older.snapshots]
+    files += [save_log(source, target, path_in_backup(source)) for source in older.logs + logs]
     files += [save(source, target, path) for source, path in epoch_files(request)]
     for folder in ("data/version-2", "data", "config", ""):
         sync_folder(os.path.join(target, folder))
 
-    snapshot_zxid = zxid_of(SNAPSHOT, snapshots[0]) if snapshots else 0
+    replay = Replay(DataFiles(snapshots, logs), copies=os.path.join(target, DATA))
     unsealed = {
         "data": bool(request["data"]),
         "host": request["host"],
         "config_dir": request["config_dir"],
         "files": files,
         "size": sum(entry["size"] for entry in files),
-        "zxid": max(log_zxid, snapshot_zxid),
-        "snapshot": snapshot_zxid,
+        "zxid": replay.zxid,
+        "snapshot": replay.snapshot,
     }
+    if replay.damage:
+        unsealed["damage"] = replay.damage
     write_file(os.path.join(target, UNSEALED), json.dumps(unsealed).encode())
     sync_folder(request["dir"])
-    return {key: unsealed[key] for key in SUMMARY_KEYS}
+    return summary_of(unsealed)
+
+
+def summary_of(content: Dict[str, Any]) -> Dict[str, Any]:
+    return {key: content[key] for key in SUMMARY_KEYS if key in content}
 
 
 def path_in_backup(data_file: str) -> str:
     return DATA + os.path.basename(data_file)
-
-
-def save_snapshot(source: str, target: str, path: str) -> Dict[str, Any]:
-    """Copies a snapshot that ZooKeeper will load. Raises ValueError if the copy is damaged."""
-    entry = save(source, target, path)
-    if not source.endswith(COMPRESSED):
-        try:
-            check_snapshot(os.path.join(target, path))
-        except ValueError as error:
-            raise ValueError(f"{source}: {error}") from None
-    return entry
 
 
 def save_log(source: str, target: str, path: str) -> Dict[str, Any]:
@@ -271,7 +258,9 @@ def drop(request: Dict[str, Any]) -> None:
     target = folder_of_backup(request)
     if is_folder(request["dir"]):
         with locked(request["dir"]):
-            if request.get("late"):
+            # a copy that has found damage has ended, and its run may try again with the same name
+            has_ended = "damage" in (manifest(target, UNSEALED) or {})
+            if request.get("late") and not has_ended:
                 give_up(request)
             if not is_there(os.path.join(target, MANIFEST)):
                 discard(target)
@@ -372,7 +361,8 @@ def list_backups(request: Dict[str, Any]) -> List[Dict[str, Any]]:
         if content is None and is_folder(folder):
             backups.append({"name": name, "size": size_of(folder), "state": "damaged" if is_unreadable else "partial"})
         elif content and not is_of_another_server(request, content):
-            backups.append({**without_files(content), "name": name, "state": "whole"})
+            state = "damaged" if "damage" in content else "whole"
+            backups.append({**without_files(content), "name": name, "state": state})
     return backups
 
 

@@ -8,10 +8,17 @@ import io
 import os
 import re
 import stat
-import struct
-import zlib
 from typing import Any, BinaryIO, Dict, Iterator, List, NamedTuple, Optional, Tuple
 
+from ..files.data_format import (
+    DAMAGE,
+    LARGEST_RECORD,
+    LOG_HEADER_BYTES,
+    LogReader,
+    filled_bytes,
+    has_snapshot_end,
+    record_of,
+)
 from ..files.file_changes import create_file
 from ..files.safe_files import Refused, entries, is_same_place, is_there, may_read, open_file, status_of
 from ..files.zoo_cfg import properties, zoo_cfg_in_use
@@ -22,20 +29,11 @@ CONFIG = re.compile(r"zoo\.cfg(\..*)?|jvm_flags|logback\.xml|log4j\.properties|j
 SNAPSHOT = re.compile(r"snapshot\.([0-9a-f]{1,16})(\.gz|\.snappy)?")
 COMPRESSED = (".gz", ".snappy")
 LOG = re.compile(r"log\.([0-9a-f]{1,16})")
-SEAL = b"\0\0\0\1/"  # the end of a snapshot that was finished
-LOG_HEADER = struct.Struct(">4siq")
-RECORD = struct.Struct(">qi")
-TXN = struct.Struct(">qiq")  # session, cxid, zxid: how each transaction begins
-TIME = struct.Struct(">q")  # in ms since 1970, after those
-TIME_END = RECORD.size + TXN.size + TIME.size
-CHECKSUM = struct.Struct(">q")  # before SEAL: the Adler-32 of all bytes before it
 MOST_CONFIG = 1_000_000
-LARGEST_RECORD = 256 << 20
 LONGEST_NAME = 240
 """Leaves space for a number within the 255 bytes of a file name."""
 ZEROS = 16
 """How many zeros a copied log keeps at its end. ZooKeeper writes zeros ahead in a log; one without any was cut off (TRUNC)."""
-CHUNK = 1 << 20
 
 
 class DataFiles(NamedTuple):
@@ -177,6 +175,9 @@ def data_files(request: Dict[str, Any]) -> DataFiles:
 
     snapshot_zxid, _ = snapshots[-1]
     logs = with_zxids(LOG, os.path.join(request["data_log_dir"], "version-2"))
+    # ZooKeeper has only just created such a log, or has crashed at that moment. A start would fail at its copy.
+    if logs and size_in_bytes(logs[-1][1]) < LOG_HEADER_BYTES:
+        logs.pop()
     first_log_zxid = max((zxid for zxid, _ in logs if zxid <= snapshot_zxid), default=0)
     return DataFiles(
         snapshots=[path for _, path in snapshots], logs=[path for zxid, path in logs if zxid >= first_log_zxid]
@@ -191,34 +192,13 @@ def with_zxids(pattern: "re.Pattern[str]", folder: str) -> List[Tuple[int, str]]
 
 def is_complete_snapshot(snapshot: str) -> bool:
     with opened(snapshot) as file:
-        size = file.seek(0, os.SEEK_END)
-        file.seek(max(0, size - len(SEAL)))
-        return size > len(SEAL) and file.read(len(SEAL) + 1) == SEAL
-
-
-def check_snapshot(snapshot: str) -> None:
-    """Raises ValueError if the checksum at the end of an uncompressed snapshot is wrong. ZooKeeper would not load it."""
-    checksum = zlib.adler32(b"")
-    with opened(snapshot) as file:
-        left = os.fstat(file.fileno()).st_size - CHECKSUM.size - len(SEAL)
-        for start in range(0, left, CHUNK):
-            checksum = zlib.adler32(file.read(min(CHUNK, left - start)), checksum)
-        if file.read(CHUNK) != CHECKSUM.pack(checksum) + SEAL:
-            raise ValueError("its checksum is wrong")
+        return has_snapshot_end(file)
 
 
 def filled(path: str) -> int:
     """Size without the zeros that ZooKeeper writes ahead. A transaction ends with a B."""
     with opened(path) as file:
-        end = file.seek(0, os.SEEK_END)
-        while end > 0:
-            begin = max(0, end - CHUNK)
-            file.seek(begin)
-            kept = file.read(end - begin).rstrip(b"\0")
-            if kept:
-                return begin + len(kept)
-            end = begin
-    return 0
+        return filled_bytes(file)
 
 
 def saved_size(path: str) -> int:
@@ -263,64 +243,19 @@ def zxid_of(pattern: "re.Pattern[str]", path: str) -> int:
     return int(match.group(1), 16) if match else 0
 
 
-def last_zxid(log: str) -> int:
-    """The zxid of the last complete transaction in a log; 0 if it has none. Raises ValueError if one before its end is damaged."""
-    return max((zxid for zxid, _ in records(log)), default=0)
-
-
-def read_progress(request: Dict[str, Any]) -> Dict[str, Any]:
-    """How recent the data on a server's disk is, whether it runs or not.
-
-    `accepted`, `current`: epochs, None if unknown. `zxid`: of the last complete transaction, otherwise of the newest complete `snapshot`.
-    `last_ms`: time of that transaction by the leader's clock, 0 for a snapshot. `damaged`: what could not be read.
-    """
-    progress = {"accepted": None, "current": None, "zxid": 0, "snapshot": 0, "last_ms": 0, "damaged": ""}  # type: Dict[str, Any]
-    for path, saved in epoch_files(request):
-        with opened(path) as file:
-            text = file.read(64).decode("ascii", "replace").strip()
-        key = "current" if saved.endswith("currentEpoch") else "accepted"
-        progress[key] = int(text) if text.isdigit() else None
-
-    try:
-        snapshots, logs = data_files(request)
-    except Problem as problem:
-        return {**progress, "damaged": problem.text}
-    progress["zxid"] = progress["snapshot"] = zxid_of(SNAPSHOT, snapshots[0])
-    for log in reversed(logs):
-        last = b""
-        try:
-            for zxid, record in records(log):
-                if zxid > progress["zxid"]:
-                    progress["zxid"] = zxid
-                    last = record
-        except ValueError as error:
-            progress["damaged"] = f"{log}: {error}"
-        if last:
-            progress["last_ms"] = time_of_record(last)
-            break
-    return progress
-
-
-def time_of_record(record: bytes) -> int:
-    """The time of a transaction from `records`, in ms since 1970; 0 if it has none."""
-    if len(record) <= TIME_END:
-        return 0
-    return int(TIME.unpack_from(record, RECORD.size + TXN.size)[0])
-
-
 def copy_without_repeated(
     source: str, target: str, reached: int, owner: Optional[Tuple[int, int]] = None
 ) -> Tuple[int, int]:
     """Copies a log without the transactions up to `reached`, which were copied before. Returns the last zxid, and how many were left out.
 
-    An incomplete transaction at the end is not copied. Raises ValueError like `last_zxid`.
+    An incomplete transaction at the end is not copied. Raises ValueError like `records`.
     """
     left_out = 0
     with open_file(source) as file, create_file(target, owner) as out:
-        out.write(file.read(LOG_HEADER.size))
-        for zxid, record in records(source):
+        out.write(file.read(LOG_HEADER_BYTES))
+        for zxid, body in records(source):
             if zxid > reached:
-                out.write(record)
+                out.write(record_of(body))
                 reached = zxid
             else:
                 left_out += 1
@@ -328,29 +263,15 @@ def copy_without_repeated(
 
 
 def records(log: str) -> Iterator[Tuple[int, bytes]]:
-    """(zxid, bytes in the log) of each complete transaction. Raises ValueError if one before the end is damaged."""
+    """(zxid, transaction) of each record that ZooKeeper would read. Raises ValueError for damage at which it would fail."""
     with opened(log) as file:
-        size = os.fstat(file.fileno()).st_size
-        if size < LOG_HEADER.size:
-            return
-        if LOG_HEADER.unpack(file.read(LOG_HEADER.size))[0] != b"ZKLG":
-            raise ValueError("not a ZooKeeper transaction log")
-        while True:
-            at = file.tell()
-            head = file.read(RECORD.size)
-            if len(head) < RECORD.size:
-                return
-            crc, length = RECORD.unpack(head)
-            # the zeros that ZooKeeper writes ahead, or a transaction that is incomplete
-            if length < TXN.size or at + RECORD.size + length + 1 > size:
-                return
-            if length > LARGEST_RECORD:
-                raise ValueError(f"a transaction of {length} bytes at byte {at}")
-            body = file.read(length)
-            if file.read(1) != b"B" or zlib.adler32(body) & 0xFFFFFFFF != crc:
-                raise ValueError(f"damaged at byte {at}")
-            _session, _cxid, zxid = TXN.unpack(body[: TXN.size])
-            yield zxid, head + body + b"B"
+        reader = LogReader(file)
+        for _, zxid, body in reader:
+            yield zxid, body
+        if reader.fails_start:
+            ending, why = reader.ending()
+            if ending == DAMAGE:
+                raise ValueError(f"damaged at byte {reader.at}: {why}")
 
 
 # --- to which ensemble the data belongs
@@ -414,9 +335,9 @@ def read_history(request: Dict[str, Any]) -> Dict[str, Any]:
         read_snapshot(JuteReader(file), known)
     last = zxid_of(SNAPSHOT, snapshots[0])
     for log in logs:
-        for zxid, record in records(log):
+        for zxid, body in records(log):
             last = max(last, zxid)
-            read_transaction(io.BytesIO(record[RECORD.size :]), known)
+            read_transaction(io.BytesIO(body), known)
 
     candidates = [path for path in (*LASTING, *sorted(known)) if path in known]
     path = candidates[0] if candidates else ""

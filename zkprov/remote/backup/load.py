@@ -35,7 +35,8 @@ from ..software.releases import starts_current
 from ..waiting import wait_until
 from .actions import check_space, complete_manifest, data_entries, describe_damage
 from .files import copy_without_repeated
-from .folder import locked
+from .folder import folder_of_backup, locked
+from .replay import read_progress
 
 STANDALONE_CLASS = "org.apache.zookeeper.server.ZooKeeperServerMain"
 HOST = "127.0.0.1"
@@ -72,6 +73,11 @@ def load(request: Dict[str, Any]) -> Dict[str, Any]:
     damage = describe_damage(request)
     if damage:
         return {"damaged": damage}
+    # the files may have been damaged before they were saved, and ZooKeeper loads many damaged logs without a message
+    saved = os.path.join(folder_of_backup(request), "data")
+    progress = read_progress({"data_dir": saved, "data_log_dir": saved})
+    if progress["damaged"]:
+        return {"damaged": [progress["damaged"].replace(saved, "data", 1)]}
     data = data_entries(complete_manifest(request))
     with scratch_folder(request["dir"]) as folder:
         check_space({**request, "dir": os.path.dirname(folder)}, sum(entry["size"] for entry in data) + 1_000_000)

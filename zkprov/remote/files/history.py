@@ -1,32 +1,18 @@
 """How recent the data on a server's disk is, determined fast: from its epochs, and the names and times of its snapshots and logs."""
 
 import os
-import struct
-import zlib
 
+from .data_format import LOG_HEADER_BYTES, LogReader, has_snapshot_end, is_log_header
 from .safe_files import list_folder, open_file, status_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, BinaryIO, Iterator
+    from typing import Any
 
 
 MOST_FILES = 200
 MOST_BYTES = 64 * 1024 * 1024
 BLOCK_BYTES = 512
-LOG_HEADER_BYTES = 16
-"""Bytes of a log before its first record."""
-# A record: checksum (8), length (4), then the header: session (8), cxid (4), zxid (8), time (8), type (4); at the end one byte 'B'.
-CHECKSUM_AND_LENGTH = 12
-RECORD = struct.Struct(">qiqiqqi")
-SNAPSHOT_END = b"\0\0\0\1/"
-LOG_MAGIC = b"ZKLG"
-LARGEST_RECORD = 2 * 1024 * 1024
-"""With the default jute.maxbuffer, ZooKeeper fails at a longer record, even if that is incomplete."""
-
-
-class DamagedRecord(ValueError):
-    """A record of a log at which ZooKeeper's start fails. Its argument: the position in bytes."""
 
 
 class DatedFile:
@@ -95,8 +81,7 @@ def newest_snapshot_bytes(paths: "list[bytes]") -> "int | None":
     for path in reversed(paths[-2:]):
         try:
             with open_file(path) as file:
-                file.seek(-len(SNAPSHOT_END), os.SEEK_END)
-                if file.read(len(SNAPSHOT_END)) == SNAPSHOT_END:
+                if has_snapshot_end(file):
                     return file.tell()
         except (OSError, ValueError):
             continue
@@ -151,43 +136,18 @@ def list_data_files(folder: str, prefix: bytes) -> "list[DatedFile]":
 
 def has_log_header(path: "str | bytes") -> bool:
     with open_file(path) as file:
-        start = file.read(LOG_HEADER_BYTES)
-    return len(start) == LOG_HEADER_BYTES and start.startswith(LOG_MAGIC)
-
-
-def records_in(log: "BinaryIO", checked: bool = False) -> "Iterator[int]":
-    """The zxid of each transaction. As for ZooKeeper, a log ends at preallocated space or at an incomplete record.
-
-    `checked`: raise `DamagedRecord` where ZooKeeper would fail
-    """
-    at = log.seek(LOG_HEADER_BYTES)
-    while True:
-        head = log.read(RECORD.size)
-        if len(head) < RECORD.size:
-            return
-        checksum, length, _, _, zxid, _, _ = RECORD.unpack(head)
-        rest_bytes = CHECKSUM_AND_LENGTH + length + 1 - RECORD.size
-        rest = log.read(rest_bytes) if 0 < rest_bytes <= MOST_BYTES else b""
-        if len(rest) != rest_bytes or not rest.endswith(b"B"):
-            if checked and not 0 <= length <= LARGEST_RECORD:
-                raise DamagedRecord(at)
-            return
-        if checked and zlib.adler32(head[CHECKSUM_AND_LENGTH:] + rest[:-1]) != checksum:
-            raise DamagedRecord(at)
-        yield zxid
-        at += RECORD.size + rest_bytes
+        return is_log_header(file.read(LOG_HEADER_BYTES))
 
 
 def last_zxid(path: bytes) -> "int | None":
     """The zxid of a log's last complete transaction; None if it has none, or is larger than `MOST_BYTES`."""
     last = None
     try:
-        if has_log_header(path):
-            with open_file(path) as file:
-                for zxid in records_in(file):
-                    if file.tell() >= MOST_BYTES:
-                        return None
-                    last = zxid
+        with open_file(path) as file:
+            for at, zxid, _ in LogReader(file, skipped=lambda _: None):
+                if at >= MOST_BYTES:
+                    return None
+                last = zxid
     except (OSError, ValueError):
         return None
     return last

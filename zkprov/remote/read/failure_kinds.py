@@ -4,7 +4,8 @@ import os
 import re
 from typing import List, Tuple
 
-from ..files.history import LOG_HEADER_BYTES, has_log_header
+from ..files.data_format import LOG_HEADER_BYTES
+from ..files.history import has_log_header
 from ..files.safe_files import list_folder, open_file
 
 FAILURE_KINDS = [

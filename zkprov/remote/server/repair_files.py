@@ -2,8 +2,10 @@
 
 import os
 import re
+import zlib
 
-from ..files.history import CHECKSUM_AND_LENGTH, LOG_HEADER_BYTES, RECORD, list_data_files
+from ..files.data_format import LogReader
+from ..files.history import list_data_files
 from ..files.records import write
 from ..files.safe_files import list_folder, may_read, open_file, status_of
 from .server_files import check_files, check_plain_file
@@ -74,21 +76,7 @@ def logged_transaction(folder: str, zxid: "Optional[int]") -> "List[int]":
 
 
 def transactions_in(path: bytes) -> "Iterator[Tuple[int, int]]":
-    """Zxid and checksum of each complete transaction in a log."""
+    """Zxid and checksum of each intact transaction in a log."""
     with open_file(path) as file:
-        offset = LOG_HEADER_BYTES
-        while True:
-            file.seek(offset)
-            piece = file.read(RECORD.size)
-            if len(piece) < RECORD.size:
-                return
-            checksum, length, _, _, zxid, _, _ = RECORD.unpack(piece)
-            # a length of 0 is preallocated space
-            if length <= 0:
-                return
-            offset += CHECKSUM_AND_LENGTH + length
-            file.seek(offset)
-            if file.read(1) != b"B":
-                return
-            offset += 1
-            yield zxid, checksum
+        for _, zxid, body in LogReader(file, skipped=lambda _: None):
+            yield zxid, zlib.adler32(body)

@@ -4,21 +4,20 @@ A running server never reads these files again, so it does not show that they ar
 `zkprov.model.host.start_facts.DataFacts` describes the answer.
 """
 
-import gzip
 import os
 import re
-import struct
 import time
-import zlib
 
-from ..files.history import SNAPSHOT_END, DamagedRecord, has_log_header, list_data_files, read_epochs, records_in
+from ..files.data_format import LogReader, has_snapshot_end, is_gap
+from ..files.history import has_log_header, list_data_files, read_epochs
 from ..files.safe_files import entries, is_folder, is_there, open_file, status_of
+from ..files.snapshots import has_right_seal
 from ..links.ports import open_by
 from .access import OUT_OF_REACH
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Optional, Tuple
+    from typing import Any, Dict, List, Tuple
 
     from ..files.history import DatedFile
 
@@ -30,8 +29,6 @@ MOST_TRANSACTIONS = 500000
 PAUSE_S = 0.2
 """Between two readings: time for the server to finish a write."""
 MOST_READINGS = 6
-CHUNK_BYTES = 1024 * 1024
-SEAL_BYTES = 8 + len(SNAPSHOT_END)
 OPEN_LOG = re.compile(r"\A(.*/log\.([0-9a-f]{9,16}))( \(deleted\))?")
 UNFINISHED_EPOCH = ("currentEpoch.tmp", "updatingEpoch")
 """With one of these files, a start corrects currentEpoch."""
@@ -53,7 +50,7 @@ class DataReading:
         self.unanswered = []  # type: List[str]
         self.jumps = []  # type: List[Tuple[int, int]]
         self.epochs = {}  # type: Dict[str, Any]
-        self.open_log = None  # type: Optional[int]
+        self.open_log = None  # type: int | None
         self.largest = 0
         self.is_complete = False
         try:
@@ -105,7 +102,8 @@ class DataReading:
             if path.endswith(".snappy"):
                 self.unknown.append("snapshots that are compressed with snappy are not checked")
                 return zxid
-            is_intact = has_right_seal(path)
+            with open_file(path) as file:
+                is_intact = has_right_seal(file, path, MOST_SNAPSHOT_BYTES)
             if is_intact is None:
                 self.unknown.append("its snapshot is too large to be checked")
             if is_intact is not False:
@@ -131,22 +129,22 @@ class DataReading:
             if not has_log_header(path):
                 self.note_no_header(log, is_newest=log is logs[-1])
                 break
-            try:
-                with open_file(path) as file:
-                    begin = 0
-                    for zxid in records_in(file, checked=True):
-                        self.largest = max(self.largest, file.tell() - begin)
-                        begin = file.tell()
-                        if zxid > last + 1:
-                            self.note_jump(last, zxid)
-                        last = zxid if zxid > last else last
-                        transactions_left -= 1
-                        if transactions_left < 0 or file.tell() > bytes_left:
-                            self.unknown.append("its logs are too large to be checked")
-                            return max(last, logs[-1].zxid)
-                    bytes_left -= file.tell()
-            except DamagedRecord as damage:
-                raise Fault("damaged", "{} has a damaged transaction at byte {}".format(path, damage)) from None
+            with open_file(path) as file:
+                begin = 0
+                reader = LogReader(file)
+                for _, zxid, _ in reader:
+                    self.largest = max(self.largest, file.tell() - begin)
+                    begin = file.tell()
+                    if zxid > last + 1:
+                        self.note_jump(last, zxid)
+                    last = zxid if zxid > last else last
+                    transactions_left -= 1
+                    if transactions_left < 0 or file.tell() > bytes_left:
+                        self.unknown.append("its logs are too large to be checked")
+                        return max(last, logs[-1].zxid)
+                bytes_left -= file.tell()
+            if reader.fails_start:
+                raise Fault("damaged", "{} has a damaged transaction at byte {}".format(path, reader.at))
         return last
 
     def note_no_header(self, log: "DatedFile", is_newest: bool) -> None:
@@ -158,8 +156,7 @@ class DataReading:
         self.faults.append(("empty-log", path + " is empty"))
 
     def note_jump(self, last: int, zxid: int) -> None:
-        """Only the first transaction of a later epoch may follow a zxid other than the one before it."""
-        if zxid & 0xFFFFFFFF != 1 or zxid >> 32 == last >> 32:
+        if is_gap(last, zxid):
             raise Fault("gap", "{} lacks the transactions between {:#x} and {:#x}".format(self.logs, last, zxid))
         self.jumps.append((last, zxid))
 
@@ -201,28 +198,7 @@ def looks_complete(path: str) -> bool:
     with open_file(path) as file:
         if path.endswith((".gz", ".snappy")):
             return file.read(8).startswith((b"\x1f\x8b", b"\x82SNAPPY\0"))
-        file.seek(max(0, os.fstat(file.fileno()).st_size - len(SNAPSHOT_END)))
-        return file.read(len(SNAPSHOT_END)) == SNAPSHOT_END
-
-
-def has_right_seal(path: str) -> "Optional[bool]":
-    """Whether a snapshot ends with the Adler-32 of all earlier bytes; None if it is too large."""
-    checksum = zlib.adler32(b"")
-    tail = b""
-    with open_file(path) as file:
-        if os.fstat(file.fileno()).st_size > MOST_SNAPSHOT_BYTES:
-            return None
-        plain = gzip.GzipFile(fileobj=file) if path.endswith(".gz") else file
-        try:
-            for chunk in iter(lambda: plain.read(CHUNK_BYTES), b""):
-                if plain.tell() > MOST_SNAPSHOT_BYTES:
-                    return None
-                content = tail + chunk
-                checksum = zlib.adler32(content[:-SEAL_BYTES], checksum)
-                tail = content[-SEAL_BYTES:]
-        except (EOFError, zlib.error, OSError):
-            return False
-    return tail == struct.pack(">q", checksum) + SNAPSHOT_END
+        return has_snapshot_end(file)
 
 
 def read_data(snapshots: str, logs: str, pid: int) -> "Tuple[Dict[str, Any], List[str], List[str]]":

@@ -3,22 +3,20 @@
 from __future__ import annotations
 
 import os
-import struct
 from pathlib import Path
 from unittest.mock import ANY
 
 import pytest
 
+from tests.support.backups import txn
 from zkprov.remote.files.history import history_at, last_zxid
-
-RECORD = struct.Struct(">qiqiqqi")
 
 
 def log_of(*zxids: int, tail: bytes = b"\0" * 4096, body: int = 100) -> bytes:
     """A log as ZooKeeper lays it: a header, records, and what is laid out ahead."""
     data = b"ZKLG" + (2).to_bytes(4, "big") + (0).to_bytes(8, "big")
     for zxid in zxids:
-        data += RECORD.pack(1, RECORD.size - 12 + body, 5, 1, zxid, 1000, 1) + b"x" * body + b"B"
+        data += txn(zxid, body + 12)
     return data + tail
 
 

@@ -203,6 +203,11 @@ class TestLoaded:
         found = checks(**changed)
         assert found[what].ok is False and said in found[what].said
 
+    @pytest.mark.parametrize(("reported", "ok"), [(0x100000180, True), (0x100000181, False), (0x200000000, True)])
+    def test_it_must_have_the_writes_that_the_server_had_before(self, reported: int, ok: bool) -> None:
+        saved = msgspec.structs.replace(SAVED, looks=(ServerFigures(reported, 12),) * 2)
+        assert checks(saved=saved)["zxid"].ok is ok
+
     def test_transactions_that_are_logged_twice_are_no_damage(self) -> None:
         """At the second time they find a tree that holds later ones, and what the log says of it cannot be."""
         twice = {"mismatches": 3, "twice": 4, "once": SOUND}

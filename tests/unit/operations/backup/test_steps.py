@@ -8,9 +8,9 @@ import pytest
 
 from tests.support.acted_on_host import before_each_act
 from tests.support.backed_up_ensemble import Here, make, room
-from tests.support.surveys import disk_of, healthy, members
+from tests.support.surveys import ZXID, disk_of, healthy, members
 from zkprov.hosts import backups
-from zkprov.hosts.acts.backup import DropBackup, SealBackup
+from zkprov.hosts.acts.backup import DropBackup, ReadExtent, SealBackup
 from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError, UnreachableError
@@ -28,7 +28,7 @@ def test_backs_up_every_host_and_the_data_of_one(tmp_path: Path) -> None:
         ("zk3", 3, False),
     ]
     assert str(made).startswith(
-        "20270115T080000Z-4f1c2a: configs and epochs of zk1, zk2, zk3, data of zk2 up to 0x100000007 ("
+        "20270115T080000Z-4f1c2a: configs and epochs of zk1, zk2, zk3, data of zk2 up to 0x7000004a1 ("
     )
     data = made.data
     assert data is not None and len(data.looks) == 2 and data.digests and (data.by, data.run) == ("op@host", "4f1c2a")
@@ -47,6 +47,29 @@ def test_a_failure_on_one_host_leaves_no_backup_on_any(tmp_path: Path, failing: 
         make(world)
     assert not any(backups.list_backups(world.host(name)) for name in ("zk1", "zk2", "zk3") if name != failing)
     assert not list(folder.glob("[0-9]*"))
+
+
+def test_a_disk_whose_newest_log_was_deleted_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("zkprov.operations.backup.steps.LOGGED_S", -1)
+    world = Here(tmp_path, healthy(3), 3)
+    (tmp_path / f"zk1/data_log/version-2/log.{ZXID:x}").unlink()
+    with pytest.raises(NotHealthyError, match="its disk ends at 0x7000004a0, but the server has 0x7000004a1"):
+        make(world)
+    assert not any(backups.list_backups(world.host(name)) for name in ("zk1", "zk2", "zk3"))
+
+
+def test_a_disk_that_logs_late_is_copied_again(tmp_path: Path) -> None:
+    world = Here(tmp_path, healthy(3), 3)
+    newest = tmp_path / f"zk1/data_log/version-2/log.{ZXID:x}"
+    unwritten = newest.rename(tmp_path / "unwritten")
+
+    def catch_up(act: object) -> None:
+        if isinstance(act, ReadExtent):
+            unwritten.rename(newest)
+
+    plain = world.host
+    world.host = lambda name: before_each_act(plain(name), catch_up)  # type: ignore[method-assign]
+    assert make(world, run="").data.zxid == ZXID
 
 
 def failing_at(host: Host, kinds: tuple[type, ...], error: Exception) -> Host:

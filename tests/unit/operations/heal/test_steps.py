@@ -29,7 +29,6 @@ from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.run_state import State
 from zkprov.plan.step_kinds import StepKind
 from zkprov.remote.backup.actions import answer
-from zkprov.remote.backup.files import LOG_HEADER
 
 
 def planned(made=None, **more: object) -> Plan | Refusal:  # type: ignore[no-untyped-def]
@@ -142,7 +141,7 @@ def history(folder: Path, snap: bytes, log: bytes = b"") -> dict[str, object]:
     there = folder / "version-2"
     there.mkdir(exist_ok=True)
     (there / "snapshot.100000000").write_bytes(snap)
-    (there / "log.100000001").write_bytes(LOG_HEADER.pack(b"ZKLG", 2, 0) + log)
+    (there / "log.100000001").write_bytes(struct.pack(">4siq", b"ZKLG", 2, 0) + log)
     given = {"act": "history", "dir": str(folder / "b"), "keep": 5, "config_dir": str(folder)}
     return answer({**given, "data_dir": str(folder), "data_log_dir": str(folder)})
 

@@ -8,7 +8,7 @@ import pytest
 from tests.support.surveys import SETTINGS, FakeSurvey, disk_of, healthy, inventory, members, outage
 from zkprov.checks.health import check_health
 from zkprov.model.errors import BadInput
-from zkprov.model.repair.backup import DataExtent
+from zkprov.model.repair.backup import DataExtent, SoundPart
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.operations.recover.confirmations import Attested
@@ -117,9 +117,38 @@ def test_an_uncommitted_configuration_counts() -> None:
     assert isinstance(found, Recovery) and found.base.same_list(coming)
 
 
-@pytest.mark.parametrize("why", ["zk2: Permission denied", DataExtent(7, 7, 1, 0, 0, "log.1: damaged at byte 16")])
-def test_a_disk_that_cannot_be_read_to_its_end_is_refused(why: DataExtent | str) -> None:
-    refused = planned(lost(1, 2), {1: FAR, 2: why}, ALL_DEAD)
+def damaged(sound_zxid: int) -> DataExtent:
+    part = SoundPart(sound_zxid, (("/d/log.1", 99), ("/d/log.2", 0)))
+    return DataExtent(8, 8, 0x800000009, damaged="log.1: damaged at byte 99", sound_part=part)
+
+
+@pytest.mark.parametrize("extent", [damaged(FAR.zxid), DataExtent(damaged="no complete snapshot")])
+def test_a_damaged_disk_without_more_readable_data_is_to_be_moved_aside(extent: DataExtent) -> None:
+    refused = planned(lost(1, 2), {1: FAR, 2: extent}, ALL_DEAD)
+    assert isinstance(refused, Refusal) and refused.exit_code == 4
+    assert "cannot determine the last write on the disk of zk2" in refused.headline
+    _, aside, again = refused.next
+    assert aside[1].startswith("to give up its data, move /") and again == RECOVER
+
+
+@pytest.mark.parametrize("other", [FAR, damaged(FAR.zxid)])
+def test_the_damaged_disk_with_the_most_readable_data_is_to_be_cut(other: DataExtent) -> None:
+    refused = planned(lost(1, 2), {1: other, 2: damaged(FARTHER.zxid)}, ALL_DEAD)
+    assert isinstance(refused, Refusal) and "zk2" in refused.headline
+    assert refused.next[1][0].split(" && ") == [
+        "cp -p --backup=numbered /d/log.1 /d/damaged-log.1",
+        "truncate -s 99 /d/log.1",
+        "mv --backup=numbered /d/log.2 /d/damaged-log.2",
+    ]
+
+
+def test_a_quorum_of_sound_disks_is_started_whatever_another_disk_has() -> None:
+    refused = planned(lost(1, 2, 3, 4), {1: FAR, 2: damaged(1), 3: FAR, 4: FAR})
+    assert isinstance(refused, Refusal) and refused.next[0][0] == "zkprov restart --only zk1,zk3,zk4"
+
+
+def test_a_disk_that_cannot_be_read_to_its_end_is_refused() -> None:
+    refused = planned(lost(1, 2), {1: FAR, 2: "zk2: Permission denied"}, ALL_DEAD)
     assert isinstance(refused, Refusal) and refused.exit_code == 4
     assert "cannot determine the last write on the disk of zk2" in refused.headline
     lost_data, again = refused.next[-2:]

@@ -172,7 +172,7 @@ def test_a_log_cut_off_in_the_middle(tmp_path: Path) -> None:
     kept = kept_of(find(zk.disk(tmp_path / "kept", [*COMMON, *KEPT], nodes=ROOT)))
     made = Extraction([find(disk)], kept, lambda _: None)
     letters = list(made.letters())
-    assert 0 < len(letters) < 8 and "ends within a transaction of 126 bytes, which is lost" in made.flaws.lines()[0]
+    assert 0 < len(letters) < 8 and "byte 972: its last transaction is only partly written" in made.flaws.lines()[0]
     assert str(log) in made.flaws.lines()[0]
 
 

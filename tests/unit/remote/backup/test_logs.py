@@ -14,6 +14,7 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.backup import actions as program
 from zkprov.remote.backup import files
+from zkprov.remote.backup.replay import Replay
 
 __all__ = ["host", "server"]
 
@@ -49,7 +50,7 @@ class TestLogs:
     )
     def test_how_far_one_reaches(self, tmp_path: Path, content: bytes, zxid: int) -> None:
         (tmp_path / "log.1").write_bytes(content)
-        assert files.last_zxid(str(tmp_path / "log.1")) == zxid
+        assert Replay(files.DataFiles([], [str(tmp_path / "log.1")])).zxid == zxid
         assert files.filled(str(tmp_path / "log.1")) == len(content.rstrip(b"\0"))
 
     @pytest.mark.parametrize(
@@ -82,13 +83,13 @@ class TestLogs:
         self, host: InventoryHost, server: Server, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         """What a reader sees of a write that goes on is mixed, for a moment."""
-        tries = iter([ValueError("damaged at byte 16"), None])
-        whole = program.last_zxid
+        whole = log(0x100000006, 0x100000007)
+        contents = iter([whole[:40] + bytes(20) + whole[60:], whole])
+        make_target = program.make_target
 
-        def mixed(path: str) -> int:
-            if path.endswith("log.100000006") and (wrong := next(tries)):
-                raise wrong
-            return whole(path)
+        def begin_attempt(target: str) -> None:
+            server.log("log.100000006", next(contents))
+            make_target(target)
 
-        monkeypatch.setattr(program, "last_zxid", mixed)
+        monkeypatch.setattr(program, "make_target", begin_attempt)
         assert backups.copy(LocalHost(host), NAME, "", data=True).zxid == 0x100000007

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 import struct
-import zlib
 from pathlib import Path
 
 import pytest
@@ -15,6 +14,7 @@ from zkprov.hosts.host import Host
 from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import NotHealthyError
 from zkprov.model.repair.backup import DataExtent
+from zkprov.remote.files.data_format import TIME_MS
 
 __all__ = ["either", "host", "server"]
 
@@ -99,11 +99,8 @@ def test_a_backup_without_data_restores_nothing(either: Host, server: Server) ->
 
 def test_the_time_of_a_transaction_is_read_from_its_header() -> None:
     """TxnHeader: clientId, cxid, zxid, time, type (`zookeeper.jute`)."""
-    from zkprov.remote.backup import files
-
     body = struct.pack(">qiqqi", 1, 2, 3, 1_772_323_200_000, 5)
-    record = struct.pack(">qi", zlib.adler32(body), len(body)) + body + b"B"
-    assert files.TIME.unpack_from(record, files.RECORD.size + files.TXN.size) == (1_772_323_200_000,)
+    assert TIME_MS.unpack_from(body) == (1_772_323_200_000,)
 
 
 def test_a_path_that_leaves_the_backup_is_refused(either: Host, server: Server, tmp_path: Path) -> None:

@@ -6,26 +6,28 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.backups import log, txn
 from zkprov.hosts.zoo_cfg_edit import with_settings
-from zkprov.remote.files.history import RECORD
 from zkprov.remote.problem import Problem
 from zkprov.remote.server.repair_files import logged_transaction, newest_dynamic_file, write_dynamic_file
 
 
 def write_log(folder: Path, first: int, count: int, end: bytes = bytes(100)) -> None:
-    """The checksum of each transaction is its zxid plus 7."""
-    records = (RECORD.pack(zxid + 7, RECORD.size - 12, 1, 1, zxid, 0, 1) + b"B" for zxid in range(first, first + count))
-    (folder / f"log.{first:x}").write_bytes(b"ZKLG" + bytes(12) + b"".join(records) + end)
+    (folder / f"log.{first:x}").write_bytes(log(*range(first, first + count), padding=0) + end)
 
 
-@pytest.mark.parametrize("end", [b"", bytes(100), RECORD.pack(1, 500, 1, 1, 0x30, 0, 1)], ids=["none", "zeros", "torn"])
+def checksum_of(zxid: int) -> int:
+    return int.from_bytes(txn(zxid)[:8])
+
+
+@pytest.mark.parametrize("end", [b"", bytes(100), txn(0x30)[:44]], ids=["none", "zeros", "torn"])
 def test_finds_transactions_across_logs(tmp_path: Path, end: bytes) -> None:
     assert logged_transaction(str(tmp_path), None) == []
     write_log(tmp_path, 0x9, 3)
     write_log(tmp_path, 0x20, 2, end)
     write_log(tmp_path, 0x40, 0)
-    assert logged_transaction(str(tmp_path), None) == [0x21, 0x28]
-    assert logged_transaction(str(tmp_path), 0xA) == [0xA, 0x11]
+    assert logged_transaction(str(tmp_path), None) == [0x21, checksum_of(0x21)]
+    assert logged_transaction(str(tmp_path), 0xA) == [0xA, checksum_of(0xA)]
     assert [logged_transaction(str(tmp_path), zxid) for zxid in (0x8, 0xC, 0x30)] == [[], [], []]
 
 

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/backup/replay.py

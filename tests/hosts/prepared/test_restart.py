@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import shlex
+import signal
 from types import SimpleNamespace
 from typing import Any, cast
 
@@ -86,7 +87,8 @@ def test_a_machine_gets_other_files_is_rolled_back_and_gets_other_ports(prepared
 
 
 @pytest.mark.timeout(600)
-def test_a_leader_that_is_stopped_during_its_sync_starts_again(prepared: Operator) -> None:
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_a_leader_that_is_stopped_during_its_sync_starts_again(prepared: Operator, is_killed: bool) -> None:
     """A pipe in place of `currentEpoch.tmp` holds the former leader at the moment at which a slow stop can hit it."""
     hosts = prepared.hosts()
     leader = next(h for h in hosts if mode(h) == "leader")
@@ -105,7 +107,15 @@ def test_a_leader_that_is_stopped_during_its_sync_starts_again(prepared: Operato
     events = prepared.folder / "roll.jsonl"
     with Load(hosts, per_s=50) as load:
         wait_for(lambda: len(load.acknowledged) > 20)
-        zkprov("restart", "--only", leader.name, *ROLL, "--events", str(events), timeout_s=300).expect(0)
+        command = ("restart", "--only", leader.name, *ROLL)
+        if is_killed:
+            hook = Waiting(prepared.folder / "hooks", "after-stop")
+            running = zkprov.start(*command, *hook.options)
+            with hook.held(running):
+                running.signal(signal.SIGKILL)
+                running.wait()
+            command = ("resume", "--yes", "--lock-timeout", "2m", *hook.options)
+        zkprov(*command, "--events", str(events), timeout_s=300).expect(0)
 
     assert any("removed currentEpoch" in str(event["evidence"].get("what")) for event in events_in(events))
     assert machine.shell(f"cat {data}/currentEpoch").strip() == str(epoch(leader))

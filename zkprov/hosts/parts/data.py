@@ -50,9 +50,9 @@ class ServerData:
         """Let a server start again that was stopped during a sync. Returns whether it was stopped during one.
 
         A sync writes the leader's data first and `currentEpoch` last, and no start accepts data of a later epoch than that file
-        (ZOOKEEPER-2354). Without the file, a start takes the epoch of the data, which is right wherever the sync has ended.
-        The server must be stopped, and must have a transaction of its `currentEpoch`, as a former leader has.
+        (ZOOKEEPER-2354). Without the file, a start takes the epoch of the data. Raises `NotHealthyError` if the server runs.
         """
+        self._service.check_stopped(holder)
         return self._transport.perform(DropOutdatedEpoch(holder))
 
     def set_aside(self, label: str) -> str:

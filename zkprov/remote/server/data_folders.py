@@ -3,8 +3,7 @@
 import errno
 import os
 
-from ..files.file_changes import check_not_system, make_folder, move, remove_file, sync_folder
-from ..files.history import read_epochs
+from ..files.file_changes import check_not_system, make_folder, move, sync_folder
 from ..files.safe_files import entries, is_folder, is_there
 from ..problem import Problem
 
@@ -27,17 +26,6 @@ def holds_data(folder: str) -> bool:
 def content_of_folder(folder: str) -> "List[str]":
     """The names in a folder, without `lost+found` and data that was moved aside within a mount point."""
     return sorted(name for name in entries(folder) if name != "lost+found" and not name.startswith(ASIDE))
-
-
-def drop_outdated_epoch(data_dir: str) -> bool:
-    """Removes `currentEpoch` if the server has accepted a later epoch. Returns whether it did."""
-    folder = os.path.join(data_dir, "version-2")
-    epochs = read_epochs(folder)
-    if "current" not in epochs or epochs.get("accepted", 0) <= epochs["current"]:
-        return False
-    remove_file(os.path.join(folder, "currentEpoch"))
-    sync_folder(folder)
-    return True
 
 
 def set_aside(folders: "List[str]", label: str, is_mount: "Callable[[str], bool]" = os.path.ismount) -> "List[str]":

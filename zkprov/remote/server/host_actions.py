@@ -18,9 +18,10 @@ from ..process.fence import check_fence, fence, holder, unfence
 from ..process.programs import answer_of
 from ..process.service import at_rest, expect_server, is_active
 from ..process.systemd import systemctl, unit_state
-from .data_folders import content_of_folder, drop_outdated_epoch, holds_data, set_aside
+from .data_folders import content_of_folder, holds_data, set_aside
 from .disabled_marker import enable, enable_after_repair, is_disabled, marker_in, note_unit_was_enabled, write_marker
 from .operator_commands import OperatorCommands
+from .outdated_epoch import drop_outdated_epoch
 from .repair_files import logged_transaction, newest_dynamic_file, write_dynamic_file
 from .server_files import (
     check_files,
@@ -93,7 +94,7 @@ FENCED = frozenset(
 def needs_stopped_server(arguments: "Dict[str, Any]") -> bool:
     if arguments["act"] in ("lay_files", "put_back", "lay_list"):
         return not arguments.get("running")
-    return bool(arguments["act"] == "set_aside")
+    return arguments["act"] in ("set_aside", "drop_outdated_epoch")
 
 
 def with_zoo_cfg_at(zoo_cfg: str, usual: str, files: "Any") -> "Any":
@@ -154,7 +155,7 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
         "has_data": lambda: any(holds_data(folder) for folder in arguments["data_folders"]),
         "logged_transaction": lambda: logged_transaction(arguments["folder"], arguments["zxid"]),
         "mark_disk": lambda: mark_disk(arguments["data_folders"]),
-        "drop_outdated_epoch": lambda: drop_outdated_epoch(arguments["data_dir"]),
+        "drop_outdated_epoch": lambda: drop_outdated_epoch(*arguments["data_folders"]),
         "set_aside": lambda: set_aside(folders, arguments["label"]),
         # the files
         "check_files": lambda: check_files(arguments["files"]),

@@ -1,0 +1,1 @@
+../../../../zkprov/remote/server/outdated_epoch.py

@@ -133,8 +133,9 @@ final class Scratch {
             alone.keySet().removeIf(key -> key.toString().startsWith("metricsProvider."));
             return;
         }
+        // zkprov/model/config/starting.py judges the real ports
         listenAtLoopback(alone, "metricsProvider.httpHost", "metricsProvider.httpPort");
-        if (alone.containsKey("metricsProvider.httpsPort")) {
+        if (!alone.getProperty("metricsProvider.httpsPort", "-1").equals("-1")) {
             listenAtLoopback(alone, "metricsProvider.httpHost", "metricsProvider.httpsPort");
         }
     }

@@ -42,6 +42,10 @@ SINCE_36 = frozenset(
 AUTH_PROVIDER = "ssl.authProvider"
 PURGE = "autopurge.purgeInterval"
 METRICS = "metricsProvider.className"
+PROMETHEUS = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider"
+HTTP_PORT = "metricsProvider.httpPort"
+HTTPS_PORT = "metricsProvider.httpsPort"
+NO_PORT = -1
 OWN_METRICS = frozenset(
     f"org.apache.zookeeper.metrics.{x}"
     for x in ("impl.DefaultMetricsProvider", "impl.NullMetricsProvider", "prometheus.PrometheusMetricsProvider")
@@ -98,6 +102,7 @@ def start_problems(
     properties = {**(flags or {}), **settings}
     problems = [
         *_value_problems(settings),
+        *_prometheus_problems(settings),
         *_sasl_problems(settings),
         *_data_dir_problems(settings, partial=partial),
         *_client_port_problems(settings, properties),
@@ -173,6 +178,22 @@ def _number_problems(key: str, value: str) -> Iterator[StartProblem]:
 def _value_text(key: str, value: str) -> str:
     """The value for a message, without secrets."""
     return repr(public_value(key, value))
+
+
+def _prometheus_problems(settings: Mapping[str, str]) -> Iterator[StartProblem]:
+    """A trial start has ports of its own, so it finds none of these. Source: `PrometheusMetricsProvider`."""
+    if settings.get(METRICS) != PROMETHEUS:
+        return
+    ports = {key: integer(settings[key]) for key in (HTTP_PORT, HTTPS_PORT) if key in settings}
+    for key, port in ports.items():
+        cause = f"{key} is not a port"
+        reason = f"{cause}: {_value_text(key, settings[key])}"
+        if port is None or not NO_PORT <= port < 65536:
+            yield StartProblem(key, reason, since=R36 if key == HTTP_PORT else R310, cause=cause)
+        elif port == NO_PORT and key == HTTP_PORT:
+            yield StartProblem(key, reason, since=R36, before=R310, cause=cause)
+    if all(port == NO_PORT for port in ports.values()):
+        yield StartProblem(METRICS, f"Prometheus has no port; set {HTTP_PORT}=7000, the default before 3.10", R310)
 
 
 def _sasl_problems(settings: Mapping[str, str]) -> Iterator[StartProblem]:

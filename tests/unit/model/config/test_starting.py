@@ -10,6 +10,7 @@ from zkprov.model.config.zoo_cfg import parse_zoo_cfg
 from zkprov.model.release.release import Release
 
 BASE = "dataDir=/d\ninitLimit=10\nsyncLimit=5\nserver.1=a:1:2;2181\nserver.2=b:1:2\nserver.3=c:1:2\n"
+PROMETHEUS = "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider"
 
 
 def problems(text: str, my_id: int | None = 1, **more: object) -> tuple[StartProblem, ...]:
@@ -65,13 +66,33 @@ def test_an_invalid_line_is_reported_with_its_place(line: str, said: str) -> Non
         "autopurge.purgeInterval=+24",
         "standaloneEnabled=FALSE",
         "metricsProvider.className=com.example.Metrics",
-        "metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
+        f"{PROMETHEUS}\nmetricsProvider.httpPort=7000",
+        "metricsProvider.httpPort=unused",
         "some.key=24 # hours",
         "secureClientPort=2281",
     ],
 )
 def test_a_harmless_line_is_no_problem(line: str) -> None:
     assert problems(BASE + line + "\n") == ()
+
+
+@pytest.mark.parametrize(
+    ("ports", "stopped"),
+    [
+        ([], ["3.10.0"]),
+        (["httpPort=0"], []),
+        (["httpsPort=7443"], []),
+        (["httpsPort=-1"], ["3.10.0"]),
+        (["httpPort=-1", "httpsPort=7443"], ["3.9.5"]),
+        (["httpPort=7000", "httpsPort=x"], ["3.10.0"]),
+        (["httpPort=7000 # metrics"], ["3.9.5", "3.10.0"]),
+        (["httpPort=70000"], ["3.9.5", "3.10.0"]),
+    ],
+)
+def test_prometheus_needs_a_port_that_its_release_accepts(ports: list[str], stopped: list[str]) -> None:
+    found = problems(BASE + "\nmetricsProvider.".join([PROMETHEUS, *ports]))
+    releases = map(Release.parse, ("3.5.10", "3.9.5", "3.10.0"))
+    assert [str(release) for release in releases if any(x.stops(release) for x in found)] == stopped
 
 
 def test_no_secret_is_shown() -> None:

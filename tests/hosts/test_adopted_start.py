@@ -48,6 +48,43 @@ def test_root_gets_nothing_from_the_servers_user(make_machines, tmp_path):
     assert not machine.shell("find /run/zkprov-start /var/lib/zkprov-start ! -user root -o ! -type l -perm /022")
 
 
+def test_the_commands_before_a_start_excuse_only_what_they_correct(make_machines, tmp_path):
+    old = Years(make_machines, tmp_path, ROLE, 1)
+    (machine,) = old.machines
+    own = "/etc/systemd/system/zookeeper.service.d/own.conf"
+    flags = "-Xlog:gc:/srv/zk/gc/gc.log -Djava.security.auth.login.config=/srv/zk/jaas.conf"
+    lines = ["ProtectHome=yes", "EnvironmentFile=/srv/env", "ExecStartPre=+/bin/chown -R zookeeper /srv/zk"]
+    machine.shell(f"mkdir -p -m 755 /srv/zk /srv/zk/gc $(dirname {own})")
+    write(machine, own, "\n".join(["[Service]", *lines, ""]))
+    write(machine, "/srv/env", f"JDK_JAVA_OPTIONS={flags}\n")
+    write(machine, "/srv/zk/jaas.conf", "Server { org.apache.zookeeper.server.auth.DigestLoginModule required; };")
+    machine.shell(f"chmod 640 {own} /srv/zk/jaas.conf; systemctl daemon-reload")
+    restart_by_hand(old)
+    old.zkprov(*ADOPT, *ALONE, timeout_s=400).expect(0)
+
+    def plan():
+        return old.zkprov("plan", "restart", *ALONE, timeout_s=400)
+
+    def trials_in_sandbox():
+        return machine.shell("journalctl --sync; journalctl _PID=1 | grep -c 'Started.*trial of a start'")
+
+    before = trials_in_sandbox()
+    assert "would start again" not in " ".join(plan().expect(0).out.split())
+    assert int(trials_in_sandbox()) == int(before) + 1
+
+    machine.shell("chown root:root /srv/zk/jaas.conf")
+    plan().expect(0, "its trial fails, unless ExecStartPre corrects that")
+    write(machine, "/srv/env", f"JDK_JAVA_OPTIONS={flags} -XX:+Removed\n")
+    plan().expect(4, "Unrecognized VM option 'Removed'")
+    write(machine, "/srv/env", f"JDK_JAVA_OPTIONS={flags}\n")
+    old.zkprov("restart", *QUICK, *ALONE, timeout_s=400).expect(0)
+
+    machine.shell("rm -r /srv/zk/gc")
+    plan().expect(4, "/srv/zk/gc does not exist")
+    machine.shell(f"sed -i '1a ExecStartPre=+/bin/mkdir -p /srv/zk/gc' {own}; systemctl daemon-reload")
+    old.zkprov("restart", *QUICK, *ALONE, timeout_s=400).expect(0, "unless ExecStartPre corrects that")
+
+
 def test_the_link_moves_and_a_jar_is_added(make_machines, tmp_path):
     old = Years(make_machines, tmp_path, LINKED, 1)
     (machine,) = old.machines

@@ -77,7 +77,8 @@ def test_flags_and_settings_are_judged_by_java_and_zookeeper(lab: Lab, tmp_path:
         "-XX:NumberOfGCLogFiles=5": "Unrecognized VM option 'NumberOfGCLogFiles=5'",
         "-Xss1k": "stack size",
         "Xmx1g": "Xmx1g",
-        "-Xlog:gc:/no/such/gc.log": "/no/such is not writable",
+        "-Xlog:gc:/no/such/gc.log": "Java cannot open its log: /no/such does not exist",
+        "-Dcom.sun.management.jmxremote.port=x": "Invalid com.sun.management.jmxremote.port",
         "-Djute.maxbuffer=10": "jute.maxbuffer=10",
         # by default, loopback is reached without the proxy
         f"-DsocksProxyHost=127.0.0.1\n-DsocksProxyPort={closed_port}\n-DsocksNonProxyHosts=": "SOCKS proxy",
@@ -210,6 +211,18 @@ def test_a_trial_is_repeated_only_for_other_inputs(make_lab, tmp_path: Path, mon
     with open(host.zoo_cfg, "a") as zoo_cfg:
         zoo_cfg.write("snapCount=5000\n")
     assert [is_tried(ROUTINE, by_new_command=True) for _ in range(2)] == [True, False]
+
+
+@pytest.mark.timeout(600)
+def test_status_finds_a_lost_folder_of_the_gc_log_after_a_passed_trial(make_lab, tmp_path: Path) -> None:
+    logs = tmp_path / "gc"
+    logs.mkdir()
+    lab = make_lab(3, spares=0, jvm_flags=(f"-Xlog:gc:file={logs}/gc-%p.log",))
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    assert read(lab.host(1), UNCHANGED).passed
+    shutil.rmtree(logs)
+    assert "Java cannot open its log" in zkprov("status", "--timeout", "20").out
+    zkprov("restart", "zk1", *QUICK).expect(4, "Java cannot open its log")
 
 
 @pytest.mark.skipif(not shutil.which("pgrep"), reason="needs pgrep")

@@ -2,7 +2,7 @@
 
 A trial also depends on what no file shows, such as a KDC or a security policy. So a stop relies only on a recent trial of this process.
 A routine look also relies on the last trial of an earlier command, which a file in the user's cache has.
-That file is empty after a failure.
+That file is empty after a failure, and after a check without a result.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ def remember_trial(host: InventoryHost, change: StartChange, facts: StartFacts) 
     file = _file_of(host)
     if facts.passed is not None:
         _passed_at[file, facts.passed.inputs] = time.monotonic()
-    elif all(obstacle.part is not StartPart.TRIAL for obstacle in facts.obstacles):
+    elif all(obstacle.part not in (StartPart.TRIAL, StartPart.UNANSWERED) for obstacle in facts.obstacles):
         return
     if change.files or change.lines or change.release:
         return

@@ -78,10 +78,8 @@ def start_of_unit(
     variables = [with_specifiers(path, unit) for path in settings.get("EnvironmentFile", []) if "*" not in path]
     creates_folders = any(settings.get(key) for key in CREATED_FOLDERS)
     folders = [] if creates_folders else [with_specifiers(path, unit) for path in settings.get("WorkingDirectory", [])]
+    # `ExecStartPre` cannot make the files of variables or the working folder, because it needs them too
     start.needs += [path for path in programs + variables + folders[-1:] if path.startswith("/")]
-    if settings.get("ExecStartPre"):
-        # such a command may write the files of variables and flags
-        start.needs = [path for path in start.needs if path in programs or path.endswith(".jar")]
     return start
 
 

@@ -36,6 +36,7 @@ from ..software.unit_command import (
 )
 from ..software.unit_files import drop_ins_of, fragment_of, service_name, unit_settings
 from .mounted_jars import classpath_with_release, replace_release
+from .preparation import UNLESS_PREPARED, Preparation
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -70,6 +71,7 @@ class StartCommand:
         self.option_files = []  # type: List[str]
         self.opened = open_by(self.pid) if self.pid else None
         self.settings = {}  # type: Dict[str, List[str]]
+        self.preparation = Preparation("", {})
         self.facts = {"obstacles": [], "unknown": []}  # type: Dict[str, Any]
 
     def add_obstacle(self, part: str, text: str) -> None:
@@ -80,21 +82,29 @@ class StartCommand:
         if text not in self.facts["unknown"]:
             self.facts["unknown"].append(text)
 
+    def add_fault(self, part: str, text: str, may_be_prepared: bool) -> None:
+        if may_be_prepared:
+            self.add_unknown(text + UNLESS_PREPARED)
+        else:
+            self.add_obstacle(part, text)
+
     def read_software(self) -> None:
         start = self.start_of_host()
         if start is None:
             return
         self.start = start
+        named = files_named_by(start.options)
         start.options = [option for word in start.options for option in self.flags_of(word)]
-        if not self.settings.get("ExecStartPre"):
-            self.java_files = self.option_files + files_named_by(start.options)
+        self.java_files = self.option_files + files_named_by(start.options)
         written = [self.wanted["config_dir"] + "/" + name for name in self.planned]
         self.java_files = [path for path in self.java_files if path not in written]
         needed = [path for path in dict.fromkeys(start.needs + self.java_files) if path not in written]
         missing = [path for path in needed if file_test("-e", path) is False]
         for path in missing:
             naming = [name for name in OPTION_VARIABLES if path in start.environment.get(name, "")]
-            self.add_obstacle("files", path + " does not exist" + "".join("; %s names it" % name for name in naming))
+            text = path + " does not exist" + "".join("; %s names it" % name for name in naming)
+            may_be_generated = path in named + self.java_files and not path.endswith(".jar")
+            self.add_fault("files", text, may_be_generated and self.preparation.may_write_files)
         if not start.java and not start.classpath:
             if not missing:
                 self.add_unknown("the start command does not show which Java and jars it uses")
@@ -162,6 +172,7 @@ class StartCommand:
             self.settings = unit_settings(unit, without=[RELEASE_DROP_IN], also=[parked_drop_in_path(unit)])
         else:
             self.settings = unit_settings(unit, planned=self.planned.get("unit", ""))
+        self.preparation = Preparation(unit, self.settings)
         self.has_own_mounts = any(own_settings.get(key) for key in (*MOUNT_SETTINGS, "RootDirectory", "RootImage"))
         if self.has_own_mounts:
             self.add_unknown(service_name(unit) + " sees other files than the host, because it has mounts of its own")

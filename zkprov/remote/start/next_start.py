@@ -16,7 +16,7 @@ from ..problem import Problem
 from ..process.java import memory_kb
 from ..secrets.disclosure import public_value
 from ..shell.trace import SERVER_CLASS
-from ..shell.words import UNKNOWN
+from ..shell.words import UNKNOWN, file_test
 from ..software.server_software import variables_of_process
 from ..software.start_software import (
     is_damaged_jar,
@@ -24,7 +24,7 @@ from ..software.start_software import (
     java_major_of,
     server_jars_of,
 )
-from ..software.unit_command import JavaStart, start_of_command
+from ..software.unit_command import JavaStart, start_of_command, with_specifiers
 from ..software.unit_files import drop_ins_of, fragment_of
 from .access import (
     MAY_CHANGE,
@@ -35,18 +35,28 @@ from .access import (
     data_folders_in,
     needed_files,
     why_closed,
+    why_no_user_writes,
 )
 from .command import RUNNING_SYSTEMD, StartCommand, content_of
 from .data import read_data
-from .logins import LoginFiles, account_of_user, uses_kerberos
-from .options import LEFT_OUT, for_trial, limiting_options, log_folders, running_options, start_time
-from .trial import Trial, sandbox_of
-from .trial_inputs import any_changed, files_in, files_of_java, fingerprint
+from .logins import LoginFiles, account_of_user, uses_kerberos, why_unreadable
+from .options import LEFT_OUT, for_trial, limiting_options, log_places, running_options, start_time
+from .preparation import UNLESS_PREPARED
+from .trial import Trial, own_folders, sandbox_of
+from .trial_inputs import (
+    any_changed,
+    files_in,
+    files_of_java,
+    fingerprint,
+    library_variables,
+    nearest_folder,
+    runs_java,
+)
 from .unit_job import too_low_limits, why_no_job
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from typing import Any, Dict, List, Optional
+    from typing import Any, Dict, List, Optional, Tuple
 
     from .access import Account
 
@@ -55,6 +65,10 @@ OF_PORTS = re.compile(r"^.*(Port|Address|jmxremote(\.rmi)?\.port)|metricsProvide
 JAVA_TMPDIR = "/tmp"  # noqa: S108 - only its mount is read
 OF_TRIAL = ("zoo.cfg.dynamic", "myid", "jaas.conf")
 """The planned files that a trial gets besides zoo.cfg."""
+NO_SANDBOX = "its start was tried without the sandbox of its unit"
+UNCONFINED = "-unconfined"
+"""Follows the checksum of a trial that has passed only in that way."""
+LACKS_CLASS = re.compile("ClassNotFoundException|NoClassDefFoundError")
 
 
 class StartSurvey(StartCommand):
@@ -64,6 +78,7 @@ class StartSurvey(StartCommand):
         super().__init__(wanted)
         self.account: "Optional[Account]" = None
         self.logins: "Optional[LoginFiles]" = None
+        self.lacked_sandbox = False
 
     def read(self) -> "Dict[str, Any]":
         parts = [self.read_software, self.read_account, self.read_access, self.read_logins]
@@ -102,9 +117,7 @@ class StartSurvey(StartCommand):
 
     def try_start(self) -> None:
         """Runs the trial, unless an obstacle is known already, or the same start is known to work."""
-        # the operator may accept another release
-        has_obstacle = any(obstacle["part"] != "release" for obstacle in self.facts["obstacles"])
-        if has_obstacle or self.has_own_mounts or self.account is None:
+        if self.has_obstacle() or self.has_own_mounts or self.account is None:
             return
         start = self.start_to_try()
         if start is None:
@@ -117,27 +130,74 @@ class StartSurvey(StartCommand):
             self.add_unknown("only root can try its start as the server's user")
             return
 
-        files = self.files_of_trial()
-        folders = [folder for folder in data_folders_in(self.next_settings()) or () if os.path.exists(folder)]
-        if java_major_of(start.java_path) > 8 and not self.settings.get("ExecStartPre"):
-            folders += log_folders(start.options)
+        self.note_left_out_options(start)
+        data = [folder for folder in data_folders_in(self.next_settings()) or () if os.path.exists(folder)]
+        # the trial would end at a folder that is still closed, and hide all other faults
+        folders = [folder for folder in data if not self.awaits_access(folder, self.account)]
+        folders += self.check_log_places(start, self.account)
+        if not self.has_obstacle():
+            self.judge_trial(Trial(start, self.account, self.files_of_trial(), folders))
 
+    def has_obstacle(self) -> bool:
+        # the operator may accept another release
+        return any(obstacle["part"] != "release" for obstacle in self.facts["obstacles"])
+
+    def note_left_out_options(self, start: "JavaStart") -> None:
+        present = self.present_flags()
+        for option in filter(LEFT_OUT.match, start.options):
+            if self.server and option not in present and UNKNOWN not in option:
+                self.add_unknown("a trial cannot have its new option " + option.partition("=")[0])
+
+    def check_log_places(self, start: "JavaStart", account: "Account") -> "List[str]":
+        """Reports each place in which Java cannot write its log. Returns the others, which the sandbox may still close."""
+        java_major = java_major_of(start.java_path)
+        if 0 < java_major < 9:
+            return []
+        by_systemd = [os.path.normpath(with_specifiers(folder, self.unit)) for folder in own_folders(self.settings)]
+        usable = []
+        for place in log_places(start.options, start.working_folder):
+            if os.path.normpath(place) in by_systemd:
+                continue
+            is_missing = file_test("-e", place) is False
+            why = place + " does not exist" if is_missing else why_closed(place, MAY_CHANGE, account)
+            if not why:
+                usable.append(place)
+            elif java_major:
+                self.add_fault("files", "Java cannot open its log: " + why, self.preparation.may_correct(place))
+            else:
+                self.add_unknown("Java cannot open its log, which only Java 8 tolerates: " + why)
+        return usable
+
+    def judge_trial(self, trial: Trial) -> None:
+        """Runs it, unless the running server or an earlier trial had the same inputs."""
+        start = trial.start
         jars = [jar for entry in start.classpath for jar in jars_of_entry(entry)]
-        paths = self.inputs_of(start, jars)
-        closed = [why for why in (why_closed(jar, MAY_READ, self.account) for jar in jars) if why]
-        values = (start.options, jars, closed, sorted(files.items()), self.account, sandbox_of(self.settings))
-        inputs = fingerprint(paths, values)
+        named, missing = self.files_named_for(start)
+        read = list(dict.fromkeys([start.java_path, *jars, *named]))
+        closed = [path for path in read if why_closed(path, MAY_READ, trial.account)]
+        paths = [*read, *set(map(os.path.dirname, jars)), *files_of_java(start.java_path), *self.files_of_command()]
         needs_kdc = self.logins is not None and self.logins.needs_kdc
-        if inputs in self.wanted["passed"] or (not closed and not needs_kdc and self.runs_with(start, paths)):
+        if not closed and not needs_kdc and self.runs_with(start, [*paths, *map(nearest_folder, missing)]):
             return
 
-        why = self.why_trial_fails(Trial(start, self.account, files, folders))
-        if why and self.may_be_prepared() and (not self.server or lacks_access(self.account, paths, folders)):
-            self.add_unknown("its trial fails, unless ExecStartPre corrects that: " + why)
-        elif why:
-            self.add_obstacle("trial", with_likely_cause(why, closed, jars))
-        else:
+        command = (start.options, jars, start.working_folder, sorted(trial.environment.items()))
+        files = (sorted(trial.files.items()), trial.folders, closed, missing, self.wanted["trial_jar"])
+        inputs = fingerprint(paths, (command, files, trial.account, sandbox_of(self.settings)))
+        if inputs in self.wanted["passed"]:
+            return
+        if inputs + UNCONFINED in self.wanted["passed"]:
+            self.add_unknown(NO_SANDBOX)
+            return
+
+        why = self.why_trial_fails(trial)
+        if not why:
+            inputs += UNCONFINED if self.lacked_sandbox else ""
             self.facts["passed"] = {"inputs": inputs, "needs_kdc": needs_kdc}
+        elif self.may_be_cured(why, closed, missing):
+            self.add_unknown("its trial fails{}: {}".format(UNLESS_PREPARED, why))
+        else:
+            causes = [why_closed(jar, MAY_READ, trial.account) for jar in jars if jar in closed]
+            self.add_obstacle("trial", with_likely_cause(why, causes, jars))
 
     def files_of_trial(self) -> "Dict[str, bytes]":
         files = {name: self.planned[name].encode() for name in OF_TRIAL if name in self.planned}
@@ -149,10 +209,19 @@ class StartSurvey(StartCommand):
             files["checks-routes"] = b""
         return files
 
-    def may_be_prepared(self) -> bool:
-        """Whether the unit may make files, or change their modes, before the start. A running server's files are made already."""
-        commands = " ".join(self.settings.get("ExecStartPre", []))
-        return bool(commands) and (not self.server or "chown" in commands or "chmod" in commands)
+    def may_get_access(self, path: str) -> bool:
+        """Whether the unit may open this path to the server's user. A running server's files are made already."""
+        return self.preparation.may_give_access(path) if self.server else self.preparation.may_correct(path)
+
+    def awaits_access(self, folder: str, account: "Account") -> bool:
+        return self.may_get_access(folder) and bool(why_closed(folder, MAY_CHANGE, account))
+
+    def may_be_cured(self, why: str, closed: "List[str]", missing: "List[str]") -> bool:
+        """Whether `ExecStartPre` may end this failure of a trial. A doubt must not keep a server down."""
+        if not self.server:
+            return self.preparation.may_write_files or any(map(self.preparation.may_correct, closed + missing))
+        causes = [path for path in closed if is_cause(path, why)]
+        return bool(causes) and all(map(self.preparation.may_give_access, causes))
 
     def start_to_try(self) -> "Optional[JavaStart]":
         """The next start, with the parts of the running server's command for those that are unknown."""
@@ -172,37 +241,45 @@ class StartSurvey(StartCommand):
         running.options = self.next_flags() or [option for word in running.options for option in self.flags_of(word)]
         return running if os.path.isfile(running.java_path) and server_jars_of(running.classpath) else None
 
-    def inputs_of(self, start: "JavaStart", jars: "List[str]") -> "List[str]":
+    def files_named_for(self, start: "JavaStart") -> "Tuple[List[str], List[str]]":
+        """The files that the server is told to read, and the paths that it is told and that do not exist."""
         settings = self.next_settings()
-        paths = [*files_of_java(start.java_path), *self.option_files, *jars, *set(map(os.path.dirname, jars))]
-        paths += files_in(
-            [*start.options, *settings.values(), settings.get("dataDir", "") + "/myid"], start.working_folder
-        )
-        paths += self.logins.files if self.logins else []
-        return paths + ([fragment_of(self.unit), *drop_ins_of(self.unit)] if self.unit else [])
+        words, properties = for_trial(start.options, UNKNOWN)
+        values = [*words, *properties.values(), *start.classpath, *library_variables(start.environment).values()]
+        values += [*settings.values(), settings.get("dataDir", "") + "/myid"]
+        files, missing = files_in(values, start.working_folder)
+        return files + (self.logins.files if self.logins else []), missing
+
+    def files_of_command(self) -> "List[str]":
+        """The files that decide the command and its sandbox."""
+        if not self.unit:
+            return self.option_files
+        drop_ins = drop_ins_of(self.unit)
+        return [*self.option_files, fragment_of(self.unit), *drop_ins, *set(map(os.path.dirname, drop_ins))]
 
     def runs_with(self, start: "JavaStart", paths: "List[str]") -> bool:
         """Whether the running server has started in this very way, and the caller takes that as proof."""
         if not self.wanted["trusts_running"] or not self.server or not self.facts.get("same_jar"):
             return False
+        if not runs_java(self.pid, start.java_path):
+            return False
+        if library_variables(start.environment) != library_variables(variables_of_process(self.pid)):
+            return False
         words, later = for_trial(start.options, "")
         running_words, running_later = for_trial(running_options(self.server) or [], "")
-        # the running server also has those whose values a program gives
-        has_same_options = words == running_words and later.items() <= running_later.items()
+        # the running server also has those whose values a program gives, or zkprov itself
+        has_lost_one = not self.wanted["java_command"] and running_later.keys() - properties_in(start.options).keys()
+        has_same_options = words == running_words and later.items() <= running_later.items() and not has_lost_one
         return has_same_options and not any_changed([self.zoo_cfg, *paths], start_time(self.server))
 
     def why_trial_fails(self, trial: Trial) -> str:
-        present = self.present_flags()
-        for option in filter(LEFT_OUT.match, trial.start.options):
-            if self.server and option not in present and UNKNOWN not in option:
-                self.add_unknown("a trial cannot have its new option " + option.partition("=")[0])
-
         jar = base64.b64decode(self.wanted["trial_jar"])
         is_confined = any(not line.startswith(("User=", "Group=", "Limit")) for line in sandbox_of(self.settings))
         why = trial.why_fails_in_sandbox(jar, self.settings) if self.unit and os.path.isdir(RUNNING_SYSTEMD) else None
         if why is None:
             if is_confined:
-                self.add_unknown("its start was tried without the sandbox of its unit")
+                self.lacked_sandbox = True
+                self.add_unknown(NO_SANDBOX)
             return trial.why_fails(jar)
         if why and not trial.why_fails(jar):
             return "in the sandbox of its unit, " + why
@@ -224,11 +301,10 @@ class StartSurvey(StartCommand):
             return
         self.logins = LoginFiles(flags, self.next_settings(), self.account)
         self.facts["learner"] = self.logins.learner
-        for why in self.logins.unreadable:
-            if self.settings.get("ExecStartPre"):
-                self.add_unknown(why + ", unless ExecStartPre corrects that")
-            else:
-                self.add_obstacle("logins", why)
+        for path in self.logins.files:
+            why = why_unreadable(path, self.account)
+            if why:
+                self.add_fault("logins", why, self.preparation.may_correct(path))
 
     def read_lost_flags(self) -> None:
         """Notes each flag about logins that the running server has, and that zkprov would not give it again."""
@@ -287,20 +363,21 @@ class StartSurvey(StartCommand):
         if os.geteuid() not in (0, uid):
             self.add_unknown("only root can determine whether the server's user can read its data")
         needed = needed_files(self.zoo_cfg, data_folders_in(settings_in(self.zoo_cfg)))
-        closed = [("data", why_closed(path, access, account)) for path, access in needed]
-        files = [path for path in self.java_files if UNKNOWN not in path]
-        closed += [("files", why_closed(path, MAY_READ, account)) for path in files]
-        for part, why in closed:
-            if why and self.may_be_prepared():
-                self.add_unknown(why + ", unless ExecStartPre corrects that")
-            elif why:
-                self.add_obstacle(part, why)
+        for path, access in needed:
+            why = why_closed(path, access, account)
+            if why:
+                # no owner and no mode helps on a read-only disk
+                is_of_disk = access == MAY_CHANGE and self.server and why_no_user_writes(path, is_folder=True)
+                self.add_fault("data", why, self.may_get_access(path) and not is_of_disk)
+        for path in self.java_files:
+            why = "" if UNKNOWN in path else why_closed(path, MAY_READ, account)
+            if why:
+                self.add_fault("files", why, self.preparation.may_correct(path))
 
 
-def lacks_access(account: "Account", files: "List[str]", folders: "List[str]") -> bool:
-    """Whether chown or chmod could cure a failed trial."""
-    needed = [(path, MAY_READ) for path in files if os.path.isfile(path)] + [(path, MAY_CHANGE) for path in folders]
-    return any(why_closed(path, access, account) for path, access in needed)
+def is_cause(closed: str, why: str) -> bool:
+    """Whether Java blames this file for a failed trial. It names each file that it cannot open, except a jar."""
+    return bool(LACKS_CLASS.search(why)) if closed.endswith(".jar") else os.path.basename(closed) in why
 
 
 def with_likely_cause(why: str, closed: "List[str]", jars: "List[str]") -> str:

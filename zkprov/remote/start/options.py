@@ -30,6 +30,7 @@ ONLY_READ = ("-XX:SharedArchiveFile=", "-XX:AOTCache=")
 READ_AT_BOOT = ("-Djava.", "-Djdk.", "-Dsun.", "-Dcom.sun.", "-Dfile.", "-Duser.")
 JMX = "-Dcom.sun.management."
 JMX_PORTS = ("jmxremote.port", "jmxremote.rmi.port", "jmxremote.local.port")
+OF_DEVICES = ("/dev", "/dev/fd", "/proc/self/fd")
 LOG_FILE = re.compile(r"""(-Xloggc:|-Xlog:[^:]*:(?!std(?:out|err)\b)(?:file=)?)"?([^:"]+)"?(.*)""")
 """Groups: what stands before the path of Java's own log, the path, and the rest."""
 
@@ -70,8 +71,15 @@ def for_trial(options: "List[str]", scratch: str) -> "Tuple[List[str], Dict[str,
         elif not LEFT_OUT.match(option) and (has_jmx_port or not option.startswith(JMX)):
             words.append(without_effect(option, scratch))
     if has_jmx_port:
-        words += [JMX + name + "=0" for name in JMX_PORTS] + [JMX + "jmxremote.host=127.0.0.1"]
+        given = properties_in(words)
+        # Java must still see a value that it rejects
+        ports = [name for name in JMX_PORTS if is_port(given.get(JMX[2:] + name, "0"))]
+        words += [JMX + name + "=0" for name in ports] + [JMX + "jmxremote.host=127.0.0.1"]
     return words, properties_in(later)
+
+
+def is_port(text: str) -> bool:
+    return bool(re.fullmatch(r"\+?0*\d{1,5}", text)) and int(text) < 65536
 
 
 def without_effect(option: str, scratch: str) -> str:
@@ -85,7 +93,19 @@ def without_effect(option: str, scratch: str) -> str:
     return name + equals + (value if value[:1].isdigit() else "")
 
 
-def log_folders(options: "List[str]") -> "List[str]":
-    """The folders of Java's own logs. From Java 9 on, it does not start unless it can write there."""
-    paths = [log.group(2) for log in map(LOG_FILE.fullmatch, options) if log and UNKNOWN not in log.group()]
-    return [os.path.dirname(path) or "." for path in paths if not path.startswith("/dev/")]
+def log_places(options: "List[str]", working_folder: str) -> "List[str]":
+    """Where Java writes its own logs. From Java 9 on, it does not start unless it can write there.
+
+    That is a log's folder, because Java renames a former log. Without rotation, it is that former log.
+    """
+    places = []
+    for log in map(LOG_FILE.fullmatch, options):
+        if log is None:
+            continue
+        path = os.path.join(working_folder, log.group(2))
+        folder = os.path.dirname(path)
+        if UNKNOWN in folder or log.group(2).startswith(UNKNOWN) or folder in OF_DEVICES:
+            continue
+        is_reused = "filecount=0" in log.group(3) and UNKNOWN not in path and os.path.isfile(path)
+        places.append(path if is_reused else folder)
+    return places

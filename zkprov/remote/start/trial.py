@@ -14,7 +14,7 @@ import zipfile
 from ..problem import Problem
 from ..process.server_owner import become_writer
 from ..read.server_error import entries_in, error_of, public_line
-from ..stores.memory_file import memory_file
+from ..stores.memory_file import memory_file, path_of
 from .access import account_of_unit, become
 from .options import for_trial
 
@@ -140,7 +140,8 @@ class Trial:
             for name, text in files.items():
                 archive.writestr("zkprov/" + name, text)
 
-        with memory_file(content.getvalue()) as file:
+        # SELinux lets systemd receive this file only for reading, and systemd leaves D-Bus after a denial
+        with memory_file(content.getvalue()) as written, open(path_of(written), "rb") as file:
             os.fchown(file.fileno(), self.account[0], -1)
             os.fchmod(file.fileno(), 0o400)
             try:
@@ -177,13 +178,18 @@ class Trial:
         return "{} fails: {}".format(self.start.java_path, first_cause(done))
 
 
+def own_folders(settings: "Dict[str, List[str]]") -> "List[str]":
+    """The folders that systemd makes for the unit's user before each start."""
+    parents = dict(OWN_FOLDERS, RuntimeDirectory="/run/")
+    return [parent + name for key, parent in parents.items() for name in " ".join(settings.get(key, [])).split()]
+
+
 def sandbox_of(settings: "Dict[str, List[str]]") -> "List[str]":
     """The lines of a unit that confine its process."""
     lines = [
         "{}={}".format(key, value) for key in filter(SANDBOX.fullmatch, settings) for value in settings[key] or [""]
     ]
-    for key, parent in dict(OWN_FOLDERS, RuntimeDirectory="/run/").items():
-        lines += ["ReadWritePaths=-" + parent + name for name in " ".join(settings.get(key, [])).split()]
+    lines += ["ReadWritePaths=-" + folder for folder in own_folders(settings)]
     return [line for line in lines if not line.endswith("=") or line.startswith("Capability")]
 
 

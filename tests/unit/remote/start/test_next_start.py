@@ -273,6 +273,8 @@ def test_options_that_a_program_gives_are_unknown(host: Host, option: str, count
 @pytest.mark.usefixtures("server_port")
 def test_only_a_routine_look_takes_the_running_server_as_proof(host: Host, monkeypatch) -> None:
     monkeypatch.setattr(next_start, "running_options", lambda _: [])
+    monkeypatch.setattr(next_start, "runs_java", lambda *_: True)
+    monkeypatch.setattr(next_start, "variables_of_process", lambda _: {})
     assert read(host, with_options("-Xmx1g"), is_tried=False).obstacles == () and not trials(host)
     assert read(host, with_options(""), is_routine=True).obstacles == () and not trials(host)
     host.write("path/java", "#!/bin/sh\necho trial fails denied by a policy")
@@ -399,7 +401,7 @@ def test_a_file_of_flags_that_the_server_may_not_read_reaches_no_trial(host: Hos
     host.write("private", "-Dc4nary")
     unit = with_options("-XX:VMOptionsFile=ROOT/private")
     assert obstacles(host, read(host, unit)) == ["files: the server's user cannot read ROOT/private"]
-    assert read(host, unit, "ExecStartPre=/bin/true").unknown
+    assert read(host, unit, "ExecStartPre=/bin/prepare").unknown
     assert not trials(host)
 
 
@@ -413,12 +415,3 @@ def test_a_limit_of_the_unit_must_allow_what_the_server_uses(host: Host) -> None
 def test_the_variable_that_names_a_missing_agent_is_named(host: Host) -> None:
     facts = read(host, BY_CURRENT, "Environment=JAVA_TOOL_OPTIONS=-javaagent:ROOT/apm.jar")
     assert obstacles(host, facts) == ["files: ROOT/apm.jar does not exist; JAVA_TOOL_OPTIONS names it"]
-
-
-@pytest.mark.usefixtures("server_port")
-def test_a_chown_before_the_start_excuses_only_a_lack_of_access(host: Host, monkeypatch) -> None:
-    unit = (with_options("-XX:+Removed"), "ExecStartPre=/bin/chown -R zk ROOT/zk")
-    assert obstacles(host, read(host, *unit)) == ["trial: ROOT/path/java fails: Unrecognized VM option 'Removed'"]
-    monkeypatch.setattr("zkprov.remote.start.access.is_allowed", lambda path, *_: not path.endswith(".jar"))
-    facts = read(host)
-    assert facts.obstacles == () and "unless ExecStartPre corrects that" in facts.unknown[-1]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import runpy
 import zipfile
 from pathlib import Path
@@ -9,8 +10,9 @@ from pathlib import Path
 import pytest
 
 from zkprov.remote.files.zoo_cfg import properties
+from zkprov.remote.shell.words import UNKNOWN
 from zkprov.remote.software.unit_command import JavaStart
-from zkprov.remote.start.options import for_trial, log_folders
+from zkprov.remote.start.options import for_trial, log_places
 from zkprov.remote.start.trial import Trial, properties_text, sandbox_of
 
 JMX = "-Dcom.sun.management.jmxremote"
@@ -53,7 +55,26 @@ def test_only_the_properties_of_java_itself_stay_in_the_command_line():
 
 
 def test_the_folder_of_a_log_of_java_is_found():
-    assert log_folders(["-Xloggc:/a/gc.log", "-Xlog:gc:gc.log", "-Xlog:gc:/dev/stdout", "-Xlog:gc"]) == ["/a", "."]
+    options = ["-Xloggc:/a/gc.log", "-Xlog:gc:gc.log", "-Xlog:gc:/dev/stdout", "-Xlog:gc"]
+    assert log_places(options, "/w") == ["/a", "/w"]
+    options = [f"-Xloggc:/a/gc-{UNKNOWN}.log", f"-Xloggc:{UNKNOWN}", "-Xloggc:/dev/shm/zk/gc.log"]
+    assert log_places(options, "/w") == ["/a", "/dev/shm/zk"]
+
+
+def test_without_rotation_java_writes_into_the_former_log():
+    assert log_places([f"-Xlog:gc:{__file__}::filecount=0"], "/") == [__file__]
+
+
+def test_a_trial_inherits_only_a_file_for_reading_and_a_pipe_for_writing():
+    trial = Trial(JavaStart(), (os.geteuid(), []), {}, [])
+    done = trial.run(["sh", "-c", "find /proc/$$/fd/ -type l -printf '%f %m %Y,'; true"], b"")
+    assert done.stdout == b"0 500 f,1 300 p,2 300 p,"
+
+
+@pytest.mark.parametrize("value", ["", "70000", "$JMX_PORT"])
+def test_a_jmx_port_that_java_rejects_is_not_replaced(value):
+    words, _ = for_trial([f"{JMX}.port={value}"], "/s")
+    assert f"{JMX}.port=0" not in words
 
 
 def test_any_text_stays_one_property():

@@ -27,7 +27,7 @@ from zkprov.observe.discovery import in_network_of
 from zkprov.operations.set_address.plan import wanted_line
 from zkprov.plan.plan import Joiner, Refusal
 from zkprov.plan.rules.admission import free_id, joiner_of
-from zkprov.plan.rules.server_lines import line_notes, lost_address_notes
+from zkprov.plan.rules.server_lines import line_notes, lost_address_notes, refuse_id_with_ttl
 from zkprov.storage.transactions import TTL_MARK, is_ephemeral, is_ttl
 
 LOCAL = {"ansible_connection": "local"}
@@ -91,6 +91,12 @@ class TestIds:
         files = render_host(own, wish, release=release, server_id=server_id)
         broken = check_rendered_files(files, wish=wish, server_id=server_id, host=own, release=release, joiner=False)
         assert any("cannot lead" in str(violation) for violation in broken) is refused
+
+    @pytest.mark.parametrize(("server_id", "refused"), [(255, True), (300, False), (511, True)])
+    def test_the_sessions_of_an_observer_must_not_look_like_ttls(self, server_id: int, refused: bool) -> None:
+        observer = line(server_id, "zk4:1:2:observer")
+        refusal = refuse_id_with_ttl("zk4", observer, healthy(3).topology, {"extendedTypesEnabled": "true"})
+        assert (refusal is not None) is refused
 
     def test_a_joiner_is_not_the_member_with_the_same_session_byte(self) -> None:
         zab = ZabState(257, False, 7, 1, "BROADCAST")

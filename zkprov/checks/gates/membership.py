@@ -165,7 +165,10 @@ def voting_as_planned(
     unable = _unable_to_lead(topology, excused | restarts.pending)
     cured = [evidence for evidence in _unable_to_lead(topology, excused) if evidence not in unable]
     if unable:
-        remedy = f"remove {EXTENDED_TYPES} on {names_in(unable)} and restart it, before the next election"
+        remedy = (
+            f"before the next election, replace {names_in(unable)} with an id of at most {HIGHEST_WITH_TTL}; "
+            f"only if no client uses TTL znodes, remove {EXTENDED_TYPES} on all members instead"
+        )
     else:
         remedy = f"read the server log on {names_in(objections.failed)}"
     return gate_result(

@@ -18,6 +18,8 @@ HIGHEST_ID = 2**63 - 2
 USUAL_IDS = range(1, 256)
 """The ids that zkprov chooses from."""
 HIGHEST_WITH_TTL = 254
+TTL_BYTE = 0xFF
+"""With `extendedTypesEnabled`, this first byte of an owner marks a TTL znode, and all servers fail at such a session's znodes."""
 EXTENDED_TYPES = "extendedTypesEnabled"
 
 

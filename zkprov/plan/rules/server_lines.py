@@ -10,6 +10,7 @@ from zkprov.model.cluster.server import Server
 from zkprov.model.cluster.server_ids import (
     EXTENDED_TYPES,
     HIGHEST_WITH_TTL,
+    TTL_BYTE,
     USUAL_IDS,
     has_extended_types,
     session_byte,
@@ -33,22 +34,28 @@ def refuse_line(host: InventoryHost, server: Server, topology: Topology) -> Refu
 def refuse_id_with_ttl(
     name: str, server: Server, topology: Topology, own_settings: Mapping[str, str] | None = None
 ) -> Refusal | None:
-    """Refuse a voter that could win an election, but not lead. `own_settings`: of a server that is not installed yet."""
-    if not server.votes or server.id <= HIGHEST_WITH_TTL:
+    """Refuse a voter that could not lead, or sessions that look like TTLs. `own_settings`: of a server that is not installed yet."""
+    may_observe = session_byte(server.id) != TTL_BYTE
+    if server.id <= HIGHEST_WITH_TTL or (may_observe and not server.votes):
         return None
     settings = {member.name: member.disk.value.effective for member in topology.members if member.disk.value}
     settings.setdefault(name, dict(own_settings or {}))
     with_ttl = [host for host, values in settings.items() if has_extended_types(values)]
     if not with_ttl:
         return None
+    effect = "an ephemeral znode of one of its clients would stop all servers"
+    remedy = f"add {name} with a zkprov_id of at most {HIGHEST_WITH_TTL}"
+    if may_observe:
+        effect = f"a server with an id above {HIGHEST_WITH_TTL} cannot lead"
+        remedy += ", or let it be an observer"
     return Refusal(
         rule=Rule.ASK_EVERY_SERVER,
         headline=f"id {server.id} of {name} is too large for TTL znodes.",
         evidence=(
             f"{EXTENDED_TYPES} is true on " + ", ".join(with_ttl),
-            f"with that setting, a server with an id above {HIGHEST_WITH_TTL} cannot lead",
+            f"with that setting, {effect}",
         ),
-        next=(manual_step(f"add {name} with a zkprov_id of at most {HIGHEST_WITH_TTL}, or let it be an observer"),),
+        next=(manual_step(remedy),),
         exit_code=ExitCode.NOT_HEALTHY,
     )
 

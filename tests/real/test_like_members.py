@@ -81,8 +81,9 @@ def test_a_joiner_keeps_ttl_znodes_as_the_leader(make_lab: MakeLab, tmp_path: Pa
     restart_with(lab, lab.founders[2:], *flags)
     assert create_lease(lab.host(1)) == 1
 
+    zkprov("plan", "sync").expect(4, "a leader deletes TTL znodes")
     # a sync gives the members the flags of the inventory, so the joiner needs no others
-    synced = zkprov("plan", "sync").expect(0, "- jvm_flags -Dzookeeper.extendedTypesEnabled")
+    synced = zkprov("plan", "sync", "--accept", "data-loss").expect(0, "- jvm_flags -Dzookeeper.extendedTypesEnabled")
 
     added = zkprov.add("zk4").expect(0, f"what the inventory does not set: {TTL_FLAG}, plugin.pin=(hidden)")
     assert "c4nary" not in added.said + warned.said + synced.said

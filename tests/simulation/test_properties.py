@@ -69,3 +69,13 @@ def test_a_sync_is_refused_only_for_a_property_that_the_members_keep() -> None:
 def test_a_plan_can_be_made_without_the_password_of_the_super_user() -> None:
     assert members_with(line=f"{SUPER_DIGEST}=super:x\n").play("zkprov plan add zk4").exit_code == 0
     assert members_with(line="plugin.password=x\n").play("zkprov plan add zk4").exit_code == ExitCode.NOT_HEALTHY
+
+
+@pytest.mark.parametrize("command", ["restart --config", "sync"])
+def test_ttl_znodes_keep_their_setting_unless_the_loss_is_accepted(command: str) -> None:
+    scene = Scene("healthy 3", "edit all settings.extendedTypesEnabled=true", "restart --config")
+    scene.play("edit all settings.extendedTypesEnabled=")
+    assert scene.play(command).exit_code == ExitCode.NOT_HEALTHY
+    assert "extendedTypesEnabled" in scene["zk1"].server.settings
+    assert scene.play(f"{command} --accept data-loss").exit_code == 0
+    assert "extendedTypesEnabled" not in scene["zk1"].server.settings

@@ -18,6 +18,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server_ids import id_in
 from zkprov.model.config.dynamic_config import is_member_key, read_members, version_from_file_name
 from zkprov.model.config.java_properties import scan
+from zkprov.model.config.jvm_flags import flags_of
 from zkprov.model.config.starting import AUTH_PROVIDER, StartProblem, start_problems
 from zkprov.model.config.zoo_cfg import POINTER, ZooCfg, parse_zoo_cfg
 from zkprov.model.container.spec import ContainerSpec
@@ -26,6 +27,9 @@ from zkprov.model.host.disk_facts import ConfigOnDisk, Recreation, StartEvidence
 
 _DECISIVE = (POINTER, "dataDir", "dataLogDir", "standaloneEnabled", "reconfigEnabled", "oraclePath")
 """Without the values of these settings, it is unknown with whom a server can elect a leader."""
+_MAY_HAVE_FLAGS = re.compile("JVM|JAVA|OPTS|FLAGS|ARGS")
+_FLAG = re.compile(r"""-D[\w.]+=[^\s"';]+""")
+_COMMENT = re.compile(r"(?m)^[ \t]*#.*")
 
 
 class NewStart(msgspec.Struct, frozen=True):
@@ -44,7 +48,7 @@ class NewStart(msgspec.Struct, frozen=True):
     `varies`: whether it is unknown because the same container may get other members at another start
     `is_invalid`: whether it is unknown because ZooKeeper would refuse its configuration
     `problems`: the settings that ZooKeeper would refuse; none if zkprov does not know all settings
-    `awaited`, `is_contradicted`: as in `Recreation`
+    `awaited`, `is_contradicted`, `flags`: as in `Recreation`
     """
 
     members: Members | None = None
@@ -68,6 +72,7 @@ class NewStart(msgspec.Struct, frozen=True):
     evidence: StartEvidence = StartEvidence.PREDICTED
     awaited: str = ""
     is_contradicted: bool = False
+    flags: dict[str, str] | None = None
 
     @property
     def is_not_followed(self) -> bool:
@@ -92,6 +97,7 @@ class NewStart(msgspec.Struct, frozen=True):
             evidence=self.evidence,
             awaited=self.awaited,
             is_contradicted=self.is_contradicted,
+            flags=self.flags,
         )
 
 
@@ -130,7 +136,16 @@ def _cached_start(key: _SpecKey) -> NewStart:
     except BadInput as problem:
         start = _unknown_start(spec, family, _why_refused(spec, problem))
         start = msgspec.structs.replace(start, is_invalid=True)
-    return msgspec.structs.replace(start, unread_files=tuple(sorted(unread)))
+    return msgspec.structs.replace(start, unread_files=tuple(sorted(unread)), flags=_flags_in(spec))
+
+
+def _flags_in(spec: ContainerSpec) -> dict[str, str] | None:
+    """The system properties that the definition names anywhere, because each image has its own variables for them."""
+    if spec.has_unknown_names or any(map(_MAY_HAVE_FLAGS.search, spec.unknown_variables)):
+        return None
+    variables = [value for name, value in spec.environment.items() if name != "CLIENT_JVMFLAGS"]
+    text = "\n".join([*spec.files.values(), *spec.entry_point, *spec.arguments, *variables])
+    return flags_of(_FLAG.findall(_COMMENT.sub("", text))).properties
 
 
 def _why_refused(spec: ContainerSpec, problem: BadInput) -> str:

@@ -11,15 +11,18 @@ from tests.simulation.world.unit import JAVA, JAVA_MAJOR, MEMORY_KB, SYSTEMD_VER
 from zkprov.hosts.paths import place_of
 from zkprov.model.config.secrets import Seal
 from zkprov.model.host.capacity import HostCapacity
+from zkprov.model.host.data_settings import Content, DataNeeds, DataSettings
 from zkprov.model.host.installed import Installed, InstalledUnit
 from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import Listener, Obstacle, ServerJar, StartChange, StartFacts, StartPart
 from zkprov.model.security.login_names import is_login_flag
 from zkprov.observe.host.installed import NAMES
 from zkprov.remote.files.start_paths import drop_in_path
+from zkprov.remote.files.zoo_cfg import properties
 from zkprov.remote.process.java import heap_of
 from zkprov.remote.read.jvm import describe_flags
 from zkprov.remote.secrets.harmless_names import PROPERTY_FLAGS
+from zkprov.remote.start.data_settings import relevant
 
 DEFAULT_HEAP = heap_of(MEMORY_KB)
 
@@ -98,4 +101,19 @@ def next_start(machine: Machine, change: StartChange) -> StartFacts:
         jars=(jar,),
         same_jar=server is not None and server.release == release,
         listeners=listeners,
+        settings=_data_settings(machine, change),
     )
+
+
+def _data_settings(machine: Machine, change: StartChange) -> DataSettings:
+    """A server whose files allow TTL znodes has one."""
+    host = machine.host
+
+    def properties_in(files: dict[str, str]) -> dict[str, str]:
+        return relevant(list(flags_of_start(host, files)), properties(files.get(host.zoo_cfg, "")))
+
+    planned = {place_of(host, name): text for name, text in change.files if name in NAMES}
+    present = properties_in(machine.files)
+    has_ttl = present.get("zookeeper.extendedTypesEnabled") == "true"
+    needs = DataNeeds({Content.TTL: "/lease"} if has_ttl else {})
+    return DataSettings(present, properties_in(machine.files | planned), needs)

@@ -16,6 +16,7 @@ from zkprov.checks.changes.stop_or_remove import (
     why_may_be_up,
 )
 from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.data_settings import ACCEPT_LOSS, DATA_LOSS
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.readiness.risks import (
@@ -29,6 +30,7 @@ from zkprov.checks.readiness.risks import (
     unmeasured_lines,
 )
 from zkprov.checks.verdict import GateResult, Purpose, Verdict
+from zkprov.model.host.start_facts import StartPart
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import suggestion_lines
 from zkprov.model.survey.facts import FactOutcome
@@ -52,11 +54,21 @@ def complete_stop(answer: Leave, health: Health, accepted: Collection[str] = ())
     notes = []
     for leaver in answer.leavers:
         start = readiness.starts.get(leaver.name, StartVerdict())
-        fatal = start.fatal.lines if leaver.up else ()
+        loss = start.only(StartPart.DATA_LOSS)
+        if leaver.up and loss.obstacles:
+            risks.append(_risk_of_loss(leaver.name, loss))
+        fatal = (*start.fatal.lines, *loss.lines) if leaver.up else ()
         notes += [f"{leaver.name} {line}" for line in start.lines if line not in fatal]
         notes += [f"cannot determine whether {leaver.name} would start again: {why}" for why in start.unknown]
     answer = msgspec.structs.replace(answer, notes=(*answer.notes, *notes))
     return _completed(answer, health, gates, risks, accepted)
+
+
+def _risk_of_loss(name: str, loss: StartVerdict) -> Risk:
+    what = f"{name} would start without a setting that the data needs"
+    evidence = tuple(obstacle.text for obstacle in loss.obstacles)
+    remedy = (*loss.next, ACCEPT_LOSS)
+    return Risk(Rule.ASK_EVERY_SERVER, Gate.NEXT_START, what, evidence, remedy, accepted_by=DATA_LOSS)
 
 
 def _risks_of_unread(health: Health, names: Sequence[str]) -> list[Risk]:

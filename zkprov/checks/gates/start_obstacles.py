@@ -13,13 +13,13 @@ from zkprov.checks.cluster.learners import why_learner_is_refused
 from zkprov.checks.cluster.server_reports import leads, reported_release
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.data_settings import KEEP_SETTING, SettingChange, settings_of_container
 from zkprov.checks.gates.start_data import judge_data
 from zkprov.checks.verdict import WHY_NO_ANSWER
 from zkprov.model.cluster.server import WILDCARDS
 from zkprov.model.config.starting import integer
 from zkprov.model.host.capacity import heap_by, names_largest_heap
 from zkprov.model.host.disk_facts import Disk
-from zkprov.model.host.jvm import DEFAULT_MAX_BUFFER, max_buffer_in
 from zkprov.model.host.start_facts import JavaLimits, Obstacle, StartFacts, StartPart
 from zkprov.model.release.release import Release
 from zkprov.model.suggestion import NarrowSuggestion, Suggestions, manual_step
@@ -43,6 +43,7 @@ REMEDIES = {
     StartPart.LOGINS: manual_step("correct the keytab or the JAAS file on that host"),
     StartPart.LOGIN_FLAGS: manual_step("add that flag to zkprov_jvm_flags, or its setting to zkprov_settings"),
     StartPart.DATA: manual_step("correct the owner and the mode of these files, or their file system"),
+    StartPart.DATA_LOSS: KEEP_SETTING,
     StartPart.TRIAL: manual_step("correct what this message names, in the inventory or on that host"),
     StartPart.UNANSWERED: WHY_NO_ANSWER,
 }
@@ -52,6 +53,7 @@ BEGINNINGS = {
     StartPart.DEFINITION: "cannot be restarted by zkprov",
     StartPart.LOGIN_FLAGS: "would lose a flag that its logins need",
     StartPart.HISTORY: "would not start again with its data",
+    StartPart.DATA_LOSS: "would lose data",
     StartPart.TRIAL: "fails in a trial start",
     StartPart.UNANSWERED: "might not start again",
 }
@@ -75,6 +77,7 @@ class StartVerdict(msgspec.Struct, frozen=True):
     `unknown`: what is out of reach, each with its reason. A check that gave no result is an obstacle
     `starting`, `expected`: the releases that may start, and those that should; empty if unknown
     `for_history`: what to do about an obstacle of `StartPart.HISTORY`, in order
+    `warnings`: sentences to follow the name of a member that is down, and that may start nevertheless
     """
 
     obstacles: tuple[Obstacle, ...] = ()
@@ -83,6 +86,7 @@ class StartVerdict(msgspec.Struct, frozen=True):
     starting: frozenset[Release] = frozenset()
     expected: frozenset[Release] = frozenset()
     for_history: Suggestions = ()
+    warnings: tuple[str, ...] = ()
 
     def without(self, *parts: StartPart) -> StartVerdict:
         others = tuple(obstacle for obstacle in self.obstacles if obstacle.part not in parts)
@@ -93,8 +97,8 @@ class StartVerdict(msgspec.Struct, frozen=True):
 
     @property
     def fatal(self) -> StartVerdict:
-        """Without the obstacles despite which it starts: with another release, or in another way than zkprov starts it."""
-        return self.without(StartPart.RELEASE, StartPart.STARTER)
+        """Without the obstacles despite which it starts: with another release or less data, or not by zkprov."""
+        return self.without(StartPart.RELEASE, StartPart.STARTER, StartPart.DATA_LOSS)
 
     @property
     def is_only_unanswered(self) -> bool:
@@ -173,9 +177,11 @@ def judge_start(
         unknown.append("the sockets of the server's process cannot be seen")
 
     data = judge_data(topology, name, on_host, newest)
+    of_settings = _judge_data_settings(topology, facts, on_host, newest)
     return StartVerdict(
-        obstacles=(*obstacles, *data.obstacles),
-        unknown=(*unknown, *data.unknown),
+        obstacles=(*obstacles, *data.obstacles, *of_settings.obstacles),
+        unknown=(*unknown, *data.unknown, *of_settings.unknown),
+        warnings=of_settings.warnings,
         for_history=data.next,
         outdated_drop_in=on_host.outdated_drop_in,
         starting=frozenset(starting),
@@ -270,7 +276,6 @@ def settings_obstacles(topology: Topology, facts: ServerFacts | None, on_host: S
     if on_host.limits is not None:
         data_bytes = _least_data_bytes(facts) if facts else 0
         yield from _heap_obstacles(on_host.limits, data_bytes)
-        yield from _lower_max_buffer(on_host.limits, data_bytes, on_host.data.largest)
     for leader in filter(leads, topology.members):
         ping_ms = round(tick_s(leader) * 1000 / 2)
         if leader.conf.value and 0 < on_host.sync_limit_ms < ping_ms:
@@ -299,14 +304,36 @@ def _heap_obstacles(limits: JavaLimits, data_bytes: int) -> Iterator[str]:
         yield f"its heap would be {short_size(heap)}, and the data takes more than {short_size(data_bytes)}"
 
 
-def _lower_max_buffer(limits: JavaLimits, data_bytes: int, largest_transaction: int | None) -> Iterator[str]:
-    """No znode is larger than all data together. `data_bytes`: 0 if unknown."""
-    if limits.running is None:
-        return
-    try:
-        running, following = (int(max_buffer_in(x) or DEFAULT_MAX_BUFFER, 0) for x in (limits.running, limits.next))
-    except ValueError:
-        return
-    all_fits = data_bytes and largest_transaction is not None and max(data_bytes, largest_transaction) < following
-    if following < running and not all_fits:
-        yield f"its jute.maxbuffer would be {following} instead of {running}, and the data may have larger znodes"
+def _judge_data_settings(
+    topology: Topology, facts: ServerFacts | None, on_host: StartFacts, starting: Release | None
+) -> StartVerdict:
+    """A member that is down may always start with the files that it has, because an outage could not end otherwise."""
+    if facts is None:
+        return StartVerdict()
+    disk = facts.disk.value
+    settings = on_host.settings
+    container = on_host.recreation or (disk.recreation if disk else None)
+    if disk is not None and container is not None and container.is_on_restart:
+        settings = settings_of_container(
+            disk, container, former_flags=None if container.is_outdated else container.flags
+        )
+
+    # no znode is larger than all data together
+    data_bytes = _least_data_bytes(facts)
+    largest = on_host.data.largest
+    size_bound = max(data_bytes, largest) if data_bytes and largest is not None else None
+    change = SettingChange(settings, reported_release(facts), starting)
+    obstacles = []
+    warnings = []
+    for loss in change.losses((server.id for server in topology.live_servers), size_bound):
+        obstacle = Obstacle(StartPart.SETTINGS if loss.stops_start else StartPart.DATA_LOSS, loss.text)
+        if facts.up or (loss.is_by_change and container is None):
+            obstacles.append(obstacle)
+        else:
+            warnings.append(sentence_of(obstacle))
+
+    unknown = []
+    is_edited = disk is not None and disk.written_since and not disk.written_by_server
+    if is_edited and settings.needs is not None and (why := settings.needs.why_incomplete):
+        unknown.append(f"its zoo.cfg was edited, and its data may need a former setting ({why})")
+    return StartVerdict(tuple(obstacles), tuple(unknown), warnings=tuple(warnings))

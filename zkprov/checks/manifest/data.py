@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+import msgspec
+
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_upgrade
 from zkprov.checks.cluster.server_reports import reported_release
+from zkprov.checks.gates.data_settings import DATA_LOSS, Loss, SettingChange, settings_of_container
+from zkprov.checks.gates.start_obstacles import NEXT_START
 from zkprov.checks.manifest.finding import Finding, danger, doubt, weakness
 from zkprov.checks.manifest.rollout import PlannedPod
 from zkprov.checks.manifest.servers import Outlook, PodServer
@@ -39,6 +43,35 @@ def check_data(outlook: Outlook) -> Iterator[Finding]:
         yield doubt(f"cannot determine where {listed(unknown)} have their data now", (), SHOW_SERVERS)
     else:
         yield from _data_on_no_claim(pods)
+
+
+def check_data_settings(outlook: Outlook) -> Iterator[Finding]:
+    """zkprov does not read the data of a pod. With OnDelete, `zkprov restart` lets the operator accept the loss."""
+    pods = []
+    losses: list[Loss] = []
+    for pod in (server.pod for server in outlook.wanted):
+        if of_pod := _losses_of(outlook, pod):
+            pods.append(pod)
+            losses += of_pod
+    if not pods:
+        return
+    what = f"{listed(pod.name for pod in pods)} would start without a setting that the data may need"
+    word = NEXT_START if all(loss.stops_start for loss in losses) else DATA_LOSS
+    remedy = manual_step(f"keep the setting; if no data needs it, use OnDelete and zkprov restart --accept {word}")
+    evidence = [loss.text for loss in losses]
+    is_rolled = any(pod.is_rolled for pod in pods)
+    yield danger(Rule.NONE, what, evidence, remedy) if is_rolled else weakness(what, evidence, remedy)
+
+
+def _losses_of(outlook: Outlook, pod: PlannedPod) -> list[Loss]:
+    facts = outlook.topology.survey.by_name(pod.name)
+    if facts is None or facts.disk.value is None or pod.present is None or pod.following is None:
+        return []
+    new = pod.following.start.as_recreation(pod.name, present_id=None)
+    disk = msgspec.structs.replace(facts.disk.value, settings=pod.present.start.settings | facts.disk.value.settings)
+    settings = settings_of_container(disk, new, pod.present.start.flags)
+    change = SettingChange(settings, reported_release(facts), _following_release(outlook, pod))
+    return list(change.losses(server.id for server in outlook.topology.live_servers))
 
 
 def _data_on_no_claim(pods: Sequence[PlannedPod]) -> Iterator[Finding]:

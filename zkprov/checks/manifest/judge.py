@@ -9,7 +9,7 @@ from zkprov.checks.manifest.acceptance import check_acceptance
 from zkprov.checks.manifest.advice import advice_on_members, advice_on_safe, safe_sequence
 from zkprov.checks.manifest.availability import check_availability
 from zkprov.checks.manifest.connections import check_connections
-from zkprov.checks.manifest.data import check_claims, check_data, check_releases
+from zkprov.checks.manifest.data import check_claims, check_data, check_data_settings, check_releases
 from zkprov.checks.manifest.finding import Finding
 from zkprov.checks.manifest.members import check_members, check_votes, prove_rollout
 from zkprov.checks.manifest.notes import changes_of, notes_on
@@ -61,6 +61,7 @@ def judge_manifest(rollout: Rollout, health: Health) -> ManifestVerdict:
         *check_availability(outlook),
         *check_connections(outlook),
         *check_data(outlook),
+        *check_data_settings(outlook),
         *check_releases(outlook),
         *check_acceptance(outlook),
         *check_starts(outlook),

@@ -83,6 +83,7 @@ class Risk(NamedTuple):
     `rule`: R4 or R15 if the ensemble might not carry on; R8 if the server itself would not serve
     `gate`: the gate of `zkprov check` that shows the fault
     `is_unanswered`: whether no fault was seen, but the check for it gave no result. Its rule is R8
+    `accepted_by`: the word for `--accept` that waives a risk about a start
     """
 
     rule: Rule
@@ -91,12 +92,13 @@ class Risk(NamedTuple):
     evidence: tuple[str, ...]
     next: Suggestions
     is_unanswered: bool = False
+    accepted_by: str = NEXT_START
 
     def is_waived(self, accepted: Iterable[str], overrides: Iterable[str]) -> bool:
         if self.rule is Rule.SPARE_VOTER and Rule.SPARE_VOTER in overrides:
             return True
         is_about_start = self.rule is Rule.ASK_EVERY_SERVER or self.gate is Gate.NEXT_START
-        return is_about_start and NEXT_START in accepted
+        return is_about_start and self.accepted_by in accepted
 
 
 def unanswered_risk(gate: Gate, what: str, evidence: Iterable[str]) -> Risk:

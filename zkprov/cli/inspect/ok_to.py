@@ -36,7 +36,7 @@ class OkToStopArguments(NamedTuple):
 
 @click.command()
 @_options
-@accept_option("next-start")
+@accept_option("data-loss", "next-start")
 @pass_arguments(OkToStopArguments)
 def ok_to_stop(args: OkToStopArguments) -> None:
     """Check whether servers can be stopped together. Nothing is changed.

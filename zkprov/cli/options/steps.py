@@ -26,6 +26,7 @@ RISKS = {
     "other-release": "a server would start with another release",
     "older-data": "acknowledged writes may be lost",
     "other-history": "the backup belongs to another ensemble",
+    "data-loss": "a server would start without a setting that its data needs",
     "digest-md5": "the release rejects clients that log in with DIGEST-MD5",
     "next-start": "a server might not start again, or not join the others",
     "unknown-release": "zkprov does not know the release",
@@ -86,7 +87,7 @@ def step_options(
     return with_options(
         pace_options(settle),
         click.option("--override", "overrides", multiple=True, metavar="RULE", help=overridable),
-        accept_option(*risks, "digest-md5", "next-start", "unknown-release"),
+        accept_option(*risks, "data-loss", "digest-md5", "next-start", "unknown-release"),
         click.option(
             "--reason",
             default="",

@@ -237,6 +237,8 @@ class Recreation(msgspec.Struct, frozen=True):
     """Whether `config` is None because the definition does not give the pods the members that it should."""
     why_not_created: str = ""
     """Why no new container would be created now, if the present one ended; empty if one would."""
+    flags: dict[str, str] | None = None
+    """The system properties that its definition sets with Java flags, with only their harmless values; None if unknown."""
 
 
 class Disk(msgspec.Struct, frozen=True):

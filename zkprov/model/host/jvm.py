@@ -7,7 +7,6 @@ import hashlib
 import msgspec
 
 MAX_BUFFER = "-Djute.maxbuffer="
-DEFAULT_MAX_BUFFER = "1048575"
 """The largest request and znode in bytes. As a line of zoo.cfg, the setting has no effect (measured with 3.9.5)."""
 
 
@@ -43,9 +42,3 @@ class Jvm(msgspec.Struct, frozen=True):
     def has_operator_unit(self) -> bool:
         """Whether the host has a unit that zkprov did not write. The host's answer names this `own_unit`."""
         return self.own_unit
-
-
-def max_buffer_in(flags: tuple[str, ...]) -> str:
-    """The value of the last `-Djute.maxbuffer`; empty if there is none."""
-    values = [flag.removeprefix(MAX_BUFFER) for flag in flags if flag.startswith(MAX_BUFFER)]
-    return values[-1] if values else ""

@@ -7,6 +7,7 @@ from enum import StrEnum
 
 import msgspec
 
+from zkprov.model.host.data_settings import DataSettings
 from zkprov.model.host.disk_facts import Recreation
 
 
@@ -34,6 +35,8 @@ class StartPart(StrEnum):
     """The server cannot read or write its files."""
     HISTORY = "history"
     """ZooKeeper would refuse the snapshots, logs or epochs, or load other data than the server has now."""
+    DATA_LOSS = "data-loss"
+    """The server would start, but its settings would delete znodes or keep clients from them."""
     TRIAL = "trial"
     """ZooKeeper itself has failed in a trial of the start."""
     UNANSWERED = "unanswered"
@@ -144,6 +147,7 @@ class StartFacts(msgspec.Struct, frozen=True):
     has_own_network: bool = False
     recreation: Recreation | None = None
     data: DataFacts = DataFacts()
+    settings: DataSettings = DataSettings()
     limits: JavaLimits | None = None
     sync_limit_ms: int = 0
     learner: str = ""

@@ -45,6 +45,7 @@ def start_arguments(
         "new_lines": list(change.lines),
         "is_new": change.is_new,
         "is_tried": change.is_tried,
+        "is_routine": change.is_routine,
         "passed": passed_inputs(host, change),
         "trusts_running": trusts_running(host, change),
         "trial_jar": base64.b64encode(read_bytes(PACKAGE / "remote/start/trial.jar", STATE_FILE)).decode(),

@@ -13,7 +13,7 @@ import msgspec
 
 from zkprov.checks.cluster.newcomers import ledger_in
 from zkprov.checks.gate_names import Gate
-from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict
+from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.health import Health
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST
 from zkprov.model.exit_codes import ExitCode
@@ -29,7 +29,7 @@ from zkprov.plan.kinds import PlanKind
 from zkprov.plan.plan import LEAVING_FORMAT, HostChange, Options, Plan, Refusal
 from zkprov.plan.provenance import Request
 from zkprov.plan.rules.refusals import AFTER_THAT, AGAIN
-from zkprov.plan.rules.start_checks import READ_FROM_HOST
+from zkprov.plan.rules.start_checks import without_accepted
 from zkprov.plan.step_kinds import StepKind
 from zkprov.plan.summary.host_changes import UNITS
 from zkprov.plan.traits import Traits
@@ -184,8 +184,7 @@ def _refuse_starts(draft: Draft, request: LeaveRequest) -> Refusal | None:
 
 def why_start_unproved(verdict: StartVerdict, options: Options, *, replaces_drop_in: bool) -> tuple[str, ...]:
     """Sentences to follow the server's name. A drop-in is replaced only if the release of the next start is known."""
-    if NEXT_START in options.accepted:
-        verdict = verdict.without(*READ_FROM_HOST)
+    verdict = without_accepted(verdict, options.accepted)
     if verdict.obstacles or verdict.starting or not replaces_drop_in:
         return verdict.lines
     return (f"would start an unknown release: {'; '.join(verdict.unknown)}",)

@@ -10,6 +10,7 @@ import msgspec
 from zkprov.checks.changes.upgrade_path import may_step
 from zkprov.checks.cluster.releases import TRUST_EMPTY
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.data_settings import ACCEPT_LOSS, DATA_LOSS
 from zkprov.checks.gates.start_obstacles import NEXT_START, StartVerdict, judge_start, unread_start
 from zkprov.model.disclosure import HIDDEN
 from zkprov.model.exit_codes import ExitCode
@@ -139,10 +140,16 @@ def _with_snapshot(on_host: StartFacts) -> StartFacts:
     return msgspec.structs.replace(on_host, data=msgspec.structs.replace(on_host.data, faults=faults))
 
 
+def without_accepted(verdict: StartVerdict, accepted: Collection[str]) -> StartVerdict:
+    """Applies those words for `--accept` that mean the same in every change."""
+    if NEXT_START in accepted:
+        verdict = verdict.without(*READ_FROM_HOST)
+    return verdict.without(StartPart.DATA_LOSS) if DATA_LOSS in accepted else verdict
+
+
 def not_accepted(verdict: StartVerdict, plan: Plan) -> StartVerdict:
     """The verdict without the obstacles that the operator has accepted."""
-    if NEXT_START in plan.options.accepted:
-        verdict = verdict.without(*READ_FROM_HOST)
+    verdict = without_accepted(verdict, plan.options.accepted)
     if plan.kind == PlanKind.REPAIR:
         return _in_repair(verdict)
     return verdict.without(StartPart.RELEASE) if OTHER_RELEASE in plan.options.accepted else verdict
@@ -182,7 +189,8 @@ def with_start_checks(plan: Plan, verdicts: Mapping[PlannedStart, StartVerdict])
     failed = {start: verdict for start, verdict in remaining.items() if verdict.obstacles}
     if failed:
         return _refuse_starts(plan, failed)
-    return plan.with_notes(*_obstacle_lines(verdicts), *_unknown_notes(verdicts))
+    warnings = dict.fromkeys(f"{start.host} {line}" for start, verdict in verdicts.items() for line in verdict.warnings)
+    return plan.with_notes(*_obstacle_lines(verdicts), *warnings, *_unknown_notes(verdicts))
 
 
 def _obstacle_lines(verdicts: Mapping[PlannedStart, StartVerdict]) -> tuple[str, ...]:
@@ -209,6 +217,14 @@ def _refuse_starts(plan: Plan, failed: Mapping[PlannedStart, StartVerdict]) -> R
     suggestions = list(dict.fromkeys(suggestion for verdict in failed.values() for suggestion in verdict.next))
 
     parts = {obstacle.part for verdict in failed.values() for obstacle in verdict.obstacles}
+    if parts == {StartPart.DATA_LOSS}:
+        return Refusal(
+            rule=Rule.ASK_EVERY_SERVER,
+            headline=f"{names} would start without a setting that the data needs.",
+            evidence=tuple(dict.fromkeys(loss.text for verdict in failed.values() for loss in verdict.obstacles)),
+            next=(*suggestions, ACCEPT_LOSS),
+            exit_code=ExitCode.NOT_HEALTHY,
+        )
     if parts == {StartPart.LOGIN_FLAGS}:
         return Refusal(
             rule=Rule.NONE,

@@ -9,7 +9,7 @@ from tests.unit.checks.gates.test_start_data import verdict, with_disk
 from tests.unit.checks.gates.test_start_obstacles import OWN, ensemble
 from tests.unit.operations.upgrade.test_plan import on
 from zkprov.model.cluster.server import Role
-from zkprov.model.host.start_facts import DataFacts, JavaLimits, Listener
+from zkprov.model.host.start_facts import JavaLimits, Listener
 
 
 @pytest.mark.parametrize(
@@ -22,20 +22,12 @@ from zkprov.model.host.start_facts import DataFacts, JavaLimits, Listener
         ("-Xmx2g", "-Xms2g -Xmx1g", "above its -Xmx"),
         ("-Xmx2g", "-Xmx64g", ""),
         ("-Xmx2g", "-Xms64g -Xmx64g", "above the memory of its host"),
-        ("-Djute.maxbuffer=0x400000", "", "jute.maxbuffer would be 1048575 instead of 4194304"),
-        ("", "-Djute.maxbuffer=4194304", ""),
     ],
 )
-def test_heap_and_max_buffer(running: str | None, following: str, expected: str) -> None:
+def test_heap(running: str | None, following: str, expected: str) -> None:
     limits = JavaLimits(tuple(following.split()), None if running is None else tuple(running.split()), 8 << 20)
     lines = verdict(ensemble(limits=limits).holding(1_000_000, zk_approximate_data_size="100000000")).lines
     assert [expected in line for line in lines] == [True] * bool(expected)
-
-
-@pytest.mark.parametrize(("largest", "count"), [(500, 0), (1_000_000, 1), (None, 1)])
-def test_a_lower_max_buffer_is_accepted_if_all_data_fits(largest: int | None, count: int) -> None:
-    made = ensemble(limits=JavaLimits(("-Djute.maxbuffer=1000000",), ()), data=DataFacts(largest=largest))
-    assert len(verdict(made.holding(10, zk_approximate_data_size="9000")).lines) == count
 
 
 @pytest.mark.parametrize(("limit_ms", "count"), [(10, 1), (1500, 0), (0, 0)])

@@ -553,6 +553,14 @@ def test_a_refused_setting_is_named_without_its_value(setting: str, cause: str) 
     assert "s3cret" not in text_of(verdict) and "31337" not in text_of(verdict)
 
 
+def test_a_manifest_keeps_the_setting_for_ttl_znodes() -> None:
+    as_line = with_variables(Chart(), ZOO_CFG_EXTRA="extendedTypesEnabled=true")
+    as_flag = with_variables(Chart(), JVMFLAGS="-Xss1m -Dzookeeper.extendedTypesEnabled=true")
+    for present in (as_line, as_flag):
+        expect(running(present).check(rolling(Chart())), UNSAFE, "a leader deletes TTL znodes")
+    expect(running(as_line).check(as_flag), SAFE)
+
+
 def test_a_provider_may_come_from_a_java_flag() -> None:
     manifest = with_variables(Chart(), ZOO_CFG_EXTRA="secureClientPort=2281 ssl.authProvider=own")
     expect(running(Chart()).check(manifest), SAFE)

@@ -1,0 +1,52 @@
+"""No restart takes a setting from a server whose data needs it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from kazoo.security import make_digest_acl
+
+from tests.real.conftest import MakeLab
+from tests.real.driver import QUICK, Zkprov, client, edited_inventory
+from tests.real.test_like_members import create_lease
+from zkprov.lab.outage import kill
+
+pytestmark = pytest.mark.real
+TTL = {"extendedTypesEnabled": "true"}
+SLOW = ("--timeout", "10")
+LOSS = "a leader deletes TTL znodes, such as /leases/l"
+
+
+def test_a_setting_stays_while_the_data_needs_it(make_lab: MakeLab, tmp_path: Path) -> None:
+    lab = make_lab(3, spares=0, tick_ms=1000)
+    zkprov = Zkprov(lab, tmp_path / "runs")
+    zk1 = lab.host(1)
+
+    def having(settings: dict[str, str]) -> Zkprov:
+        everywhere = {"zkprov_settings": zk1.settings | settings}
+        return zkprov.with_inventory(edited_inventory(lab, tmp_path / "edited.yml", everywhere=everywhere))
+
+    having(TTL)("restart", "--config", *QUICK, *SLOW, timeout_s=300).expect(0)
+    create_lease(zk1)
+    with client(zk1) as session:
+        session.create("/private", acl=[make_digest_acl("app", "secret", all=True)])
+    zkprov("sync", *QUICK, *SLOW).expect(4, LOSS, "--accept data-loss")
+    zkprov("plan", "sync", "--accept", "data-loss", *SLOW).expect(0, LOSS)
+    others = having(TTL | {"digest.enabled": "false", "DigestAuthenticationProvider.enabled": "false"})
+    others("plan", "restart", "--config", *SLOW).expect(4, "snapshots with a digest", "such as /private")
+
+    # the running server does not show that its file has lost the line
+    zoo_cfg = Path(zk1.zoo_cfg)
+    zoo_cfg.write_text(zoo_cfg.read_text().replace("extendedTypesEnabled=true", ""))
+    zkprov("restart", "--only", "zk1", *QUICK, *SLOW).expect(4, LOSS)
+    zkprov("ok-to-stop", "zk1", *SLOW).expect(4, LOSS)
+    zkprov("ok-to-stop", "zk1", "--accept", "data-loss", *SLOW).expect(0)
+    having(TTL)("plan", "restart", "--config", *SLOW).expect(0)
+    kill(lab, 1)
+    zkprov("restart", "--only", "zk1", *QUICK, *SLOW).expect(0, LOSS)
+
+    with client(zk1) as session:
+        session.delete("/leases", recursive=True)
+    without_digests = having({"digest.enabled": "false", "serializeLastProcessedZxid.enabled": "false"})
+    without_digests("restart", "--config", *QUICK, *SLOW, timeout_s=300).expect(0)

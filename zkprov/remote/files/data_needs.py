@@ -1,0 +1,232 @@
+"""Finds the znodes and sessions that need certain settings, in the newest snapshot and the logs after it.
+
+The answer has the fields of `zkprov.model.host.data_settings.DataNeeds`. No value and no identity leaves the host.
+"""
+
+import gzip
+import io
+import os
+import struct
+import zlib
+
+from .data_format import LARGEST_RECORD, SNAPSHOT_END, LogReader, is_gap
+from .history import has_log_header, list_data_files
+from .safe_files import entries, open_file
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, FrozenSet, List, Set, Tuple
+
+    Forms = FrozenSet[Tuple[str, int, str]]
+
+MOST_RECORDS = 2000000
+MOST_BYTES = 1024**3
+LONGEST_PATH = 200
+INT = struct.Struct(">i")
+STAT = struct.Struct(">8s44x8s8x")
+"""The number of a znode's ACL, and its owner."""
+HEADER = struct.Struct(">8s20xi")
+"""The session and the type of a transaction."""
+SEAL_BYTES = 8 + len(SNAPSHOT_END)
+CONTAINER = b"\x80" + bytes(7)
+TTL_OWNERS = {b"\xff\0\0": "ttl", b"\x80\0\0": "old-ttl"}
+"""A session has a time in its second and third byte."""
+OWN_ZNODES = (b"/zkprov/", b"/zookeeper/")
+
+# ZooDefs.OpCode
+CREATE_TTL = 21
+CREATES = (1, 15, 19, CREATE_TTL)
+DELETES = (2, 20)
+SET_ACL = 7
+MULTI = 14
+ERROR = -1
+CREATE_SESSION = -10
+CLOSE_SESSION = -11
+
+
+class Incomplete(Exception):
+    """Its argument says why the rest of the data is not read."""
+
+
+class Fields:
+    """Reads ZooKeeper's fields from a stream. Raises `ValueError` or `struct.error` where there is none."""
+
+    def __init__(self, stream: "Any") -> None:
+        self.read = stream.read
+
+    def number(self) -> int:
+        return int(INT.unpack(self.read(INT.size))[0])
+
+    def buffer(self) -> bytes:
+        (size,) = INT.unpack(self.read(INT.size))
+        if size > LARGEST_RECORD:
+            raise ValueError(size)
+        return self.read(size) if size > 0 else b""
+
+    def acl(self) -> "Forms":
+        forms = set()
+        for _ in range(self.number()):
+            self.number()  # the permissions
+            scheme = self.buffer()
+            identity = self.buffer()
+            if scheme not in (b"world", b"ip"):
+                forms.add(form_of(shown(scheme), identity))
+        return frozenset(forms)
+
+
+def form_of(scheme: str, identity: bytes) -> "Tuple[str, int, str]":
+    hash_length = len(identity.rpartition(b":")[2]) if scheme == "digest" else 0
+    separators = "".join(mark for mark in "/@" if mark.encode() in identity) if scheme == "sasl" else ""
+    return scheme, hash_length, separators
+
+
+def shown(text: bytes) -> str:
+    return text[:LONGEST_PATH].decode("utf-8", "replace")
+
+
+class Search:
+    """`with_acls`: whether to keep the znodes with ACLs too, which may be all of them."""
+
+    def __init__(self, with_acls: bool) -> None:
+        self.with_acls = with_acls
+        self.ttls: "Dict[bytes, str]" = {}
+        self.acls: "Dict[bytes, Forms]" = {}
+        self.sessions: "Set[bytes]" = set()
+        self.of_snapshot: "Dict[str, str]" = {}
+        self.largest = 0
+        self.records = 0
+        self.size = 0
+
+    def count(self, size: int) -> None:
+        self.largest = max(self.largest, size)
+        self.records += 1
+        self.size += size
+        if self.records > MOST_RECORDS or self.size > MOST_BYTES:
+            raise Incomplete("it is too large to be searched")
+
+    def read_newest_snapshot(self, folder: str) -> int:
+        """Returns its zxid; 0 if there is none. Like a start, it skips a snapshot that is still being written."""
+        entries(folder)  # raises if the folder cannot be listed
+        snapshots = list_data_files(folder, b"snapshot.")
+        for snapshot in reversed(snapshots):
+            path = os.fsdecode(snapshot.path)
+            if path.endswith(".snappy"):
+                raise Incomplete("it is compressed with snappy")
+            try:
+                with open_file(path) as file:
+                    self.read_snapshot(Fields(gzip.GzipFile(fileobj=file) if path.endswith(".gz") else file), path)
+                return snapshot.zxid
+            except (OSError, ValueError, struct.error, EOFError, zlib.error):
+                # what it has found stays true, unless a later transaction changes it
+                self.largest = self.records = self.size = 0
+        if snapshots:
+            raise Incomplete("no snapshot can be read")
+        return 0
+
+    def read_snapshot(self, fields: Fields, name: str) -> None:
+        if not fields.read(16).startswith(b"ZKSN"):
+            raise ValueError(name)
+        for _ in range(fields.number()):
+            self.sessions.add(fields.read(8))
+            fields.number()  # its timeout
+        acls = {}
+        for _ in range(fields.number()):
+            number = fields.read(8)
+            acls[number] = fields.acl()
+
+        for path in iter(fields.buffer, b"/"):
+            self.count(len(fields.buffer()))
+            number, owner = STAT.unpack(fields.read(STAT.size))
+            if owner[:3] in TTL_OWNERS and owner != CONTAINER:
+                self.ttls[path] = TTL_OWNERS[owner[:3]]
+            if self.with_acls and acls.get(number):
+                self.acls[path] = acls[number]
+
+        end = fields.read(1024)
+        if not end.endswith(SNAPSHOT_END):
+            raise ValueError(name)
+        if len(end) > SEAL_BYTES:
+            has_only_zxid = len(end) == SEAL_BYTES + 8 + SEAL_BYTES
+            self.of_snapshot["only-zxid" if has_only_zxid else "digest"] = os.path.basename(name)
+
+    def read_logs(self, folder: str, last: int) -> None:
+        entries(folder)
+        logs = list_data_files(folder, b"log.")
+        replayed = [log for log in logs if log.zxid <= last][-1:] + [log for log in logs if log.zxid > last]
+        # the newest log has no header until its first write
+        for path in filter(has_log_header, (log.path for log in replayed)):
+            with open_file(path) as file:
+                reader = LogReader(file)
+                for _, zxid, body in reader:
+                    self.count(len(body))
+                    if is_gap(last, zxid):
+                        raise Incomplete("its logs have a gap")
+                    if zxid > last:
+                        last = zxid
+                        self.read_transaction(body)
+            if reader.fails_start:
+                raise Incomplete("a log is damaged")
+
+    def read_transaction(self, body: bytes) -> None:
+        session, kind = HEADER.unpack_from(body)
+        if kind == CREATE_SESSION:
+            self.sessions.add(session)
+        elif kind == CLOSE_SESSION:
+            self.sessions.discard(session)
+
+        fields = Fields(io.BytesIO(body[HEADER.size :]))
+        if kind != MULTI:
+            self.apply(kind, fields)
+            return
+        operations = [(fields.number(), fields.buffer()) for _ in range(fields.number())]
+        if all(kind != ERROR for kind, _ in operations):
+            for kind, record in operations:
+                self.apply(kind, Fields(io.BytesIO(record)))
+
+    def apply(self, kind: int, fields: Fields) -> None:
+        if kind in DELETES:
+            path = fields.buffer()
+            self.ttls.pop(path, None)
+            self.acls.pop(path, None)
+        elif kind in CREATES or kind == SET_ACL:
+            path = fields.buffer()
+            if kind == CREATE_TTL:
+                self.ttls[path] = "ttl"
+            if kind != SET_ACL:
+                fields.buffer()  # its value
+            if self.with_acls:
+                self.acls[path] = fields.acl()
+
+    def examples(self) -> "Dict[str, str]":
+        paths = {kind: path for path, kind in self.ttls.items()}
+        examples = {kind: shown(path) for kind, path in paths.items()}
+        highest = max(self.sessions, default=b"")
+        if highest >= b"\x80":
+            examples["negative-session"] = highest.hex()
+        if highest >= b"\xff":
+            examples["session-of-255"] = highest.hex()
+        return dict(examples, **self.of_snapshot)
+
+    def acl_uses(self) -> "List[Dict[str, Any]]":
+        """Without zkprov's own rights, which the check `ledger rights` judges."""
+        paths = {}
+        for path, forms in self.acls.items():
+            if not (path + b"/").startswith(OWN_ZNODES):
+                paths.update(dict.fromkeys(forms, path or b"/"))
+        return [
+            {"scheme": scheme, "hash_length": hash_length, "separators": separators, "path": shown(path)}
+            for (scheme, hash_length, separators), path in paths.items()
+        ]
+
+
+def data_needs(snapshots: str, logs: str, with_acls: bool) -> "Dict[str, Any]":
+    """`snapshots`, `logs`: the folders `version-2`."""
+    search = Search(with_acls)
+    why = ""
+    try:
+        search.read_logs(logs, search.read_newest_snapshot(snapshots))
+    except Incomplete as incomplete:
+        why = str(incomplete)
+    except (OSError, ValueError, struct.error):
+        why = "it cannot be read"
+    return {"examples": search.examples(), "acls": search.acl_uses(), "largest": search.largest, "why_incomplete": why}

@@ -1,0 +1,74 @@
+"""The settings that the data may depend on, now and at the next start. `zkprov.checks.gates.data_settings` judges them."""
+
+import os
+import re
+
+from ..files.data_needs import data_needs
+from ..files.zoo_cfg import settings_in
+from ..logins.names import SETTING_PREFIX, properties_in
+from ..process.java_command import expanded
+from ..process.java_options import started_options
+from ..secrets.disclosure import public_value
+from ..shell.words import UNKNOWN
+from .access import data_folders_in
+from .options import start_time
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any, Dict, List
+
+    from .command import StartCommand
+
+OF_LOADING = re.compile(
+    r"jute\.maxbuffer|zookeeper\.(extendedTypesEnabled|emulate353TTLNodes|jute\.maxbuffer\.extrasize"
+    r"|digest\.enabled|serializeLastProcessedZxid\.enabled)"
+)
+OF_ACLS = re.compile(
+    r"zookeeper\.(authProvider\..+|DigestAuthenticationProvider\.(digestAlg|enabled)"
+    r"|kerberos\.remove(Host|Realm)FromPrincipal|security\.auth_to_local)"
+)
+
+
+def read_data_settings(command: "StartCommand") -> "Dict[str, Any]":
+    """The fields of `DataSettings`. The data is searched only if the next start may differ from the last one."""
+    wanted = command.wanted
+    server = command.server
+    next_flags = command.next_flags() if command.start.classpath else None
+    if server:
+        started = started_options(server)
+    elif next_flags is None:
+        return {}
+    else:
+        started = next_flags + (["@" + wanted["config_dir"] + "/jvm_flags"] if "jvm_flags" in command.planned else [])
+
+    flags = [flag for option in started for flag in expanded(option)]
+    lines = settings_in(command.zoo_cfg)
+    present = relevant(flags, lines)
+    following = relevant(flags if next_flags is None else with_known_values(next_flags, flags), command.next_settings())
+    changed = {name for name, _ in present.items() ^ following.items()}
+    facts: "Dict[str, Any]" = {"present": public(present), "next": public(following)}
+
+    # only the data shows what an edited file had before
+    may_be_edited = not server or flags != started or os.path.getmtime(command.zoo_cfg) > start_time(server)
+    may_differ = changed or wanted["release"] or (may_be_edited and not wanted["is_routine"])
+    folders = data_folders_in(lines)
+    if may_differ and folders and wanted["is_tried"]:
+        facts["needs"] = data_needs(folders[0], folders[1], with_acls=any(map(OF_ACLS.fullmatch, changed)))
+    return facts
+
+
+def with_known_values(next_flags: "List[str]", flags: "List[str]") -> "List[str]":
+    """A property whose value a program gives counts as unchanged."""
+    unknown = tuple(flag.partition("=")[0] + "=" for flag in next_flags if UNKNOWN in flag)
+    return [flag for flag in next_flags if UNKNOWN not in flag] + [flag for flag in flags if flag.startswith(unknown)]
+
+
+def relevant(flags: "List[str]", lines: "Dict[str, str]") -> "Dict[str, str]":
+    """A line of zoo.cfg replaces a flag."""
+    properties = properties_in(flags)
+    properties.update((SETTING_PREFIX + key, value.strip()) for key, value in lines.items())
+    return {name: value for name, value in properties.items() if OF_LOADING.fullmatch(name) or OF_ACLS.fullmatch(name)}
+
+
+def public(properties: "Dict[str, str]") -> "Dict[str, str]":
+    return {name: public_value(name, value) for name, value in properties.items()}

@@ -40,7 +40,7 @@ def test_a_setting_stays_while_the_data_needs_it(make_lab: MakeLab, tmp_path: Pa
     zoo_cfg = Path(zk1.zoo_cfg)
     zoo_cfg.write_text(zoo_cfg.read_text().replace("extendedTypesEnabled=true", ""))
     zkprov("restart", "--only", "zk1", *QUICK, *SLOW).expect(4, LOSS)
-    zkprov("ok-to-stop", "zk1", *SLOW).expect(4, LOSS)
+    zkprov("ok-to-stop", "zk1", *SLOW).expect(3, LOSS)
     zkprov("ok-to-stop", "zk1", "--accept", "data-loss", *SLOW).expect(0)
     having(TTL)("plan", "restart", "--config", *SLOW).expect(0)
     kill(lab, 1)

@@ -19,8 +19,8 @@ from zkprov.model.suggestion import manual_step
 
 DATA_LOSS = "data-loss"
 """The word for `--accept` with which a server may start without a setting that its data needs."""
-KEEP_SETTING = manual_step("restore the former setting, or first delete or change the znodes that need it")
-ACCEPT_LOSS = manual_step(f"if you can do without these znodes, add --accept {DATA_LOSS}")
+KEEP_SETTING = manual_step("keep the former setting, or first delete or change those znodes")
+ACCEPT_LOSS = manual_step(f"to give them up, add --accept {DATA_LOSS}; TTL znodes then differ between the servers")
 
 EMULATION = "emulate353TTLNodes"
 DIGESTS = "digest.enabled"
@@ -204,7 +204,9 @@ class SettingChange:
 
 def settings_of_container(disk: Disk, new: Recreation, former_flags: Mapping[str, str] | None) -> DataSettings:
     """What zkprov cannot predict counts as unchanged. `former_flags`: those in the present definition; None if unknown."""
-    flags = disk.flags.properties if disk.flags else former_flags or new.flags or {}
+    flags = former_flags if former_flags is not None else new.flags or {}
+    if disk.flags is not None:
+        flags = {**(former_flags or {}), **disk.flags.properties}
     new_flags = flags
     if new.flags is not None and new.flags != former_flags:
         # a script may take a value from a variable

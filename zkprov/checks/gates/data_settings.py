@@ -128,7 +128,7 @@ class SettingChange:
         elif self._new.has(EXTENDED_TYPES):
             is_new = self._old.emulates or not self._old.has(EXTENDED_TYPES)
             if is_new and (TTL_BYTE in first_bytes or Content.SESSION_OF_255 in examples):
-                text = f"with {EXTENDED_TYPES}, it cannot load ephemeral znodes from server id {TTL_BYTE}"
+                text = f"with {EXTENDED_TYPES}, it misreads or fails at ephemeral znodes from server id {TTL_BYTE}"
                 yield Loss(text, is_new, stops_start=True)
 
     def _snapshots(self) -> Iterator[Loss]:

@@ -19,7 +19,7 @@ USUAL_IDS = range(1, 256)
 """The ids that zkprov chooses from."""
 HIGHEST_WITH_TTL = 254
 TTL_BYTE = 0xFF
-"""With `extendedTypesEnabled`, this first byte of an owner marks a TTL znode, and all servers fail at such a session's znodes."""
+"""With `extendedTypesEnabled`, this first byte of an owner marks a TTL znode, so no session may begin with it."""
 EXTENDED_TYPES = "extendedTypesEnabled"
 
 

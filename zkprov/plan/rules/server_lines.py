@@ -43,7 +43,7 @@ def refuse_id_with_ttl(
     with_ttl = [host for host, values in settings.items() if has_extended_types(values)]
     if not with_ttl:
         return None
-    effect = "an ephemeral znode of one of its clients would stop all servers"
+    effect = "servers take its clients' ephemeral znodes for TTL znodes, or fail at them"
     remedy = f"add {name} with a zkprov_id of at most {HIGHEST_WITH_TTL}"
     if may_observe:
         effect = f"a server with an id above {HIGHEST_WITH_TTL} cannot lead"

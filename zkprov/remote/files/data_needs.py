@@ -29,8 +29,9 @@ HEADER = struct.Struct(">8s20xi")
 """The session and the type of a transaction."""
 SEAL_BYTES = 8 + len(SNAPSHOT_END)
 CONTAINER = b"\x80" + bytes(7)
-TTL_OWNERS = {b"\xff\0\0": "ttl", b"\x80\0\0": "old-ttl"}
-"""A session has a time in its second and third byte."""
+TTL_MARK = b"\xff\0\0"
+TTL_OWNERS = {TTL_MARK: "ttl", b"\x80\0\0": "old-ttl"}
+"""The sessions of the servers 255 and 128 begin alike, if they were started within 4.6 hours after the boot."""
 OWN_ZNODES = (b"/zkprov/", b"/zookeeper/")
 
 # ZooDefs.OpCode
@@ -89,7 +90,8 @@ class Search:
 
     def __init__(self, with_acls: bool) -> None:
         self.with_acls = with_acls
-        self.ttls: "Dict[bytes, str]" = {}
+        self.ttl_owners: "Dict[bytes, bytes]" = {}
+        self.closed_sessions: "Set[bytes]" = set()
         self.acls: "Dict[bytes, Forms]" = {}
         self.sessions: "Set[bytes]" = set()
         self.of_snapshot: "Dict[str, str]" = {}
@@ -138,7 +140,7 @@ class Search:
             self.count(len(fields.buffer()))
             number, owner = STAT.unpack(fields.read(STAT.size))
             if owner[:3] in TTL_OWNERS and owner != CONTAINER:
-                self.ttls[path] = TTL_OWNERS[owner[:3]]
+                self.ttl_owners[path] = owner
             if self.with_acls and acls.get(number):
                 self.acls[path] = acls[number]
 
@@ -172,7 +174,7 @@ class Search:
         if kind == CREATE_SESSION:
             self.sessions.add(session)
         elif kind == CLOSE_SESSION:
-            self.sessions.discard(session)
+            self.closed_sessions.add(session)
 
         fields = Fields(io.BytesIO(body[HEADER.size :]))
         if kind != MULTI:
@@ -186,21 +188,22 @@ class Search:
     def apply(self, kind: int, fields: Fields) -> None:
         if kind in DELETES:
             path = fields.buffer()
-            self.ttls.pop(path, None)
+            self.ttl_owners.pop(path, None)
             self.acls.pop(path, None)
         elif kind in CREATES or kind == SET_ACL:
             path = fields.buffer()
             if kind == CREATE_TTL:
-                self.ttls[path] = "ttl"
+                self.ttl_owners[path] = TTL_MARK
             if kind != SET_ACL:
                 fields.buffer()  # its value
             if self.with_acls:
                 self.acls[path] = fields.acl()
 
     def examples(self) -> "Dict[str, str]":
-        paths = {kind: path for path, kind in self.ttls.items()}
+        sessions = self.sessions | self.closed_sessions
+        paths = {TTL_OWNERS[owner[:3]]: path for path, owner in self.ttl_owners.items() if owner not in sessions}
         examples = {kind: shown(path) for kind, path in paths.items()}
-        highest = max(self.sessions, default=b"")
+        highest = max(self.sessions - self.closed_sessions, default=b"")
         if highest >= b"\x80":
             examples["negative-session"] = highest.hex()
         if highest >= b"\xff":

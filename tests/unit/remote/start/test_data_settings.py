@@ -49,6 +49,12 @@ def test_finds_the_ttl_znodes_that_exist(tmp_path: Path, nodes: list, operations
     assert (needs.examples.keys() - {Content.DIGEST}, needs.why_incomplete) == (expected, "")
 
 
+@pytest.mark.parametrize("session", [TTL_MARK + 5000, CONTAINER + 5000])
+def test_a_session_from_a_freshly_booted_host_is_no_ttl(tmp_path: Path, session: int) -> None:
+    zk.disk(tmp_path, [zk.body(1, zk.opened(), session=session)], nodes=[zk.node("/lock", owner=session)])
+    assert needs_in(tmp_path).examples.keys().isdisjoint({Content.TTL, Content.OLD_TTL})
+
+
 def test_reports_only_the_forms_of_acls(tmp_path: Path) -> None:
     password = [(31, "digest", "app:" + "x" * 28)]
     needs = after(

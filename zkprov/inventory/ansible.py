@@ -165,7 +165,8 @@ def _ask(path: str) -> tuple[bytes, list[Finding]]:
 
     files = source_files(path)
     misread = check_files(files)
-    ended = _attempt("ansible-inventory", [*inventory_arguments(path), "--list"], path)
+    # From 2.22 on, Ansible masks vaulted values in what it displays, but not in a file. This file is our pipe.
+    ended = _attempt("ansible-inventory", [*inventory_arguments(path), "--list", "--output=/dev/stdout"], path)
     if ended.code != 0:
         raise failure(ended.stderr, files, path)
     groups = _document(ended.answer, path)

@@ -11,6 +11,7 @@ from zkprov.inventory.findings import Finding, looks_like_inventory, skipped
 from zkprov.inventory.source_files import Kind, SourceFile
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.sources import inventory_options
+from zkprov.model.security.ansible_mask import MASK
 from zkprov.model.text.saved_text import is_utf16
 
 _LABEL = re.compile(r"^\[?(?:ERROR|WARNING)\]?[:!]?\s*", re.MULTILINE)
@@ -39,7 +40,13 @@ def skipped_findings(stderr: str, files: Sequence[SourceFile], path: str, groups
 def _unparsed(stderr: str, files: Sequence[SourceFile]) -> list[SourceFile]:
     printed = set(_UNPARSED.findall(_squeezed(stderr)))
     sources = (file for file in files if file.kind in (Kind.HOSTS, Kind.PROGRAM, Kind.UNREAD))
-    return [file for file in sources if _printed_path(file) in printed or is_utf16(file.content)]
+    return [file for file in sources if _is_among(file, printed) or is_utf16(file.content)]
+
+
+def _is_among(file: SourceFile, printed_paths: Collection[str]) -> bool:
+    """Ansible masks each part of a path that is also a secret, such as a folder with the name of a vaulted user."""
+    patterns = (re.escape(printed).replace(re.escape(MASK), ".+") for printed in printed_paths)
+    return any(re.fullmatch(pattern, _printed_path(file)) for pattern in patterns)
 
 
 def _why_unparsed(file: SourceFile, stderr: str, path: str) -> BadInput:
@@ -98,7 +105,7 @@ def _messages_before_skipping(file: SourceFile, stderr: str) -> str:
     start = 0
     for end in re.finditer(r"as\s+an\s+inventory\s+source", stderr):
         part = stderr[start : end.end()]
-        if _printed_path(file) in _UNPARSED.findall(_squeezed(part)):
+        if _is_among(file, _UNPARSED.findall(_squeezed(part))):
             return part
         start = end.end()
     return stderr

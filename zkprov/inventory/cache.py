@@ -31,7 +31,7 @@ from zkprov.model.limits import INVENTORY_TOTAL, TooLarge
 
 KEPT = 64
 """How many answers the cache keeps, the newest ones. Each edit of an inventory adds another."""
-_FORMAT = 10
+_FORMAT = 11
 _NONCE_BYTES = 12
 _WORD = re.compile(r"[^\W_]+")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, NamedTuple
 
 from zkprov.inventory.ansible import VAULTED, UncachedAnswer, decrypt
-from zkprov.inventory.templated_values import holds_template, rendered_secret, without_final_breaks
+from zkprov.inventory.templated_values import check_not_masked, holds_template, rendered_secret, without_final_breaks
 from zkprov.inventory.variable_names import PASSWORD, QUORUM_SASL, SASL, SASL_USERS, SECRETS
 from zkprov.model.errors import BadInput
 
@@ -70,4 +70,5 @@ class _HostSecrets:
             # INI files and YAML turn a password of digits into a number
             what = "a number, not a password: put it in quotes" if type(value) in (int, float) else "not a password"
             raise BadInput(f"{name} is {what}", place=f"{self._path}: {self._host}", remedy=remedy)
+        check_not_masked({name: value}, f"{self._path}: {self._host}")
         return value

@@ -9,7 +9,7 @@ import os
 import threading
 
 from zkprov.inventory.ansible import configured_become_password, listing
-from zkprov.inventory.templated_values import rendered_secrets
+from zkprov.inventory.templated_values import check_not_masked, rendered_secrets
 from zkprov.inventory.variable_names import BECOME_PASSWORDS
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import BECOME_PASSWORD, Inventory, InventoryHost, SudoPassword
@@ -62,6 +62,7 @@ def _read_variables(inventory: Inventory) -> dict[str, SudoPassword]:
     values = rendered_secrets(listed, asked, inventory.path) if asked else {}
     passwords = {}
     for name, (variable,) in asked.items():
+        check_not_masked(values[name], f"{inventory.path}: {name}")
         value = values[name][variable]
         if value in (None, ""):
             continue

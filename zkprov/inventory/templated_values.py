@@ -29,6 +29,7 @@ from zkprov.limited_read import read_bytes
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.sources import inventory_options
 from zkprov.model.limits import INVENTORY_ANSWER, SYSTEM_FILE
+from zkprov.model.security.ansible_mask import MASK
 from zkprov.model.text.saved_text import odd_character
 from zkprov.resources import resource_folder
 from zkprov.system.waiting import Deadline
@@ -86,7 +87,17 @@ def with_values(listed: Listing, hosts: Sequence[str], path: str) -> Listing:
             variables[host] = written[host] | _decrypted(rendered, written[host])
 
     in_effect = {host: effective(values, listed.settings) for host, values in variables.items()}
+    for host in hosts:
+        check_not_masked(in_effect[host], f"{path}: {host}")
     return msgspec.structs.replace(listed, variables=in_effect)
+
+
+def check_not_masked(variables: Mapping[str, object], place: str) -> None:
+    """Raises `BadInput` for a value with Ansible's mask, as from a program that passes Ansible's output on."""
+    for name, value in variables.items():
+        if MASK in str(value):
+            remedy = "write the true value; a program gets it from: ansible-inventory --list --output /dev/stdout"
+            raise BadInput(f"{name} has {MASK}, which Ansible prints in place of a secret", place=place, remedy=remedy)
 
 
 def _to_render(variables: Mapping[str, Any]) -> list[str]:

@@ -201,7 +201,15 @@ def test_exit_codes_are_described_alike_everywhere() -> None:
 def test_every_environment_variable_is_documented() -> None:
     files = [path for path in (ROOT / "zkprov").rglob("*.py") if "remote" not in path.parts]
     read = {name for path in files for name in re.findall(r"\b(?:ZKPROV|XDG)_[A-Z_]+", path.read_text())}
-    ours = {"ZKPROV_VALUES", "ZKPROV_LOG_PIPE", "ZKPROV_PLAY", "ZKPROV_HOST", "ZKPROV_PHASE", "ZKPROV_RUN"}
+    ours = {
+        "ZKPROV_VALUES",
+        "ZKPROV_LOG_PIPE",
+        "ZKPROV_PLAY",
+        "ZKPROV_PLAY_REPORT",
+        "ZKPROV_HOST",
+        "ZKPROV_PHASE",
+        "ZKPROV_RUN",
+    }
     assert read - ours == set(man_page.ENVIRONMENT)
 
 

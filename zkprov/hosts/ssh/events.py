@@ -9,7 +9,8 @@ from typing import Any
 import msgspec
 
 from zkprov.model.config.line_diff import line_diff
-from zkprov.model.disclosure import public_text
+from zkprov.model.disclosure import HIDDEN, public_text
+from zkprov.model.security.ansible_mask import MASK
 
 _PROJECT = re.compile(r"\A.*/\.play-[^/]+/project/")
 """The temporary folder with the copies of all playbooks."""
@@ -22,11 +23,20 @@ class PlaySummary(msgspec.Struct):
     """`task`: the one that runs or has failed. `failed`: Ansible's result of the failure. For the rest, see `PlayResult`."""
 
     changed: int = 0
-    facts: dict[str, Any] = {}
     diff: list[str] = []
     task: str = ""
     failed: dict[str, Any] | None = None
     unreachable: bool = False
+
+
+class PlayReport(msgspec.Struct, frozen=True):
+    """What `callback_plugins/zkprov_report.py` writes. Decide on this, because Ansible may mask any part of an event's result.
+
+    `facts`: see `PlayResult`. `problem_kind`: see `PlayFailed`.
+    """
+
+    facts: dict[str, Any] = {}
+    problem_kind: str = ""
 
 
 def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | None:
@@ -48,7 +58,7 @@ def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | 
     if changed:
         summary.changed += 1
     if outcome == "ok":
-        _add_result(summary, result)
+        summary.diff += diff_of(result.get("diff"))
     elif outcome in ("failed", "unreachable") and not data.get("ignore_errors"):
         summary.failed = result
         summary.unreachable = outcome == "unreachable"
@@ -64,15 +74,6 @@ def read_event(event: dict[str, Any], summary: PlaySummary) -> dict[str, Any] | 
     if outcome in ("failed", "unreachable"):
         line["message"] = message_of(result)
     return line
-
-
-def _add_result(summary: PlaySummary, result: Mapping[str, Any]) -> None:
-    """Adds the facts and the diff of a task that has succeeded."""
-    ansible_facts = result.get("ansible_facts") or {}
-    facts = result.get("zkprov_result") or ansible_facts.get("zkprov_result")
-    if isinstance(facts, dict):
-        summary.facts = {**summary.facts, **facts}
-    summary.diff += diff_of(result.get("diff"))
 
 
 def _is_censored(result: Mapping[str, Any]) -> bool:
@@ -140,4 +141,9 @@ def message_of(result: Mapping[str, Any]) -> str:
 def condensed(text: str) -> str:
     """At most 400 characters in one line, with only harmless values."""
     line = re.sub(r"\s+", " ", "".join(c if c.isprintable() else " " for c in text)).strip()
-    return public_text(line)[:_MOST_CHARACTERS]
+    return without_mask(public_text(line))[:_MOST_CHARACTERS]
+
+
+def without_mask(text: str) -> str:
+    """In a pasted command, a shell would take Ansible's mask for a variable, and act on another path."""
+    return text.replace(MASK, HIDDEN)

@@ -26,6 +26,7 @@ from zkprov import debug_log
 from zkprov.debug_log import Exchange, Shown
 from zkprov.hosts.own_files import plain_files
 from zkprov.hosts.ssh.events import (
+    PlayReport,
     PlaySummary,
     condensed,
     message_of,
@@ -33,6 +34,7 @@ from zkprov.hosts.ssh.events import (
     place_of_task,
     read_event,
     unnamed_task,
+    without_mask,
 )
 from zkprov.hosts.ssh.ssh_args import VARIABLE, ssh_extra_args
 from zkprov.limited_read import read_bytes, read_tail
@@ -48,6 +50,7 @@ from zkprov.system.waiting import Deadline
 TIMEOUT_S = 600.0
 # Environment variable of all processes of a play, by which those of an interrupted one are found.
 _MARK = "ZKPROV_PLAY"
+_REPORT = "report.json"
 HOOKS = ("before-", "after-")
 
 
@@ -287,7 +290,7 @@ class Plays:
                 forks=1,
                 cmdline=" ".join(option for option, is_set in options.items() if is_set) or None,
                 passwords=passwords,
-                envvars=self._environment(play.work.name),
+                envvars=self._environment(play.work),
                 settings={"pexpect_timeout": 0.2},
                 event_handler=handle_event,
                 # without it, ansible-runner replaces our signal handlers
@@ -306,7 +309,8 @@ class Plays:
         if runner.status != "successful":
             raise self._error_of(play, runner.status, summary, ansible_error)
         seconds = round(time.monotonic() - began, 3)
-        return PlayResult(changed=summary.changed, facts=summary.facts, diff=tuple(summary.diff), seconds=seconds)
+        facts = _read_report(play.work).facts
+        return PlayResult(changed=summary.changed, facts=facts, diff=tuple(summary.diff), seconds=seconds)
 
     def _error_of(self, play: _Play, status: str, summary: PlaySummary, ansible_error: str) -> ZkprovError:
         """Why a play was not successful. `status`: that of ansible-runner."""
@@ -335,8 +339,8 @@ class Plays:
             f"{task}: {reason}",
             place=host,
             task=summary.task,
-            kind=str(reported.get("kind", "")),
-            remedy=str(reported.get("remedy") or run_manually),
+            kind=_read_report(play.work).problem_kind,
+            remedy=without_mask(str(reported.get("remedy") or run_manually)),
         )
 
     def _inventories(self, work: Path) -> list[str]:
@@ -358,7 +362,7 @@ class Plays:
             options += f" -e zkprov_host={play.host} -e zkprov_phase={phase}"
         return f"ansible-playbook {options} {folder.absolute() / play.playbook.name} -vv"
 
-    def _environment(self, mark: str) -> dict[str, str]:
+    def _environment(self, work: Path) -> dict[str, str]:
         """Variables for Ansible, in addition to the operator's environment and ansible.cfg."""
         return {
             "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ.get('PATH', os.defpath)}",
@@ -372,7 +376,8 @@ class Plays:
             "ANSIBLE_INVENTORY_UNPARSED_FAILED": "True",
             "ANSIBLE_LOCALHOST_WARNING": "False",
             "ANSIBLE_DEPRECATION_WARNINGS": "False",
-            _MARK: mark,
+            _MARK: work.name,
+            "ZKPROV_PLAY_REPORT": str(work.absolute() / _REPORT),
             **without_private(),
         }
 
@@ -433,6 +438,14 @@ def _passwords() -> dict[str, str]:
     """Ansible's prompt → the password of `-K`. It is typed on Ansible's terminal, so that no file or environment has it."""
     password = os.environ.get(BECOME_PASSWORD)
     return {r"(BECOME|SUDO) password: $": password} if password else {}
+
+
+def _read_report(work: Path) -> PlayReport:
+    """Empty if no task has reported anything, or if the disk was full."""
+    try:
+        return msgspec.json.decode(read_bytes(work / _REPORT, SYSTEM_FILE), type=PlayReport)
+    except (FileNotFoundError, msgspec.DecodeError):
+        return PlayReport()
 
 
 def _ansible_error(work: Path) -> str:

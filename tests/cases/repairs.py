@@ -17,6 +17,7 @@ def repaired(made: FakeSurvey, words: list[str]) -> Plan | Refusal | None:
     """`repair`, with any of:
 
     `none=zk1`, `other=zk1`: its zoo.cfg has no digest, or that of another password
+    `masked=zk1`: its zoo.cfg has the digest of Ansible's mask
     `refuses=zk1`: its server refuses the password
     `owner`: the password may write the ledger
     `purged`: no disk has the last dynamic file
@@ -32,6 +33,7 @@ def repaired(made: FakeSurvey, words: list[str]) -> Plan | Refusal | None:
 
     digests = dict.fromkeys((f.name for f in made.servers), Digest.OURS)
     digests |= dict.fromkeys(given.get("none", ()), Digest.NONE) | dict.fromkeys(given.get("other", ()), Digest.OTHER)
+    digests |= dict.fromkeys(given.get("masked", ()), Digest.MASKED)
     accepted = {f.name: f.name not in given.get("refuses", ()) for f in made.servers if f.serving}
     checked = may_have_stranded_writes(topology_of(made.survey, made.live), made.live)
     request = RepairRequest(

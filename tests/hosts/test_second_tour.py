@@ -10,11 +10,16 @@ from pathlib import Path
 
 import pexpect
 import pytest
+from ansible.parsing.vault import VaultLib, VaultSecret
 
 from tests.hosts.conftest import MakeMachines
 from tests.hosts.machines import Machines
+from tests.hosts.rights import administered_znodes
 from tests.pace import patient
 from tests.quick_start import PAGE, Place, Typed, commands_for
+from zkprov.connect.keyring import Credentials
+from zkprov.model.cluster.server import HostPort
+from zkprov.model.security.ansible_mask import MASKED_LOGIN
 
 pytestmark = pytest.mark.real
 ROOT = Path(__file__).parents[2]
@@ -36,6 +41,7 @@ class Reader:
 
     def __init__(self, machines: Machines, archive: tuple[Path, str], folder: Path) -> None:
         self.folder = folder / "checkout"
+        self.machines = machines
         self.home = folder / "home"
         self.folder.mkdir()
         self.home.mkdir()
@@ -125,3 +131,11 @@ def test_the_tour_on_own_machines(reader: Callable[[], Reader]) -> None:
     for word in ("cp -r inventory/example", "ansible-vault", "bootstrap", "status", "add-node zk4", "plan configure"):
         assert word in commands
     assert (follows.home / ".kafka-vault").stat().st_mode & 0o077 == 0
+
+    key = VaultSecret((follows.home / ".kafka-vault").read_bytes().strip())
+    vault = VaultLib([("default", key)]).decrypt((follows.folder / "kafka/group_vars/kafka_zk/vault.yml").read_bytes())
+    _, password = vault.decode().split()
+    for machine in follows.machines:
+        at = HostPort(machine.address, 2181)
+        assert "/zookeeper/config" in administered_znodes(at, Credentials(("digest", f"super:{password}")))
+        assert administered_znodes(at, Credentials(("digest", MASKED_LOGIN))) == []

@@ -27,6 +27,7 @@ class Gate(StrEnum):
     ONE_LEADER = "one leader"
     ONE_QUORUM = "one quorum"
     PACE = "pace"
+    PASSWORDS = "passwords"
     PREFLIGHT = "preflight"
     RELEASE = "release"
     DISK_SPACE = "room"

@@ -291,6 +291,7 @@ def check(args: CheckArguments) -> None:
         if args.trees:
             health, compared = _compare_trees(watcher, health, args.subtree or "/", max_znodes)
         health = watcher.with_brokers(health)
+        health = watcher.with_passwords(health)
 
     monitoring.publish(health, _print(health, args.output, is_check=True, trees=compared))
     overall = health.overall

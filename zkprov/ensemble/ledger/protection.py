@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from zkprov.ensemble import acls
 from zkprov.model.security.acls import ANYONE, READ, WRITE, Acl, Identity, Right, is_open, writers, written_only_by
+from zkprov.model.security.ansible_mask import public_identities
 
 if TYPE_CHECKING:
     from kazoo.client import KazooClient
@@ -20,7 +21,10 @@ RUN = f"{ROOT}/run"
 CLOSED = f"{ROOT}/closed"
 SINCE = f"{CLOSED}/since"
 FOLDERS = (f"{ROOT}/members", f"{ROOT}/retired")
-ENTRIES = (*FOLDERS, *(f"{ROOT}/{name}" for name in ("ensemble", "run", "lock", "clock", "canary", "paused")))
+ENTRIES = (
+    *FOLDERS,
+    *(f"{ROOT}/{name}" for name in ("ensemble", "run", "lock", "clock", "canary", "paused", "brokers")),
+)
 MOST = 1000
 """How many entries of a folder are checked, as in a survey."""
 
@@ -47,7 +51,7 @@ def _protected_since(client: KazooClient, by_path: Mapping[str, acls.VersionedAc
     closed = by_path.get(CLOSED)
     if closed is None or closed.version != 0 or not written_only_by(closed.acl, _trusted(by_path, ours)):
         return None
-    if any(is_open(by_path[path].acl) for path in (ROOT, RUN) if path in by_path):
+    if any(_is_public(by_path[path].acl, ours) for path in (ROOT, RUN) if path in by_path):
         return None
 
     try:
@@ -66,7 +70,7 @@ def close_ledger(client: KazooClient, acl: list[Any], ours: Set[Identity]) -> tu
     from kazoo.exceptions import NoAuthError, NodeExistsError
 
     by_path = acls.read_all(client, (acls.CONFIG, CLOSED, ROOT, *ENTRIES))
-    has_open_znode = any(is_open(znode.acl) for znode in by_path.values())
+    has_open_znode = any(_is_public(znode.acl, ours) for znode in by_path.values())
     if not has_open_znode and _protected_since(client, by_path, ours) is not None:
         return ()
     if _hides_others(_config_acl(by_path), ours):
@@ -94,6 +98,11 @@ def close_ledger(client: KazooClient, acl: list[Any], ours: Set[Identity]) -> tu
             correct(f"{folder}/{child}" for child in acls.children(client, folder)[:MOST])
         _create_record(client, acl)
     return tuple(corrected)
+
+
+def _is_public(acl: Acl, ours: Set[Identity]) -> bool:
+    """Whether any client can write. The masked password counts once zkprov has another, since it stays in the ACLs."""
+    return is_open(acl) or bool(public_identities(acl) - ours)
 
 
 def _config_acl(by_path: Mapping[str, acls.VersionedAcl]) -> Acl:

@@ -39,9 +39,9 @@ class Seal:
 
         Raises BadInput if Java could not read the file, because its secrets cannot be found.
         """
-        return masked(name, text, self._sealed)
+        return masked(name, text, self.value)
 
-    def _sealed(self, secret: str) -> str:
+    def value(self, secret: str) -> str:
         digest = hmac.new(self._key, secret.encode("utf-8", "surrogateescape"), hashlib.sha256).hexdigest()
         return f"(hidden:{digest[:32]})"
 

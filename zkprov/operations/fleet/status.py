@@ -49,6 +49,7 @@ class _WatchedEnsemble:
     def add_readiness(self) -> None:
         if self.health is not None:
             self.health = self.watcher.with_readiness(self.health)
+            self.health = self.watcher.with_passwords(self.health)
 
     def is_settled(self, health: Health) -> bool:
         """Whether another survey would show nothing new."""

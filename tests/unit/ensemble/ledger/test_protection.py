@@ -81,6 +81,18 @@ def test_an_open_ledger_is_closed_and_its_old_run_is_not_trusted(ensemble: Ensem
     assert mine.is_run_trusted(ours(operator))
 
 
+def test_the_masked_password_loses_the_ledger_once_it_is_replaced(ensemble: Ensemble, operator: Client) -> None:
+    masked = Identity("digest", "super:9B00Wg5jnKmoHrs/VbR9+HUlFqs=")
+    former = ensemble.client(SUPER, masked)
+    assert begin(former).is_run_trusted(ours(former)), "a run with that password can still be resumed"
+    former.create_async("/zkprov/brokers", b"", ledger(former).acl).get()
+
+    mine = ledger(operator)
+    assert not mine.is_run_trusted(ours(operator))
+    mine.restrict_acls(ours(operator))
+    assert not ensemble.writable(ensemble.client(masked))
+
+
 def test_the_first_command_of_an_ensemble_may_close_a_ledger_that_does_not_exist(
     ensemble: Ensemble, operator: Client
 ) -> None:

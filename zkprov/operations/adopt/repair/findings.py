@@ -34,9 +34,10 @@ MOST_VOTERS = 16
 
 
 class Digest(Enum):
-    """Which digest of the super user a zoo.cfg has."""
+    """Which digest of the super user a zoo.cfg has. `MASKED`: that of Ansible's mask, which any password may replace."""
 
     OURS = auto()
+    MASKED = auto()
     OTHER = auto()
     NONE = auto()
 
@@ -264,9 +265,9 @@ def _lacks_digest(facts: ServerFacts, disk: Disk, rights: Rights) -> bool:
     accepted = rights.accepted.get(facts.name)
     if digest is Digest.OURS or not rights.may_write_digest:
         return False
-    if accepted and started_with_file(facts):
+    if accepted and started_with_file(facts) and digest is not Digest.MASKED:
         return False  # the right comes from somewhere else
-    if accepted is False or digest is Digest.OTHER:
+    if accepted is False or digest is not Digest.NONE:
         return True
     has_flag = disk.flags is not None and SUPER_DIGEST in disk.flags.settings
     return not has_flag and (has_static_file(disk) or not rights.may_be_granted)

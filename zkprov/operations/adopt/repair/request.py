@@ -21,6 +21,7 @@ from zkprov.model.config.dynamic_config import parse_members, version_from_file_
 from zkprov.model.config.zoo_cfg import SUPER_DIGEST, scan_zoo_cfg
 from zkprov.model.errors import BadInput, NotHealthyError, ZkprovError
 from zkprov.model.inventory.hosts import Inventory
+from zkprov.model.security.ansible_mask import comes_from_mask
 from zkprov.model.suggestion import STATUS
 from zkprov.model.survey.facts import ServerFacts, Survey
 from zkprov.operations.adopt.repair.findings import Digest, Rights, may_have_stranded_writes, right_config
@@ -142,7 +143,9 @@ def _read_rights(ensemble: Ensemble, members: Sequence[ServerFacts]) -> Rights:
             return None  # the gates report a zoo.cfg that cannot be used
         if written is None:
             return Digest.NONE
-        return Digest.OURS if written == ours else Digest.OTHER
+        if written == ours:
+            return Digest.OURS
+        return Digest.MASKED if comes_from_mask(written) else Digest.OTHER
 
     names = [facts.name for facts in members]
     digests = dict(zip(names, at_once(ensemble.tasks, digest_on, names), strict=True))

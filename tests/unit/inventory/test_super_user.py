@@ -87,7 +87,7 @@ def test_ansible_and_hooks_do_not_inherit_the_password(tmp_path: Path, monkeypat
     source.chmod(0o700)
     plays = Plays(str(source), playbooks=folder, artifacts=tmp_path / "artifacts")
     assert plays.hooks("before", "start", "zk1", "4f1c00")
-    assert plays._environment("mark")[SUPER_PASSWORD] == ""
+    assert plays._environment(Path("work"))[SUPER_PASSWORD] == ""
     assert password(str(source), "zk1") is None
 
 

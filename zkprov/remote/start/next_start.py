@@ -39,6 +39,7 @@ from .access import (
 )
 from .command import RUNNING_SYSTEMD, StartCommand, content_of
 from .data import read_data
+from .data_settings import read_data_settings
 from .logins import LoginFiles, account_of_user, uses_kerberos, why_unreadable
 from .options import LEFT_OUT, for_trial, limiting_options, log_places, running_options, start_time
 from .preparation import UNLESS_PREPARED
@@ -85,7 +86,7 @@ class StartSurvey(StartCommand):
         if self.wanted["is_tried"]:
             parts.append(self.try_start)
         if not self.wanted["is_new"]:
-            parts += [self.read_ports, self.read_history]
+            parts += [self.read_ports, self.read_history, self.read_settings]
         if self.server:
             parts += [self.read_unit, self.read_limits, self.read_lost_flags]
         for read_part in parts:
@@ -341,6 +342,9 @@ class StartSurvey(StartCommand):
             self.add_obstacle("unanswered", text)
         for text in unknown:
             self.add_unknown(text)
+
+    def read_settings(self) -> None:
+        self.facts["settings"] = read_data_settings(self)
 
     def read_account(self) -> None:
         try:

@@ -408,7 +408,7 @@ def _is_whole(copy: SetAsideDisk, ensemble: Ensemble) -> bool:
         on_host = backups.list_backups(ensemble.host(copy.host))
     except ZkprovError:
         return False
-    return any(backup.state == "whole" and backup.name == Path(copy.data).name for backup in on_host)
+    return any(backup.has_manifest and backup.name == Path(copy.data).name for backup in on_host)
 
 
 def _choose_side(sides: Sequence[LostSide], letter: str) -> LostSide:

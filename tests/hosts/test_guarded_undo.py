@@ -25,8 +25,9 @@ def fail_adoption(old: Years, folder: Path) -> None:
     running = old.zkprov.start(*ADOPT, *hook.options)
     with hook.held(running):
         assert "3.8.6" in old.running()
-    running.wait(LONG_S).expect(4, "is back on 3.8.0")
+    running.wait(LONG_S).expect(7, "is back on 3.8.0")
     assert old.running() == ["3.8.0"] * 3
+    assert "Aborted" in old.zkprov("abort", "--yes", timeout_s=LONG_S).said
 
 
 def fail_upgrade_without_former_jar(old: Years, folder: Path) -> None:

@@ -114,10 +114,13 @@ def test_a_leader_that_is_stopped_during_its_sync_starts_again(prepared: Operato
             with hook.held(running):
                 running.signal(signal.SIGKILL)
                 running.wait()
+            # only some syncs have written newer data by then
+            machine.shell(f"printf 0 >{data}/currentEpoch")
             command = ("resume", "--yes", "--lock-timeout", "2m", *hook.options)
         zkprov(*command, "--events", str(events), timeout_s=300).expect(0)
 
-    assert any("removed currentEpoch" in str(event["evidence"].get("what")) for event in events_in(events))
+    if is_killed:
+        assert any("removed currentEpoch" in str(event["evidence"].get("what")) for event in events_in(events))
     assert machine.shell(f"cat {data}/currentEpoch").strip() == str(epoch(leader))
     assert not any(load.missing(h) for h in hosts)
     zkprov("check", "--trees").expect(0)

@@ -154,6 +154,7 @@ def _undo_changes(
     if not runs or not _serves_again(run, host, step, since):
         return None
     done = f"{step.host} " + " and ".join([*restored, "serves again"])
+    run.server_state = done
     with contextlib.suppress(ZkprovError):
         if changes.switched and (defined := host.releases.defined()):
             done += f"; {defined.source} still names {defined.image}, which a new container would get"

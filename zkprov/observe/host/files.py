@@ -65,6 +65,7 @@ class DataDirFacts(msgspec.Struct, frozen=True):
     snapshot_bytes: int | None = None
     log_bytes: int | None = None
     started_empty: bool = False
+    has_damaged_log: bool = False
 
 
 class NotRead(Exception):

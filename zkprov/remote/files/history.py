@@ -2,7 +2,7 @@
 
 import os
 
-from .data_format import LOG_HEADER_BYTES, LogReader, has_snapshot_end, is_log_header
+from .data_format import DAMAGE, LOG_HEADER_BYTES, LogReader, has_snapshot_end, is_log_header
 from .safe_files import list_folder, open_file, status_of
 
 TYPE_CHECKING = False
@@ -33,6 +33,7 @@ def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
     rising, at most `MOST_FILES`. `oldest`, `newest`: times of these files, in seconds since 1970. `last`: the zxid of the last transaction,
     if `read_log`; a log that is in use may be large. `snapshot_bytes`: see `newest_snapshot_bytes`. `log_bytes`: of the newest log.
     `started_empty`: an epoch is -1, which a server writes if it starts without data and may not vote.
+    `has_damaged_log`: a start would not load all of the newest log; only if `read_log`.
     """
     history = read_epochs(data)
     snapshots = list_data_files(data, b"snapshot.")
@@ -51,9 +52,7 @@ def history_at(data: str, logs: str, read_log: bool) -> "dict[str, Any]":
     if log_files:
         history["log_bytes"] = written_bytes(log_files[-1].path)
     if read_log and log_files:
-        last = last_zxid(log_files[-1].path)
-        if last is not None:
-            history["last"] = last
+        history.update(read_log_end(log_files[-1].path))
     return history
 
 
@@ -139,15 +138,18 @@ def has_log_header(path: "str | bytes") -> bool:
         return is_log_header(file.read(LOG_HEADER_BYTES))
 
 
-def last_zxid(path: bytes) -> "int | None":
-    """The zxid of a log's last complete transaction; None if it has none, or is larger than `MOST_BYTES`."""
-    last = None
+def read_log_end(path: bytes) -> "dict[str, Any]":
+    """`last` and `has_damaged_log` of `history_at`, each only if there is one. Empty for a log above `MOST_BYTES`."""
+    end = {}  # type: dict[str, Any]
     try:
         with open_file(path) as file:
-            for at, zxid, _ in LogReader(file, skipped=lambda _: None):
+            reader = LogReader(file, skipped=lambda _: end.update(has_damaged_log=True))
+            for at, zxid, _ in reader:
                 if at >= MOST_BYTES:
-                    return None
-                last = zxid
+                    return {}
+                end["last"] = zxid
+            if reader.ending()[0] == DAMAGE:
+                end["has_damaged_log"] = True
     except (OSError, ValueError):
-        return None
-    return last
+        return {}
+    return end

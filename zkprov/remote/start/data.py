@@ -8,7 +8,7 @@ import os
 import re
 import time
 
-from ..files.data_format import LogReader, has_snapshot_end, is_gap
+from ..files.data_format import DAMAGE, LogReader, has_snapshot_end, is_gap
 from ..files.history import has_log_header, list_data_files, read_epochs
 from ..files.safe_files import entries, is_folder, is_there, open_file, status_of
 from ..files.snapshots import has_right_seal
@@ -143,7 +143,9 @@ class DataReading:
                         self.unknown.append("its logs are too large to be checked")
                         return max(last, logs[-1].zxid)
                 bytes_left -= file.tell()
-            if reader.fails_start:
+                # in an older log, such damage shows as a gap
+                hides_writes = log is logs[-1] and reader.ending()[0] == DAMAGE
+            if reader.fails_start or hides_writes:
                 raise Fault("damaged", "{} has a damaged transaction at byte {}".format(path, reader.at))
         return last
 

@@ -9,7 +9,7 @@ from unittest.mock import ANY
 import pytest
 
 from tests.support.backups import txn
-from zkprov.remote.files.history import history_at, last_zxid
+from zkprov.remote.files.history import history_at, read_log_end
 
 
 def log_of(*zxids: int, tail: bytes = b"\0" * 4096, body: int = 100) -> bytes:
@@ -23,7 +23,7 @@ def log_of(*zxids: int, tail: bytes = b"\0" * 4096, body: int = 100) -> bytes:
 def test_the_last_zxid_is_that_of_the_last_complete_transaction(tmp_path: Path) -> None:
     file = tmp_path / "log.1"
     file.write_bytes(log_of(1, 2, 0x100000007))
-    assert last_zxid(os.fsencode(file)) == 0x100000007
+    assert read_log_end(os.fsencode(file)) == {"last": 0x100000007}
 
 
 @pytest.mark.parametrize("cut", [1, 20, 60, 120])
@@ -31,14 +31,22 @@ def test_a_truncated_transaction_does_not_count(tmp_path: Path, cut: int) -> Non
     file = tmp_path / "log.1"
     whole = log_of(1, 2, 3, tail=b"")
     file.write_bytes(whole[:-cut])
-    assert last_zxid(os.fsencode(file)) == 2
+    assert read_log_end(os.fsencode(file)) == {"last": 2}
+
+
+def test_a_damaged_length_is_not_taken_for_the_end(tmp_path: Path) -> None:
+    content = bytearray(log_of(1, 2, 3, 4))
+    content[len(log_of(1, 2, tail=b"")) + 11] ^= 1
+    (tmp_path / "log.1").write_bytes(content)
+    history = history_at(str(tmp_path), str(tmp_path), True)
+    assert history["last"] == 2 and history["has_damaged_log"]
 
 
 @pytest.mark.parametrize("data", [b"", b"ZKLG", b"nothing of the kind", log_of()])
 def test_a_log_without_transactions_has_no_last_zxid(tmp_path: Path, data: bytes) -> None:
     file = tmp_path / "log.1"
     file.write_bytes(data)
-    assert last_zxid(os.fsencode(file)) is None
+    assert "last" not in read_log_end(os.fsencode(file))
 
 
 def test_the_history_has_file_names_epochs_and_times(tmp_path: Path) -> None:

@@ -160,3 +160,9 @@ def test_a_rolling_restart_does_not_become_a_start() -> None:
 def test_a_start_has_a_format_that_older_releases_refuse() -> None:
     plan = planned(ONE_WAITS, "zk2")
     assert isinstance(plan, Plan) and plan.format == 6
+
+
+def test_a_quorum_that_needs_a_damaged_log_must_be_accepted() -> None:
+    made = stopped(ONE_WAITS, 2, history=History(7, 7, (1,), (2,), has_damaged_log=True)).down(3)
+    assert "zk2: its newest transaction log is damaged" in refused(made, "zk2").evidence
+    assert isinstance(planned(made, "zk2", accepted=(OLDER_DATA,)), Plan)

@@ -61,6 +61,7 @@ CASES: dict[str, tuple[dict[str, bytes | None], list[str]]] = {
     "wrong checksum": ({LAST: HEALTHY[LAST].replace(b"value", b"vAlue", 1)}, ["damaged"]),
     "wrong checksum in a skipped record": ({SECOND: HEALTHY[SECOND].replace(b"value", b"vAlue", 1)}, ["damaged"]),
     "unreasonable length": ({LAST: LAST_RECORDS + b"\x7f" * 60}, ["damaged"]),
+    "hole in the newest log": ({LAST: LAST_RECORDS[:16] + bytes(12) + LAST_RECORDS[28:]}, ["damaged"]),
     "record being written": ({LAST: LAST_RECORDS[:-6] + bytes(100)}, []),
     "log after the snapshot deleted": ({SECOND: None}, ["gap"]),
     "log between two deleted": ({THIRD: None}, ["gap"]),

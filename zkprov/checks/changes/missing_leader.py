@@ -30,7 +30,7 @@ from zkprov.checks.cluster.absent_members import suggest_bringing_back
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.time_limits import tick_s
 from zkprov.checks.cluster.topology import Topology
-from zkprov.checks.gates.own_disk import why_not_start
+from zkprov.checks.gates.own_disk import why_not_start, would_lead_alone
 from zkprov.checks.verdict import Evidence
 from zkprov.model.host.disk_facts import Disk, Sockets
 from zkprov.model.suggestion import NarrowSuggestion, Suggestions, manual_step
@@ -66,6 +66,7 @@ class _Voters:
     def __init__(self, topology: Topology) -> None:
         assert topology.live is not None  # noqa: S101 - `lacks_quorum` is false without it
         self.topology = topology
+        self._live = topology.live
         members = {topology.member_id(facts): facts for facts in topology.members}
         self.disks = {server_id: facts.disk.value for server_id, facts in members.items() if facts.disk.value}
         answering = {server_id for server_id, facts in members.items() if facts.srvr.outcome is FactOutcome.NOT_SERVING}
@@ -97,7 +98,8 @@ class _Voters:
 
     def startable(self) -> frozenset[int]:
         down = ids_with(member_states(self.topology), MemberState.STARTABLE) - doubts_about_data(self.topology).keys()
-        return frozenset(number for number in down & self.ids if not self.disks[number].active)
+        stopped = [number for number in down & self.ids if not self.disks[number].active]
+        return frozenset(number for number in stopped if not would_lead_alone(self.disks[number], number, self._live))
 
     def restartable(self) -> frozenset[int]:
         """The voters that would start again with the files and the data that they run on."""

@@ -12,7 +12,7 @@ import msgspec
 from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.topology import Topology, topology_of
-from zkprov.checks.gates.own_disk import why_not_start
+from zkprov.checks.gates.own_disk import why_not_start, would_lead_alone
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.rules import Rule
@@ -25,8 +25,8 @@ CORRECT_FILES = (
     Suggestion("zkprov prove", "names the files that allow a second quorum"),
     manual_step("restore these files, and stop the program that changed them"),
 )
-MOUNT_OR_DO_WITHOUT = (
-    manual_step("mount its disk, or start the other voters with their data"),
+DO_WITHOUT = (
+    manual_step("make its data complete again, or start the other voters"),
     manual_step("if neither is possible, start it manually; acknowledged writes can be lost"),
 )
 
@@ -54,7 +54,12 @@ def start_blocker(survey: Survey, name: str, server: Server, planned: Members) -
     if not any(facts.serving for facts in topology.members):
         # the only file that was read may be the wrong one
         topology = topology_of(survey, planned)
-    return second_quorum_by_start(topology, name) or _quorum_without_data(topology, server.id)
+    if blocker := second_quorum_by_start(topology, name):
+        return blocker
+    if would_lead_alone(survey.disk(name), server.id, planned):
+        restore = manual_step(f"restore the zoo.cfg of {name}, and stop the program that changed it")
+        return StartBlocker(Rule.LIVE_CONFIG, "with its zoo.cfg, it would lead alone", (restore,))
+    return _quorum_without_data(topology, server.id)
 
 
 def second_quorum_by_start(topology: Topology, name: str) -> StartBlocker | None:
@@ -63,8 +68,10 @@ def second_quorum_by_start(topology: Topology, name: str) -> StartBlocker | None
     assert live is not None  # noqa: S101 - a member serves, or the run has named its configuration
     servers = [_with_config_if_unread(server, live) for server in servers_of(topology)]
     own_configs = [config.members for server in servers if server.name == name for config in server.lists]
-    if all(config.ids == live.ids for config in own_configs):
-        servers = [server if server.name == name else _until_its_next_start(server, topology) for server in servers]
+    if all(_has_same_members(config, live) for config in own_configs):
+        servers = [
+            server if server.name == name else _until_its_next_start(server, topology, live) for server in servers
+        ]
 
     proof = prove(servers)
     if proof.safe:
@@ -75,20 +82,35 @@ def second_quorum_by_start(topology: Topology, name: str) -> StartBlocker | None
     return StartBlocker(Rule.ONE_QUORUM, what, CORRECT_FILES)
 
 
+def _has_same_members(config: Members, live: Members) -> bool:
+    """A former leader may be an observer in its dynamic configuration."""
+    return config.ids == live.ids and (config.version > 0 or config.voters == live.voters)
+
+
 def _with_config_if_unread(server: ServerUnderProof, live: Members) -> ServerUnderProof:
     if server.seen:
         return server
     return msgspec.structs.replace(server, supposed=(ObservedConfig(live, "the configuration of this run"),))
 
 
-def _until_its_next_start(server: ServerUnderProof, topology: Topology) -> ServerUnderProof:
-    """The server without doubts about a new container. If it serves, it has only the configuration in its memory."""
+def _until_its_next_start(server: ServerUnderProof, topology: Topology, live: Members) -> ServerUnderProof:
+    """The server without what only its next start would read: edited files, or the definition of a new container."""
+    server = msgspec.structs.replace(server, why_unknown="")
     facts = topology.survey.by_name(server.name)
-    in_memory = facts.config.value if facts is not None and facts.serving else None
-    configs = server.lists
-    if in_memory is not None and in_memory == topology.live:
-        configs = tuple(config for config in configs if config.members.same_config(in_memory))
-    return msgspec.structs.replace(server, lists=configs, why_unknown="")
+    if facts is None or facts.disk.value is None:
+        return server
+    disk = facts.disk.value
+    if disk.active is False and not facts.up:
+        return msgspec.structs.replace(server, gone=True)
+
+    if facts.serving:
+        uses_live = facts.config.value == live
+    else:
+        # it does not show its memory, but the run's gates have seen it before the edit
+        uses_live = facts in topology.members and bool(disk.written_since) and not disk.written_by_server
+    if not uses_live:
+        return server
+    return msgspec.structs.replace(server, lists=(ObservedConfig(live, f"{server.name}: memory"),))
 
 
 def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | None:
@@ -99,7 +121,9 @@ def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | N
     wiped = {number for number, disk in disks.items() if disk.wiped}
     wiped |= ids_with(member_states(topology), MemberState.EMPTY)
     if server_id in wiped:
-        return StartBlocker(Rule.EMPTY_JOINER, "its data was wiped, or is not mounted", MOUNT_OR_DO_WITHOUT)
+        return StartBlocker(Rule.EMPTY_JOINER, "its data was wiped, or is not mounted", DO_WITHOUT)
+    if server_id in disks and disks[server_id].history.has_damaged_log:
+        return StartBlocker(Rule.EMPTY_JOINER, "its newest transaction log is damaged", DO_WITHOUT)
 
     running = {topology.member_id(facts) for facts in topology.members if facts.up}
     running |= {number for number, disk in disks.items() if disk.active}

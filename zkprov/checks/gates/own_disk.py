@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 
 from zkprov.checks.gates.next_start import why_start_fails
+from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
 from zkprov.model.host.disk_facts import Disk, History
 from zkprov.model.release.release import Release
@@ -62,6 +63,17 @@ def why_not_start(disk: Disk | None, server: Server, release: Release | None = N
         return "its data is gone"
     problems = why_start_fails(disk, release)
     return f"ZooKeeper would not start: {problems[0]}" if problems else ""
+
+
+def would_lead_alone(disk: Disk | None, server_id: int, members: Members) -> bool:
+    """Whether a static zoo.cfg makes the server a quorum by itself, although `members` do not.
+
+    Among two voters that is no second quorum, so the proof passes. But its writes would reach only one disk.
+    """
+    if disk is None or disk.acting is None or disk.acting.members.version:
+        return False
+    alone = {server_id}
+    return disk.acting.members.quorums.contains_quorum(alone) and not members.quorums.contains_quorum(alone)
 
 
 def why_not_new(facts: ServerFacts | None, server: Server) -> str:

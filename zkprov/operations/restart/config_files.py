@@ -6,6 +6,7 @@ import secrets
 from collections.abc import Mapping
 
 from zkprov.checks.changes.effects import files_replaced
+from zkprov.checks.changes.start_again import second_quorum_by_start
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health, check_health
 from zkprov.checks.verdict import GateResult, failed_gate, unknown_gate
@@ -65,7 +66,12 @@ class RenderedFiles:
     def write(self, run: ActiveRun, host: Host, step: Step, unit: str) -> None:
         """Write the files. The server is down, because it writes zoo.cfg itself with each new configuration."""
         health = check_health(run.gates.take_survey())
-        host.files.replace(checked_files(run, health, step, unit), run.holder)
+        files = checked_files(run, health, step, unit)
+        # the new zoo.cfg keeps the members of the present one, which may have changed since the stop
+        if blocker := second_quorum_by_start(health.topology, step.host):
+            summary = f"{step.host} is not started: {blocker.what}"
+            raise GateFailed(failed_gate(Gate.ONE_QUORUM, summary, rule=blocker.rule, remedy=blocker.next))
+        host.files.replace(files, run.holder)
 
     def acts_to_write(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> list[Act[None]]:
         """What `write` would do now, and then the settings of the step. Called before the server is stopped."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 
 import pytest
@@ -50,3 +51,29 @@ def test_a_setting_stays_while_the_data_needs_it(make_lab: MakeLab, tmp_path: Pa
         session.delete("/leases", recursive=True)
     without_digests = having({"digest.enabled": "false", "serializeLastProcessedZxid.enabled": "false"})
     without_digests("restart", "--config", *QUICK, *SLOW, timeout_s=300).expect(0)
+
+
+@pytest.mark.parametrize(("command", "wiped"), [("recover", (2, 3)), ("backup restore", (1, 2, 3))])
+def test_a_rebuild_keeps_the_settings_of_its_data(
+    make_lab: MakeLab, tmp_path: Path, command: str, wiped: tuple[int, ...]
+) -> None:
+    needed = TTL | {"digest.enabled": "false"}
+    lab = make_lab(3, spares=0, tick_ms=1000, settings=needed)
+    others = {key: value for key, value in lab.host(1).settings.items() if key not in needed}
+    inventory = edited_inventory(lab, tmp_path / "edited.yml", everywhere={"zkprov_settings": others})
+    zkprov = Zkprov(lab, tmp_path / "runs").with_inventory(inventory)
+    create_lease(lab.host(1))
+    zkprov("backup", "create", *SLOW).expect(0)
+    zkprov("backup", "verify", *SLOW).expect(0)
+    for n in (1, 2, 3):
+        kill(lab, n)
+    for host in map(lab.host, wiped):
+        for folder in {host.data_dir, host.data_log_dir, host.config_dir}:
+            shutil.rmtree(folder)
+
+    confirmations = [f"--wiped=zk{n}=a test" for n in wiped]
+    zkprov(*command.split(), *confirmations, *QUICK, *SLOW, timeout_s=300).expect(0)
+    for host in map(lab.host, (1, 2)):
+        with client(host) as session:
+            assert session.get_children("/leases")
+        assert "extendedTypesEnabled=true" in Path(host.zoo_cfg).read_text()

@@ -79,3 +79,31 @@ def test_ttl_znodes_keep_their_setting_unless_the_loss_is_accepted(command: str)
     assert "extendedTypesEnabled" in scene["zk1"].server.settings
     assert scene.play(f"{command} --accept data-loss").exit_code == 0
     assert "extendedTypesEnabled" not in scene["zk1"].server.settings
+
+
+def rebuilding(command: str) -> tuple[Scene, str]:
+    """Only the files of zk1, or its backup, have the flags."""
+    scene = members_with(TTL_FLAG, MAX_BUFFER, line="authProvider.1=example.Own\n")
+    scene.play("zkprov backup create --data-of zk1")
+    scene["zk1"].files[f"{scene['zk1'].host.config_dir}/jvm_flags"] = f"{TTL_FLAG}\n{MAX_BUFFER}\n"
+    wiped = ("zk2", "zk3") if command == "recover" else ("zk1", "zk2", "zk3")
+    scene.play("crash zk1, zk2, zk3", f"wipe {', '.join(wiped)}", "wait 5s")
+    return scene, f"zkprov {command} " + " ".join(f"--wiped {name}=disk" for name in wiped)
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True])
+@pytest.mark.parametrize("command", ["recover", "backup restore"])
+def test_a_rebuild_keeps_what_its_data_needs(command: str, is_interrupted: bool) -> None:
+    scene, line = rebuilding(command)
+    if is_interrupted:
+        scene.play(line, "at after set-aside zk1: kill", "wait 15s")
+    assert scene.play(line).exit_code == 0
+    for server in (scene["zk1"].server, scene["zk2"].server):
+        assert server.settings["extendedTypesEnabled"] == "true" and MAX_BUFFER in server.flags
+
+
+def test_a_rebuild_names_the_settings_that_it_does_not_keep() -> None:
+    scene, line = rebuilding("recover")
+    scene.play("edit all settings.extendedTypesEnabled=false")
+    plan = " ".join(scene.play(f"{line} --dry-run").text.split())
+    assert "a leader deletes TTL znodes" in plan and "without example.Own" in plan

@@ -21,6 +21,7 @@ from zkprov.model.survey.facts import Identity
 from zkprov.remote.backup import actions as program
 from zkprov.remote.backup.files import COMPRESSED
 from zkprov.remote.backup.folder import NAME, RECEIVED
+from zkprov.remote.files.data_properties import of_backup
 
 DATA = "data/version-2/"
 
@@ -77,7 +78,8 @@ class BackupCopy:
         compressed = any(path.startswith(DATA) and path.endswith(COMPRESSED) for path in paths)
         history = None if compressed else self._perform(acts.ReadHistory(data, data))
         identity = Identity(history.path, history.czxid, history.ctime_ms) if history and history.path else None
-        return BackupContent(about, folder, (), self._members(paths), identity, reached.epoch, compressed)
+        properties = of_backup(self._read_manifest(), self._text)
+        return BackupContent(about, folder, (), self._members(paths), identity, reached.epoch, compressed, properties)
 
     def _read_manifest(self) -> dict[str, Any]:
         return self._perform(acts.ReadManifest(name=self.name, folder=self.folder))

@@ -17,12 +17,12 @@ from zkprov.model.host.jvm import Jvm
 from zkprov.model.host.start_facts import Listener, Obstacle, ServerJar, StartChange, StartFacts, StartPart
 from zkprov.model.security.login_names import is_login_flag
 from zkprov.observe.host.installed import NAMES
+from zkprov.remote.files.data_properties import relevant
 from zkprov.remote.files.start_paths import drop_in_path
 from zkprov.remote.files.zoo_cfg import properties
 from zkprov.remote.process.java import heap_of
 from zkprov.remote.read.jvm import describe_flags
 from zkprov.remote.secrets.harmless_names import PROPERTY_FLAGS
-from zkprov.remote.start.data_settings import relevant
 
 DEFAULT_HEAP = heap_of(MEMORY_KB)
 

@@ -42,6 +42,10 @@ class Flags(msgspec.Struct, frozen=True):
     properties: dict[str, str] = {}
 
     @property
+    def words(self) -> list[str]:
+        return [f"-D{name}={value}" for name, value in self.properties.items()]
+
+    @property
     def lack_logins(self) -> bool:
         """Whether it is certain that no flag names a JAAS file."""
         return not self.logins and not self.unseen

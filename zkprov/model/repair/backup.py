@@ -31,6 +31,7 @@ class BackupInfo(msgspec.Struct, frozen=True):
     `run`: empty if the backup is made manually
     `looks`: the server's state before and after its data was copied
     `digests`: zxid in decimal → digest of the server's data, latest ones only
+    `flags`: those of the server's process that its data may depend on; None if unknown
     """
 
     ensemble: str
@@ -43,6 +44,7 @@ class BackupInfo(msgspec.Struct, frozen=True):
     zkprov: str
     looks: tuple[ServerFigures, ...] = ()
     digests: dict[str, int] = {}
+    flags: tuple[str, ...] | None = None
 
 
 class Backup(msgspec.Struct, frozen=True):
@@ -154,6 +156,7 @@ class BackupContent(msgspec.Struct, frozen=True):
     `identity`: the znode that identifies its history; None if that cannot be read
     `epoch`: the highest epoch in it
     `compressed`: whether it has compressed snapshots
+    `properties`: the system properties of its server that the data may depend on
     """
 
     backup: Backup
@@ -163,6 +166,7 @@ class BackupContent(msgspec.Struct, frozen=True):
     identity: Identity | None = None
     epoch: int = 0
     compressed: bool = False
+    properties: dict[str, str] = {}
 
 
 class FileSum(msgspec.Struct, frozen=True):

@@ -49,7 +49,7 @@ class LostVoter(msgspec.Struct, frozen=True):
 
 
 class TakenSettings(msgspec.Struct, frozen=True):
-    """What the first server of a restore takes from the members, because the inventory does not say it.
+    """What the first server takes from the members or with its data, because the inventory does not say it.
 
     `hidden_settings`, `hidden_flags`: the names of those whose values may be secret, and are not stored
     """
@@ -100,6 +100,7 @@ class Recovery(msgspec.Struct, frozen=True):
     `others`: the servers that join again empty, in order
     `release`: the one that the first server ran last, and keeps; empty if unknown
     `restore`: set if the data comes from a backup. Then there are no survivors
+    `for_data`: the former settings that the first server keeps, because its data may need them
     """
 
     ensemble: str
@@ -115,6 +116,7 @@ class Recovery(msgspec.Struct, frozen=True):
     format: int = 1
     release: str = ""
     restore: Restore | None = None
+    for_data: TakenSettings = msgspec.field(default_factory=TakenSettings)
 
     @property
     def restored_from(self) -> Restore:

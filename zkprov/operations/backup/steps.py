@@ -42,6 +42,7 @@ from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.backup.on_all_hosts import on_all
 from zkprov.operations.backup.result import MadeBackup
 from zkprov.plan.step import Step
+from zkprov.remote.files.data_properties import relevant
 from zkprov.system.waiting import Deadline, wait_until
 
 SEALED_S = 0.5
@@ -214,6 +215,7 @@ class _NewBackup:
                 by=by,
                 run=self._run,
                 zkprov=__version__,
+                flags=_flags_for_data(facts),
             )
         if self._source is not None and self._data_of in infos:
             infos[self._data_of] = _with_figures(self._ensemble, infos[self._data_of], self._source)
@@ -304,3 +306,11 @@ def _with_figures(ensemble: Ensemble, info: BackupInfo, before: ServerFacts) -> 
     newest = {str(zxid): digests[zxid] for zxid in sorted(digests)[-MOST_DIGESTS:]}
     has_both_figures = len(figures) == 2
     return msgspec.structs.replace(info, looks=tuple(figures) if has_both_figures else (), digests=newest)
+
+
+def _flags_for_data(facts: ServerFacts) -> tuple[str, ...] | None:
+    """A unit or a container may set flags that no saved file has."""
+    flags = facts.disk.value.flags if facts.disk.value else None
+    if flags is None or flags.unseen:
+        return None
+    return tuple(flag for flag in flags.words if relevant([flag], {}))

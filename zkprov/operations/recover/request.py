@@ -18,9 +18,11 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.model.text.shell import shell_command
+from zkprov.operations.add_node.members_release import replace_host
 from zkprov.operations.recover.confirmations import REPLACE_WHY, Attested, has_empty_disk
+from zkprov.operations.recover.data_settings import read_present_properties, with_data_settings
 from zkprov.operations.recover.plan import plan_recovery
-from zkprov.operations.recover.release import with_release
+from zkprov.operations.recover.release import keeping_release, with_release
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
 from zkprov.plan.plan import Refusal
 
@@ -44,7 +46,15 @@ def request_recovery(ensemble: Ensemble, attested: Attested) -> Recovery | Refus
         return planned
     check_configurable(ensemble, (planned.host, *planned.others))
     releases = {survivor.host: release_on(ensemble, survivor.host) for survivor in planned.survivors}
-    return with_release(planned, releases, ensemble.inventory_host(planned.host).release or "")
+    listed = ensemble.inventory_host(planned.host)
+    planned = with_release(planned, releases, listed.release or "")
+    replace_host(ensemble, keeping_release(listed, planned.release))
+
+    former, why_unread = read_present_properties(ensemble, survey, planned.host)
+    if why_unread:
+        note = f"the Java flags of {planned.host} are unknown ({why_unread}); zkprov_jvm_flags must have those for its data"
+        planned = msgspec.structs.replace(planned, notes=(*planned.notes, note))
+    return with_data_settings(ensemble, survey, planned, former, listed)
 
 
 def _read_extents(ensemble: Ensemble, survey: Survey) -> dict[str, DataExtent | str]:

@@ -42,6 +42,7 @@ from zkprov.operations.backup.copy_progress import copy_progress
 from zkprov.operations.bootstrap.first_server import FirstServerRun, refusal_text, resumable
 from zkprov.operations.capacity import check_capacity
 from zkprov.operations.connect_string.after_change import clients_after
+from zkprov.operations.recover.data_settings import with_taken
 from zkprov.operations.recover.plan import Joins, joins_of
 from zkprov.operations.recover.progress import has_unfinished_copy, hosts_moved_aside, why_disk_changed, why_outdated
 from zkprov.operations.recover.record import recorded
@@ -86,7 +87,7 @@ class RecoverRun(FirstServerRun):
         Raises NotHealthyError, BusyError, StaleError, InterruptedRun.
         """
         listed = self.ensemble.inventory_host(self.recovery.host)
-        replace_host(self.ensemble, keeping_release(listed, self.recovery.release))
+        replace_host(self.ensemble, with_taken(keeping_release(listed, self.recovery.release), self.recovery.for_data))
         hosts = {name: self.ensemble.host(name) for name in self.recovery.hosts}
         first = hosts[self.recovery.host]
 

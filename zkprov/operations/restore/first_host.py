@@ -8,11 +8,11 @@ from zkprov.checks.cluster.topology import Topology
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.server_files import render_first_server, with_kept_settings
 from zkprov.model.disclosure import public_flag, public_value
-from zkprov.model.inventory.adopted_settings import adopted_whitelist
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.repair.recovery import Recovery, TakenSettings
 from zkprov.operations.add_node.from_members import check_properties, inherit_settings_from_members
 from zkprov.operations.add_node.members_release import replace_host
+from zkprov.operations.recover.data_settings import with_taken
 from zkprov.operations.recover.release import keeping_release
 
 
@@ -55,17 +55,6 @@ def taken_by(completed: InventoryHost, listed: InventoryHost) -> TakenSettings:
         heap="" if listed.heap else completed.heap,
         hidden_settings=tuple(key for key in settings if key not in public_settings),
         hidden_flags=tuple(public_flag(flag) for flag in flags if public_flag(flag) != flag),
-    )
-
-
-def with_taken(host: InventoryHost, taken: TakenSettings) -> InventoryHost:
-    """The host with the stored settings. The inventory wins, so that the operator can correct one."""
-    flags = tuple(flag for flag in taken.jvm_flags if flag not in host.jvm_flags)
-    return msgspec.structs.replace(
-        host,
-        settings={**taken.settings, **host.settings, **adopted_whitelist(host, taken.settings)},
-        jvm_flags=(*flags, *host.jvm_flags),
-        heap=host.heap or taken.heap,
     )
 
 

@@ -21,6 +21,8 @@ from zkprov.model.errors import BusyError, NotHealthyError, ZkprovError
 from zkprov.model.repair.recovery import Recovery
 from zkprov.model.suggestion import Suggestion
 from zkprov.model.survey.facts import Identity, Survey
+from zkprov.operations.add_node.members_release import replace_host
+from zkprov.operations.recover.data_settings import overridden, with_data_settings
 from zkprov.operations.recover.release import with_release
 from zkprov.operations.recover.request import fenced_error, release_on
 from zkprov.operations.recover.unfinished import UnfinishedRecovery
@@ -57,8 +59,11 @@ def request_restore(ensemble: Ensemble, asked: RestoreRequest) -> Recovery | Ref
         if holder and holder != inherited_fence:
             raise fenced_error(ensemble.host(name), holder, request.command)
 
-    recovery = with_release(recovery, request.releases, ensemble.inventory_host(recovery.host).release or "")
+    listed = ensemble.inventory_host(recovery.host)
+    recovery = with_release(recovery, request.releases, listed.release or "")
     recovery = complete_first_host(ensemble, health.topology, recovery)
+    recovery = with_data_settings(ensemble, survey, recovery, request.content.properties, listed)
+    replace_host(ensemble, overridden(ensemble.inventory_host(recovery.host), recovery.for_data))
     if serves(health) or ensemble.credentials.are_configured:
         return recovery
     note = "the inventory has no super user; without one, zkprov may be unable to add the other members"

@@ -22,10 +22,12 @@ import urllib.request
 from typing import Any, Callable, Dict, Iterator, List, NamedTuple, Optional, Tuple
 
 from ..container.temporary_container import TemporaryContainer
+from ..files.data_properties import OF_LOADING, of_backup
 from ..files.file_changes import create_file, discard, make_folder, remove_tree
 from ..files.locks import lock, try_lock
 from ..files.safe_files import list_folder, open_file, status_of
 from ..files.zoo_cfg import zoo_cfg_in_use
+from ..logins.names import is_plain_value, setting_of
 from ..problem import Problem, result_of
 from ..process.java import find_java
 from ..process.server_owner import become_user, server_users
@@ -79,6 +81,7 @@ def load(request: Dict[str, Any]) -> Dict[str, Any]:
     if progress["damaged"]:
         return {"damaged": [progress["damaged"].replace(saved, "data", 1)]}
     data = data_entries(complete_manifest(request))
+    request = with_saved_settings(request)
     with scratch_folder(request["dir"]) as folder:
         check_space({**request, "dir": os.path.dirname(folder)}, sum(entry["size"] for entry in data) + 1_000_000)
         copy_data(request, folder, data)
@@ -89,6 +92,20 @@ def load(request: Dict[str, Any]) -> Dict[str, Any]:
             if repeated:
                 result = {**result, "twice": repeated, "once": start_and_ask(request, folder)}
         return result
+
+
+def with_saved_settings(request: Dict[str, Any]) -> Dict[str, Any]:
+    """The request with the `settings` and `flags` with which the data of the backup was written."""
+
+    def text_of(path: str) -> str:
+        with open_file(os.path.join(folder_of_backup(request), path)) as file:
+            return file.read(1_000_000).decode("latin-1")
+
+    saved = of_backup(complete_manifest(request), text_of)
+    needed = {name: value for name, value in saved.items() if OF_LOADING.fullmatch(name) and is_plain_value(value)}
+    settings = {setting_of(name): value for name, value in needed.items() if setting_of(name)}
+    flags = [f"-D{name}={value}" for name, value in needed.items() if not setting_of(name)]
+    return {**request, "settings": settings, "flags": [*flags, *request["flags"]]}
 
 
 def copy_data(request: Dict[str, Any], folder: str, data: List[Dict[str, Any]], once: bool = False) -> int:
@@ -168,7 +185,7 @@ def ask_new_server(request: Dict[str, Any], folder: str) -> Dict[str, Any]:
     """Starts the temporary server, reads its figures, and ends it. Raises `NotServing` if it does not serve."""
     client_port = free_port()
     admin_port = free_port()
-    write_configuration(folder, client_port, admin_port)
+    write_configuration(folder, client_port, admin_port, request["settings"])
     with temporary_server(request, folder) as server:
         began = time.monotonic()
         srvr = wait_until_serving(server, client_port, folder, request["timeout_s"])
@@ -196,8 +213,9 @@ def temporary_server(request: Dict[str, Any], folder: str) -> "Iterator[subproce
         yield server
 
 
-def write_configuration(folder: str, client_port: int, admin_port: int) -> None:
+def write_configuration(folder: str, client_port: int, admin_port: int, saved: Dict[str, str]) -> None:
     settings = {
+        **saved,
         "tickTime": TICK_MS,
         "dataDir": os.path.join(folder, "data"),
         "clientPort": str(client_port),

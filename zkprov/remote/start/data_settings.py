@@ -1,14 +1,12 @@
 """The settings that the data may depend on, now and at the next start. `zkprov.checks.gates.data_settings` judges them."""
 
 import os
-import re
 
 from ..files.data_needs import data_needs
+from ..files.data_properties import OF_ACLS, public, relevant
 from ..files.zoo_cfg import settings_in
-from ..logins.names import SETTING_PREFIX, properties_in
 from ..process.java_command import expanded
 from ..process.java_options import started_options
-from ..secrets.disclosure import public_value
 from ..shell.words import UNKNOWN
 from .access import data_folders_in
 from .options import start_time
@@ -18,15 +16,6 @@ if TYPE_CHECKING:
     from typing import Any, Dict, List
 
     from .command import StartCommand
-
-OF_LOADING = re.compile(
-    r"jute\.maxbuffer|zookeeper\.(extendedTypesEnabled|emulate353TTLNodes|jute\.maxbuffer\.extrasize"
-    r"|digest\.enabled|serializeLastProcessedZxid\.enabled)"
-)
-OF_ACLS = re.compile(
-    r"zookeeper\.(authProvider\..+|DigestAuthenticationProvider\.(digestAlg|enabled)"
-    r"|kerberos\.remove(Host|Realm)FromPrincipal|security\.auth_to_local)"
-)
 
 
 def read_data_settings(command: "StartCommand") -> "Dict[str, Any]":
@@ -61,14 +50,3 @@ def with_known_values(next_flags: "List[str]", flags: "List[str]") -> "List[str]
     """A property whose value a program gives counts as unchanged."""
     unknown = tuple(flag.partition("=")[0] + "=" for flag in next_flags if UNKNOWN in flag)
     return [flag for flag in next_flags if UNKNOWN not in flag] + [flag for flag in flags if flag.startswith(unknown)]
-
-
-def relevant(flags: "List[str]", lines: "Dict[str, str]") -> "Dict[str, str]":
-    """A line of zoo.cfg replaces a flag."""
-    properties = properties_in(flags)
-    properties.update((SETTING_PREFIX + key, value.strip()) for key, value in lines.items())
-    return {name: value for name, value in properties.items() if OF_LOADING.fullmatch(name) or OF_ACLS.fullmatch(name)}
-
-
-def public(properties: "Dict[str, str]") -> "Dict[str, str]":
-    return {name: public_value(name, value) for name, value in properties.items()}

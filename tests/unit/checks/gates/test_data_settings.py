@@ -18,7 +18,7 @@ from zkprov.model.host.start_facts import DataFacts
 from zkprov.model.release.release import Release
 from zkprov.model.security.sasl import PROVIDER
 from zkprov.plan.plan import Refusal
-from zkprov.remote.start.data_settings import public, relevant
+from zkprov.remote.files.data_properties import public, relevant
 
 TTL = "extendedTypesEnabled=true"
 EMULATED = f"{TTL} emulate353TTLNodes=true"

@@ -183,6 +183,11 @@ class Snapshot:
         self._verify_checksum()
         if not source.ended():
             zxid = source.long()
+            if self._is_at_checksum():
+                # from 3.9 on, with digest.enabled=false
+                self.last_zxid = zxid
+                self._verify_checksum()
+                return
             version = source.number()
             if version < 2:
                 text = source.piece()
@@ -193,6 +198,12 @@ class Snapshot:
         if not source.ended():
             self.last_zxid = source.long()
             self._verify_checksum()
+
+    def _is_at_checksum(self) -> bool:
+        source = self._source
+        expected = LONG.pack(source.checksum()) + INT.pack(1) + b"/"
+        at = source.need(len(expected))
+        return source.buffer.startswith(expected, at)
 
     def _verify_checksum(self) -> None:
         source = self._source

@@ -207,7 +207,11 @@ NODES = [
 
 
 @pytest.mark.parametrize("ending", ["", ".gz", ".snappy"])
-@pytest.mark.parametrize("tail", [(True, True), (True, False), (False, False)], ids=["3.9", "3.6", "3.5"])
+@pytest.mark.parametrize(
+    "tail",
+    [(True, True), (True, False), (False, False), (False, True)],
+    ids=["3.9", "3.6", "3.5", "3.9 without digests"],
+)
 def test_a_snapshot_is_read_as_written(ending: str, tail: tuple[bool, bool]) -> None:
     data = zk.packed(zk.snapshot(NODES, sessions=[(1, 2), (3, 4)], digest=tail[0], last_zxid=tail[1]), ending)
     snapshot = Snapshot(plain_chunks(io.BytesIO(data), f"snapshot.1{ending}"))

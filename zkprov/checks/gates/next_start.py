@@ -19,6 +19,7 @@ from zkprov.checks.gates.members_to_check import (
 )
 from zkprov.checks.gates.start_obstacles import StartVerdict
 from zkprov.checks.verdict import Evidence, GateResult, OutOfReach, Unanswered, Unknown, gate_result, names_in
+from zkprov.model.config.starting import NO_METRICS_PORT, StartProblem, lacks_metrics_port
 from zkprov.model.host.disk_facts import Disk
 from zkprov.model.host.start_facts import StartPart
 from zkprov.model.release.release import Release
@@ -110,4 +111,17 @@ def why_next_start_fails(topology: Topology, name: str, release: Release | None 
 
 def why_start_fails(disk: Disk, release: Release | None) -> tuple[str, ...]:
     """Why a server of `release` does not start with the files on `disk`, each as `file:line: reason`."""
-    return tuple(f"{problem.place}: {problem.reason}" for problem in disk.start_problems if problem.stops(release))
+    return tuple(f"{problem.place}: {problem.reason}" for problem in _start_problems(disk) if problem.stops(release))
+
+
+def _start_problems(disk: Disk) -> Sequence[StartProblem]:
+    """A new container may get its metrics port together with the image that needs one."""
+    new = disk.recreation
+    if new is None or not new.is_on_restart or not new.settings:
+        return disk.start_problems
+    settings = disk.settings | new.settings if new.has_more_settings else new.settings
+    replace = msgspec.structs.replace
+    problems = [problem for problem in disk.start_problems if problem != replace(NO_METRICS_PORT, place=problem.place)]
+    if lacks_metrics_port(settings):
+        problems.append(replace(NO_METRICS_PORT, place=new.source))
+    return problems

@@ -82,6 +82,9 @@ class StartProblem(msgspec.Struct, frozen=True):
         return f"{self.place}: {self.reason}{first}{last}"
 
 
+NO_METRICS_PORT = StartProblem(METRICS, f"Prometheus has no port; set {HTTP_PORT}=7000, the default before 3.10", R310)
+
+
 def start_problems(
     cfg: ZooCfg,
     members: Members | None,
@@ -192,8 +195,13 @@ def _prometheus_problems(settings: Mapping[str, str]) -> Iterator[StartProblem]:
             yield StartProblem(key, reason, since=R36 if key == HTTP_PORT else R310, cause=cause)
         elif port == NO_PORT and key == HTTP_PORT:
             yield StartProblem(key, reason, since=R36, before=R310, cause=cause)
-    if all(port == NO_PORT for port in ports.values()):
-        yield StartProblem(METRICS, f"Prometheus has no port; set {HTTP_PORT}=7000, the default before 3.10", R310)
+    if lacks_metrics_port(settings):
+        yield NO_METRICS_PORT
+
+
+def lacks_metrics_port(settings: Mapping[str, str]) -> bool:
+    ports = [integer(settings[key]) for key in (HTTP_PORT, HTTPS_PORT) if key in settings]
+    return settings.get(METRICS) == PROMETHEUS and all(port == NO_PORT for port in ports)
 
 
 def _sasl_problems(settings: Mapping[str, str]) -> Iterator[StartProblem]:

@@ -11,6 +11,7 @@ from collections.abc import Mapping, Set
 from zkprov.checks.changes.upgrade_path import may_downgrade, may_step, may_upgrade
 from zkprov.checks.cluster.releases import needs_setting, running_releases
 from zkprov.checks.cluster.topology import Topology
+from zkprov.checks.gates.next_start import why_next_start_fails
 from zkprov.model.host.disk_facts import Recreation
 from zkprov.model.release.release import Release
 from zkprov.model.rules import Rule
@@ -74,7 +75,16 @@ class ImageCheck:
             check = self._refuse_upgrade if old < target else self._refuse_downgrade
             if refusal := check(old, target, recreation):
                 return refusal
-        return None
+        return self._refuse_settings(server_id, target)
+
+    def _refuse_settings(self, server_id: int, target: Release) -> Refusal | None:
+        topology = self._topology
+        names = [facts.name for facts in topology.members if topology.member_id(facts) == server_id]
+        evidence = tuple(f"{name}: {why}" for name in names for why in why_next_start_fails(topology, name, target))
+        if not evidence:
+            return None
+        remedy = (manual_step("correct these settings"), Suggestion(self._command, AGAIN))
+        return Refusal(Rule.NONE, f"{target} would not start with these settings.", evidence, remedy)
 
     def _refuse_unknown(self, recreation: Recreation) -> Refusal:
         return Refusal(

@@ -31,6 +31,7 @@ from zkprov.checks.overall import Condition
 from zkprov.containers.new_start import new_start
 from zkprov.containers.pods.applied import LAST_APPLIED
 from zkprov.containers.pods.pod_template import spec_in_pod
+from zkprov.model.config.starting import METRICS, PROMETHEUS
 from zkprov.model.errors import BadInput
 from zkprov.model.kubernetes.objects import ObjectKind, Reference
 from zkprov.model.survey.facts import FactOutcome, Mode
@@ -559,6 +560,12 @@ def test_a_manifest_keeps_the_setting_for_ttl_znodes() -> None:
     for present in (as_line, as_flag):
         expect(running(present).check(rolling(Chart())), UNSAFE, "a leader deletes TTL znodes")
     expect(running(as_line).check(as_flag), SAFE)
+
+
+def test_an_image_of_3_10_needs_a_metrics_port() -> None:
+    present = with_variables(Chart(), ZOO_CFG_EXTRA=f"{METRICS}={PROMETHEUS}")
+    manifest = with_container(present, image="zookeeper:3.10.0")
+    expect(running(present).check(manifest), DEGRADED, "Prometheus has no port")
 
 
 def test_a_provider_may_come_from_a_java_flag() -> None:

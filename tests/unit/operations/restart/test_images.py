@@ -1,8 +1,14 @@
-"""The release in the tag of an image."""
+"""The release in the tag of an image, and the settings that it needs."""
 
 import pytest
 
-from zkprov.operations.restart.images import release_of_image
+from tests.support.surveys import healthy
+from tests.unit.checks.gates.test_start_data import with_disk
+from zkprov.checks.gates.next_start import why_next_start_fails
+from zkprov.model.config.starting import HTTP_PORT, METRICS, PROMETHEUS, R310, start_problems
+from zkprov.model.config.zoo_cfg import parse_zoo_cfg
+from zkprov.model.host.disk_facts import Recreation
+from zkprov.operations.restart.images import ImageCheck, release_of_image
 
 
 @pytest.mark.parametrize(
@@ -19,3 +25,14 @@ from zkprov.operations.restart.images import release_of_image
 )
 def test_the_release_in_a_tag(image: str, release: str) -> None:
     assert str(release_of_image(image)) == release
+
+
+@pytest.mark.parametrize("port", [{}, {HTTP_PORT: "7000"}])
+def test_an_image_of_3_10_needs_a_metrics_port_in_the_new_container(port: dict[str, str]) -> None:
+    cfg = parse_zoo_cfg(f"{METRICS}={PROMETHEUS}\nadmin.enableServer=true\n", "zoo.cfg")
+    new = Recreation("zk.yml", settings=cfg.public_settings | port, image="zookeeper:3.10.0", is_on_restart=True)
+    problems = start_problems(cfg, None, None, partial=True)
+    topology = with_disk(healthy(1), 1, settings=cfg.public_settings, start_problems=problems, recreation=new).topology
+    refusal = ImageCheck(topology, set(), "zkprov restart").refusal({1: new})
+    assert (refusal is None) if port else (refusal and "Prometheus has no port" in refusal.evidence[0])
+    assert bool(why_next_start_fails(topology, "zk1", R310)) == (not port)

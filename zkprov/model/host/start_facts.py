@@ -103,10 +103,9 @@ class DataFacts(msgspec.Struct, frozen=True):
 
 
 class JavaLimits(msgspec.Struct, frozen=True):
-    """The options that decide the heap and `jute.maxbuffer`. `running`: None if unknown. `memory_kb`: 0 if unknown."""
+    """The options that decide the heap. `memory_kb`: 0 if unknown."""
 
     next: tuple[str, ...]
-    running: tuple[str, ...] | None
     memory_kb: int = 0
 
 

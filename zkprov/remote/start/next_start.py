@@ -105,16 +105,15 @@ class StartSurvey(StartCommand):
         return self.facts
 
     def read_limits(self) -> None:
-        """The options for the heap and the largest znode, if they differ from those of the running server."""
+        """The options for the heap, if they differ from those of the running server."""
         options = self.next_flags()
         if options is None or not self.server:
             return
         running = running_options(self.server)
         if running is None:
             self.add_unknown("its running jute.maxbuffer is unknown, because its file of flags has changed")
-        former = None if running is None else limiting_options(running)
-        if former != limiting_options(options):
-            self.facts["limits"] = {"next": limiting_options(options), "running": former, "memory_kb": memory_kb()}
+        if running is None or limiting_options(running) != limiting_options(options):
+            self.facts["limits"] = {"next": limiting_options(options), "memory_kb": memory_kb()}
 
     def try_start(self) -> None:
         """Runs the trial, unless an obstacle is known already, or the same start is known to work."""

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 START_UNCERTAIN_S = 1.0
-LIMITING = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=|-Djute\.maxbuffer=)[\w.]+")
+LIMITING = re.compile(r"(?:-Xm[xs]|-XX:(?:MaxHeapSize|InitialHeapSize|MaxRAM\w*)=)[\w.]+")
 HAS_EFFECTS = re.compile(
     r"-XX:[+-]?(?:On|Flags|AOT|CRaC|Perf|Pause|Manage|\w*(?:File|Path|Archive|Record|Dump|Log|Touch|Pages|Shared|Attach))"
 )
@@ -54,7 +54,7 @@ def running_options(server: "ServerCommand") -> "Optional[List[str]]":
 
 
 def limiting_options(options: "List[str]") -> "List[str]":
-    """Those that decide the heap and the largest znode. No other option leaves the host."""
+    """Those that decide the heap. No other option leaves the host."""
     return list(filter(LIMITING.fullmatch, options))
 
 

@@ -13,19 +13,18 @@ from zkprov.model.host.start_facts import JavaLimits, Listener
 
 
 @pytest.mark.parametrize(
-    ("running", "following", "expected"),
+    ("following", "expected"),
     [
-        ("-Xmx2g", "-Xmx1g -Xms1g", ""),
-        ("-Xmx2g", "-Xmx64m", "its heap would be"),
-        (None, "-Xmx64m", "its heap would be"),
-        ("-Xmx2g", "-Xmx256m", ""),
-        ("-Xmx2g", "-Xms2g -Xmx1g", "above its -Xmx"),
-        ("-Xmx2g", "-Xmx64g", ""),
-        ("-Xmx2g", "-Xms64g -Xmx64g", "above the memory of its host"),
+        ("-Xmx1g -Xms1g", ""),
+        ("-Xmx64m", "its heap would be"),
+        ("-Xmx256m", ""),
+        ("-Xms2g -Xmx1g", "above its -Xmx"),
+        ("-Xmx64g", ""),
+        ("-Xms64g -Xmx64g", "above the memory of its host"),
     ],
 )
-def test_heap(running: str | None, following: str, expected: str) -> None:
-    limits = JavaLimits(tuple(following.split()), None if running is None else tuple(running.split()), 8 << 20)
+def test_heap(following: str, expected: str) -> None:
+    limits = JavaLimits(tuple(following.split()), 8 << 20)
     lines = verdict(ensemble(limits=limits).holding(1_000_000, zk_approximate_data_size="100000000")).lines
     assert [expected in line for line in lines] == [True] * bool(expected)
 

@@ -234,7 +234,7 @@ def test_an_adopted_unit_needs_its_release_although_its_former_jars_remain(host,
 @pytest.mark.usefixtures("server_port")
 def test_the_command_line_of_a_trial_has_no_effects_and_no_secrets(host: Host) -> None:
     facts = read(host, with_options("-Xmx1g -XX:+AlwaysPreTouch -XX:OnError=reboot -agentlib:jdwp -Dsecret=1"))
-    assert (facts.obstacles, facts.limits.next, facts.limits.running) == ((), ("-Xmx1g",), ())
+    assert (facts.obstacles, facts.limits.next) == ((), ("-Xmx1g",))
     assert facts.unknown == ("a trial cannot have its new option -agentlib:jdwp",)
     assert trials(host)[0].startswith("-Xmx1g -XX:-AlwaysPreTouch -XX:OnError= -Xms8m")
 

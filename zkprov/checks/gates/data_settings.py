@@ -139,7 +139,10 @@ class SettingChange:
             example = examples.get(Content.DIGEST)
             yield from self._loss(effect, example, is_by_change=self._old.has(DIGESTS), stops_start=True)
         elif self._new.has(DIGESTS):
-            effect = f"{DIGESTS}=true cannot read snapshots that were written without it, but with {LAST_ZXID}"
+            effect = (
+                f"before {DIGESTS}=true, restart with {LAST_ZXID}=false and wait for a new snapshot: "
+                "it cannot read those with a last zxid but no digest"
+            )
             example = examples.get(Content.ONLY_ZXID)
             yield from self._loss(effect, example, is_by_change=self._old.has_only_zxid, stops_start=True)
 

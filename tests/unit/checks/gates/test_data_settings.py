@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import product
+
 import pytest
 from msgspec.structs import replace
 
@@ -151,3 +153,27 @@ def test_a_new_container_keeps_lines_and_flags() -> None:
     assert obstacles(by_line) == obstacles(by_flag) == 1
     assert obstacles(by_line, flags=flags.properties) == obstacles(by_flag, is_outdated=False) == 0
     assert obstacles(by_line, has_more_settings=True) == obstacles(by_flag, flags=None) == 0
+
+
+@pytest.mark.parametrize(
+    ("same", "found"),
+    [
+        ("", having(Content.DIGEST)),
+        (TTL, having(Content.TTL)),
+        (EMULATED, having(Content.OLD_TTL)),
+        (NO_DIGESTS, having(Content.ONLY_ZXID)),
+        (SHORT_NAMES, acl("sasl")),
+        ("-Djute.maxbuffer=4194304", DataNeeds(largest=3_000_000)),
+    ],
+)
+def test_another_release_with_the_same_settings_loses_nothing(same: str, found: DataNeeds) -> None:
+    releases = [None, *(Release(3, minor, patch) for minor in range(4, 11) for patch in (0, 5))]
+    for old, new, needs in product(releases, releases, (found, None)):
+        assert not list(SettingChange(settings(same, same, needs), old, new).losses([1, 200])), (old, new)
+
+
+def test_the_refusal_of_digests_names_a_route_that_is_allowed() -> None:
+    between = f"{NO_DIGESTS} {LAST_ZXID}=false"
+    (loss,) = SettingChange(settings(NO_DIGESTS, "", having(Content.ONLY_ZXID)), NEW, NEW).losses([1])
+    assert f"{LAST_ZXID}=false" in loss.text
+    assert not loses(NO_DIGESTS, between, having(Content.ONLY_ZXID)) and not loses(between, "", NOTHING)

@@ -55,7 +55,7 @@ def overwrite_zoo_cfg_of_stopped_server(old: Years, folder: Path) -> None:
     number = [bool(mode(host)) for host in old.hosts].index(False)
     machine = old.machines[number]
     settings = machine.shell(f"grep -v dynamicConfigFile {DEBIAN.zoo_cfg}")
-    write(machine, DEBIAN.zoo_cfg, f"{settings}\nserver.{number + 1}={machine.address}:2888:3888\n")
+    write(machine, DEBIAN.zoo_cfg, f"{settings}\nserver.{number + 1}={machine.name}:2888:3888\n")
 
     resumed = old.zkprov("resume", "--yes", "--lock-timeout", "2m", *hook.options, timeout_s=LONG_S)
     resumed.expect(3, f"{machine.name} stays down", "zkprov abort")

@@ -5,15 +5,17 @@ Settings for ACLs only get a note: they destroy nothing, and need JAAS files or 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Set
 
 import msgspec
 
-from zkprov.checks.gates.data_settings import EXTRA_SIZE, MAX_BUFFER, SettingChange
+from zkprov.checks.gates.data_settings import EMULATION, EXTRA_SIZE, MAX_BUFFER, SettingChange
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.server_files import render_first_server
+from zkprov.model.cluster.server_ids import EXTENDED_TYPES
 from zkprov.model.config.system_properties import meaning
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
+from zkprov.model.errors import BadInput
 from zkprov.model.host.data_settings import DataSettings
 from zkprov.model.host.start_facts import UNTRIED
 from zkprov.model.inventory.adopted_settings import adopted_whitelist
@@ -40,7 +42,7 @@ def read_present_properties(ensemble: Ensemble, survey: Survey, name: str) -> tu
 def with_data_settings(
     ensemble: Ensemble, survey: Survey, recovery: Recovery, former: Properties, listed: InventoryHost
 ) -> Recovery:
-    """The recovery with `for_data`, and notes. Raises BadInput if the templates make invalid files.
+    """The recovery with `for_data`, and notes. Raises BadInput if the templates make invalid files, or TTL znodes would be lost.
 
     `former`: the properties with which the data was written. `listed`: the first server as the inventory has it
     """
@@ -59,7 +61,9 @@ def with_data_settings(
         change = SettingChange(DataSettings(former, properties), written_by, Release.read(release))
         return [loss.text for loss in change.losses(recovery.base.ids)]
 
-    needed = sorted(_causes_of_losses(former, following, losses) - decided)
+    causes = _causes_of_losses(former, following, losses)
+    _check_keeps_ttl_znodes(name, former, causes & decided)
+    needed = sorted(causes - decided)
     kept = {key: meaning(key, former.get(key), written_by) for key in needed}
     for_data = TakenSettings(
         settings={setting_of(key): value for key, value in kept.items() if key != MAX_BUFFER},
@@ -69,6 +73,18 @@ def with_data_settings(
     if shown := [*map("=".join, for_data.settings.items()), *for_data.jvm_flags]:
         notes.append(f"{name} keeps {', '.join(shown)} for its data; add that to the inventory")
     return msgspec.structs.replace(recovery, for_data=for_data, notes=(*recovery.notes, *notes))
+
+
+def _check_keeps_ttl_znodes(name: str, former: Properties, changed: Set[str]) -> None:
+    """`changed`: the properties to which the inventory gives another value. The first server leads, so it would delete them."""
+    for key in sorted(changed):
+        setting = setting_of(key)
+        if setting in (EXTENDED_TYPES, EMULATION) and former.get(key, "").lower() == "true":
+            raise BadInput(
+                f"the inventory switches {setting} off, which deletes the TTL znodes of this data",
+                place=name,
+                remedy="set it to true in the inventory; change it after the rebuild",
+            )
 
 
 def _flags_of_own_start(ensemble: Ensemble, survey: Survey, name: str) -> dict[str, str]:

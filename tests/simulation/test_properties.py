@@ -113,3 +113,15 @@ def test_a_rebuild_refuses_an_inventory_that_deletes_ttl_znodes(command: str) ->
     refused = scene.play("edit all settings.extendedTypesEnabled=false", line)
     assert refused.exit_code == 2 and "deletes the TTL znodes" in refused.render()
     assert scene.play("edit all settings.extendedTypesEnabled=true", line).exit_code == 0
+
+
+@pytest.mark.parametrize(
+    ("setup", "commands"),
+    [("healthy 3", ("upgrade --to 3.9.5", "downgrade --to 3.8.6 --reason test")), ("static 3", ("adopt",))],
+)
+def test_a_change_that_leaves_the_settings_alone_is_not_refused(setup: str, commands: tuple[str, ...]) -> None:
+    scene = Scene(setup, "release 3.8.6")
+    for machine in (scene["zk1"], scene["zk2"], scene["zk3"]):
+        machine.files[machine.host.zoo_cfg] += "extendedTypesEnabled=true\n"
+    for command in commands:
+        assert scene.play(f"zkprov {command} --soak 1s").exit_code == 0, scene.last

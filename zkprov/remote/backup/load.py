@@ -185,7 +185,7 @@ def ask_new_server(request: Dict[str, Any], folder: str) -> Dict[str, Any]:
     """Starts the temporary server, reads its figures, and ends it. Raises `NotServing` if it does not serve."""
     client_port = free_port()
     admin_port = free_port()
-    write_configuration(folder, client_port, admin_port, request["settings"])
+    write_configuration(folder, client_port, admin_port, request.get("settings", {}))
     with temporary_server(request, folder) as server:
         began = time.monotonic()
         srvr = wait_until_serving(server, client_port, folder, request["timeout_s"])

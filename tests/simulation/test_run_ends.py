@@ -384,7 +384,7 @@ def test_a_failed_restart_can_be_resumed_or_aborted(scene: Scene, lines: tuple[s
 
 def test_an_overwritten_zoo_cfg_is_repaired_only_after_the_run_has_ended(scene: Scene) -> None:
     scene.play(ADD, "at after reconfig #2: overwrite zk1")
-    assert scene.last.commands == ("abort", "resume", "adopt")
+    assert scene.last.commands == ("abort", "adopt")
 
 
 def test_an_undone_part_of_a_sync_says_that_the_earlier_parts_remain() -> None:

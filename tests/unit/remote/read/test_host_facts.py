@@ -125,7 +125,7 @@ def test_reads_a_complete_server(tmp_path: Path) -> None:
         "data/version-2/zkprov-disk": f"{MARK}\n",
     }
     lay(tmp_path, {"conf/zoo.cfg": cfg, "conf/zoo.cfg.dynamic.1a": THREE, "data/myid": "3\n", **marks})
-    lay(tmp_path, {"log/initialize": "", "log/version-2/log.1": "x", "log/version-2/zkprov-disk": f"{MARK}\n"})
+    lay(tmp_path, {"log/initialize": "", "log/version-2/log.1": "ZKLG", "log/version-2/zkprov-disk": f"{MARK}\n"})
     look = same(tmp_path)
     assert look.disk.value is not None
     assert (look.disk.value.my_id, look.disk.value.disk_id, look.disk.value.data_marked) == (3, MARK, True)
@@ -133,7 +133,7 @@ def test_reads_a_complete_server(tmp_path: Path) -> None:
 
 
 def test_reads_data_that_is_not_where_the_inventory_says(tmp_path: Path) -> None:
-    lay(tmp_path, {"conf/zoo.cfg": f"dataDir={tmp_path}/other\n", "other/version-2/log.1": "x", "other/myid": "7"})
+    lay(tmp_path, {"conf/zoo.cfg": f"dataDir={tmp_path}/other\n", "other/version-2/log.1": "ZKLG", "other/myid": "7"})
     look = same(tmp_path)
     assert look.disk.value is not None
     assert (look.disk.value.my_id, look.disk.value.has_data) == (7, True)

@@ -8,7 +8,7 @@ runs:
     - shell: bash
       run: |
         export PIPX_HOME=$RUNNER_TEMP/pipx PIPX_BIN_DIR=$RUNNER_TEMP/bin
-        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@f945f7e9a188395a35c40065aa34ac6468c609c6'
+        pipx install 'zkprov @ git+https://git.example.com/zkprov.git@7176628456fe5b9817583f85d085ba652a3d2269'
         echo "$PIPX_BIN_DIR" >>"$GITHUB_PATH"
     - shell: bash
       run: |

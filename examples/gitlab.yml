@@ -15,7 +15,7 @@ variables:
 default:
   tags: [zookeeper]
   before_script:
-    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@f945f7e9a188395a35c40065aa34ac6468c609c6'
+    - pipx install 'zkprov @ git+https://git.example.com/zkprov.git@7176628456fe5b9817583f85d085ba652a3d2269'
     - export PATH="$PIPX_BIN_DIR:$PATH"
     - chmod 600 "${ANSIBLE_PRIVATE_KEY_FILE:?is missing. Is this branch protected?}"
     # The package registry keeps a plan until the merge, under a name made from the content of the inventory.

@@ -54,8 +54,9 @@ def test_a_setting_stays_while_the_data_needs_it(make_lab: MakeLab, tmp_path: Pa
 
 
 @pytest.mark.parametrize(("command", "wiped"), [("recover", (2, 3)), ("backup restore", (1, 2, 3))])
+@pytest.mark.parametrize("is_in_files", [True, False])
 def test_a_rebuild_keeps_the_settings_of_its_data(
-    make_lab: MakeLab, tmp_path: Path, command: str, wiped: tuple[int, ...]
+    make_lab: MakeLab, tmp_path: Path, command: str, wiped: tuple[int, ...], is_in_files: bool
 ) -> None:
     needed = TTL | {"digest.enabled": "false"}
     lab = make_lab(3, spares=0, tick_ms=1000, settings=needed)
@@ -63,6 +64,8 @@ def test_a_rebuild_keeps_the_settings_of_its_data(
     inventory = edited_inventory(lab, tmp_path / "edited.yml", everywhere={"zkprov_settings": others})
     zkprov = Zkprov(lab, tmp_path / "runs").with_inventory(inventory)
     create_lease(lab.host(1))
+    for zoo_cfg in (Path(lab.host(n).zoo_cfg) for n in (1, 2, 3) if not is_in_files):
+        zoo_cfg.write_text(zoo_cfg.read_text().replace("extendedTypesEnabled=true", ""))
     zkprov("backup", "create", *SLOW).expect(0)
     zkprov("backup", "verify", *SLOW).expect(0)
     for n in (1, 2, 3):

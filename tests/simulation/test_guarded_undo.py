@@ -6,18 +6,20 @@ from unittest.mock import Mock
 
 import pytest
 
-from tests.simulation.edges import host_software
+from tests.simulation.edges import host_backups, host_software
 from tests.simulation.explore.properties import Promise, Violation
 from tests.simulation.scene import Scene
+from zkprov.engine.steps import member_start
 from zkprov.hosts.parts.data import ServerData
+from zkprov.model.host.data_settings import Content, DataNeeds, DataSettings
 from zkprov.model.host.start_facts import Obstacle, StartFacts, StartPart
-from zkprov.operations.restart import undo
+from zkprov.remote.problem import Problem
 
 ZK2_IS_STOPPED = ("healthy 3", "new setting", "restart --config", "at after stop zk2: kill", "wait 20s")
 
 
 def test_the_promises_notice_the_start_of_a_second_leader(monkeypatch):
-    monkeypatch.setattr(undo, "start_blocker", lambda *_: None)
+    monkeypatch.setattr(member_start, "start_blocker", lambda *_: None)
     with pytest.raises(Violation, match=Promise.ONE_LEADER):
         Scene(*ZK2_IS_STOPPED, "old list zk2", "abort")
 
@@ -67,3 +69,58 @@ def test_an_outdated_epoch_is_removed_before_the_start(monkeypatch, command, fau
     scene.play(command)
     assert servers_at_removal[0] is None
     assert scene["zk3"].server.serves
+
+
+@pytest.mark.parametrize(
+    ("hooks", "command", "point"),
+    [
+        ((), "zkprov upgrade --to 3.9.5 --soak 1s", "after stop zk2"),
+        ((), "restart", "after stop zk3"),
+        (("before-start",), "restart", "after hook before-start zk2"),
+    ],
+)
+def test_a_step_does_not_start_a_server_whose_members_changed_after_its_stop(hooks, command, point):
+    scene = Scene("healthy 3", "release 3.8.6")
+    scene.world.hooks = set(hooks)
+    name = point.split()[-1]
+    outcome = scene.play(command, f"at {point}: old list {name}")
+    assert f"{name} is not started" in outcome.render()
+    assert scene[name].server is None
+    assert len(scene.world.leaders) == 1
+
+
+def test_an_undo_reads_the_files_after_the_hook():
+    scene = Scene(*ZK2_IS_STOPPED)
+    scene.world.hooks = {"before-start"}
+    scene.play("abort", "at after hook before-start zk2: old list zk2")
+    assert scene["zk2"].server is None
+
+
+@pytest.mark.parametrize("faults", [(), ("crash zk3", "wait 20s")])
+def test_former_files_that_would_delete_ttl_znodes_are_not_started(monkeypatch, faults):
+    scene = Scene(*ZK2_IS_STOPPED, *faults)
+    with_lease = StartFacts(settings=DataSettings(needs=DataNeeds({Content.TTL: "/lease"})))
+    monkeypatch.setattr(host_software, "next_start", lambda *_: with_lease)
+    assert "/lease" in scene.play("abort").render()
+    assert scene["zk2"].server is None
+
+
+@pytest.mark.parametrize("is_readable", [True, False])
+@pytest.mark.parametrize(
+    ("before", "command"), [(ZK2_IS_STOPPED, "resume"), (("healthy 3", "crash zk2"), "restart --only zk2")]
+)
+def test_a_running_voter_with_doubtful_data_completes_no_quorum(monkeypatch, before, command, is_readable):
+    scene = Scene(*before, "crash zk3", "wait 20s")
+    reached = host_backups.reached
+
+    def with_damage(machine, folder):
+        found = reached(machine, folder)
+        if machine.name != "zk1":
+            return found
+        if not is_readable:
+            raise Problem("unhealthy", "log.1: Input/output error")
+        return found | {"damaged": "log.1: damaged at byte 90", "sound_part": {"zxid": 1, "cuts": []}}
+
+    monkeypatch.setattr(host_backups, "reached", with_damage)
+    assert "log.1" in scene.play(command).render()
+    assert scene["zk2"].server is None

@@ -80,6 +80,11 @@ def read_data_extent(host: Host) -> DataExtent:
     return host.transport.perform(acts.ReadExtent(host.host.data_dir, host.host.data_log_dir))
 
 
+def read_ttl_properties(host: Host) -> dict[str, str]:
+    """The system properties that the TTL znodes on the server's own disk need, even if its files lack them."""
+    return host.transport.perform(acts.ReadTtlProperties(host.host.data_dir, host.host.data_log_dir))
+
+
 def restore(host: Host, name: str) -> None:
     """Copies a backup's data to the empty data folders of its host. The caller has the fence, and the server is down."""
     host.transport.perform(acts.RestoreBackup(name=name))

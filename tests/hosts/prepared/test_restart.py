@@ -22,6 +22,8 @@ SLOW_STOP = """#!/bin/sh
 until grep -qs -e wait_for_partner -e fifo_open /proc/$(pgrep -f [Q]uorumPeerMain)/task/*/wchan; do sleep 0.1; done
 systemctl stop zookeeper
 rm {data}/currentEpoch.tmp
+# only some syncs have written newer data by then
+printf 0 >{data}/currentEpoch
 """
 
 
@@ -114,13 +116,10 @@ def test_a_leader_that_is_stopped_during_its_sync_starts_again(prepared: Operato
             with hook.held(running):
                 running.signal(signal.SIGKILL)
                 running.wait()
-            # only some syncs have written newer data by then
-            machine.shell(f"printf 0 >{data}/currentEpoch")
             command = ("resume", "--yes", "--lock-timeout", "2m", *hook.options)
         zkprov(*command, "--events", str(events), timeout_s=300).expect(0)
 
-    if is_killed:
-        assert any("removed currentEpoch" in str(event["evidence"].get("what")) for event in events_in(events))
+    assert any("removed currentEpoch" in str(event["evidence"].get("what")) for event in events_in(events))
     assert machine.shell(f"cat {data}/currentEpoch").strip() == str(epoch(leader))
     assert not any(load.missing(h) for h in hosts)
     zkprov("check", "--trees").expect(0)

@@ -75,6 +75,7 @@ class SimulatedService(_SimulatedPart, Service):
     """Without threads, no program can watch the leader while zkprov sends the reconfig. So it has no `stop_observer`."""
 
     _has_run_stop_hook = False
+    _has_run_start_hook = False
 
     def is_active(self) -> bool:
         return self._read(lambda machine: machine.server is not None)
@@ -83,7 +84,17 @@ class SimulatedService(_SimulatedPart, Service):
         """Each simulated act notices a running server itself."""
 
     def start(self) -> None:
+        if not self._has_run_start_hook:
+            self.run_hook_before_start()
+        self._has_run_start_hook = False
         self._act("start", host_state.start, self._world, self._transport.holder)
+
+    def run_hook_before_start(self) -> bool:
+        self._has_run_start_hook = self._run_hook("before-start")
+        return self._has_run_start_hook
+
+    def involves_operator(self) -> bool:
+        return "before-stop" in self._world.hooks or "before-start" in self._world.hooks
 
     def run_hook_before_stop(self) -> bool:
         if self._has_run_stop_hook or "before-stop" not in self._world.hooks or not self.is_active():
@@ -100,7 +111,7 @@ class SimulatedService(_SimulatedPart, Service):
         self._act("restart", host_state.restart, self._world, self._transport.holder)
 
     def can_start_with_changes(self) -> bool:
-        return "before-stop" not in self._world.hooks
+        return not self.involves_operator()
 
     def start_with(self, changes: Sequence[Act[None]], *, stop_s: float | None) -> None:
         """Each act keeps its points, because the program on a host may end with its connection."""

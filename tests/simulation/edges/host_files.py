@@ -19,7 +19,7 @@ from zkprov.hosts.zoo_cfg_edit import CHARSET, with_settings
 from zkprov.remote.files.zoo_cfg import properties
 from zkprov.remote.problem import Problem, disk_problem
 from zkprov.remote.server.repair_files import DYNAMIC_FILE
-from zkprov.remote.server.server_files import POINTER
+from zkprov.remote.server.server_files import POINTER, check_same_voters
 
 
 def configure(machine: Machine, world: World, holder: FenceHolder, places: Mapping[str, str]) -> None:
@@ -76,6 +76,10 @@ def put_edited(machine: Machine, world: World, holder: FenceHolder, text: str, w
 def check_dynamic_file(machine: Machine, text: str) -> None:
     if properties(read_zoo_cfg(machine)).get("dynamicConfigFile") != properties(text).get("dynamicConfigFile"):
         raise Problem("outdated", "zoo.cfg names another dynamic file now")
+
+
+def check_voters(machine: Machine, server: int, others: dict[str, str]) -> None:
+    check_same_voters(machine.host.zoo_cfg, server, others, lambda path: properties(machine.files.get(path, "")))
 
 
 def put_back(machine: Machine, world: World, holder: FenceHolder, running: bool) -> bool:

@@ -52,6 +52,7 @@ class ProgramCall:
             "lay_files": lambda: change("replace-files", host_files.replace_files, world, holder, given["files"]),
             "read_zoo_cfg": lambda: read(host_files.read_zoo_cfg),
             "check_dynamic_file": lambda: self._run(host_files.check_dynamic_file, given["text"]),
+            "check_voters": lambda: self._run(host_files.check_voters, given["server"], given["others"]),
             "edit_zoo_cfg": lambda: change(
                 "edit-zoo-cfg", host_files.put_edited, world, holder, given["text"], given["was"]
             ),
@@ -135,6 +136,7 @@ class ProgramCall:
             "damaged": lambda: read(host_backups.damaged, name),
             "read": lambda: read(host_backups.read, name, given["path"], given["offset"], given["most"]),
             "reached": lambda: read(host_backups.reached, given["data_dir"]),
+            "ttl_properties": dict,  # simulated znodes have no TTL
             "history": lambda: read(host_backups.history, given["data_dir"]),
         }
 

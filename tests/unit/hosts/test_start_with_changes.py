@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
 
 from tests.support.acted_on_host import host, plays_of, put, remote
+from zkprov.hosts.acts.files import CheckVoters
 from zkprov.hosts.parts.service import STOP_S, FailedBeforeStart
 from zkprov.hosts.ssh.host import AnsibleHost
 from zkprov.hosts.transport import FenceHolder
@@ -104,3 +106,26 @@ def test_only_the_same_attempt_waits_for_a_program_that_still_acts(tmp_path: Pat
         assert not taken.wait(0.3)
         assert fence(control, HOLDER.run, HOLDER.attempt + 1)
     assert taken.is_set()
+
+
+@pytest.mark.parametrize(
+    ("edit", "starts"),
+    [
+        ("", True),
+        ("1s/participant/observer/", True),
+        ("2s/participant/observer/", False),
+        ("s/=b/=bb/", False),
+        ("1d", False),
+        ("2d", False),
+    ],
+)
+def test_the_server_starts_only_with_the_same_voters(
+    remote: AnsibleHost, systemd: Path, edit: str, starts: bool
+) -> None:
+    folder = remote.host.config_dir
+    members = "server.1=a:2888:3888:participant\nserver.2=b:2888:3888:participant\n"
+    put(folder, {"zoo.cfg": f"dynamicConfigFile={folder}/members\n", "members": members})
+    (systemd / "at-stop").write_text(f"sed -i '{edit}' {folder}/members")
+    with nullcontext() if starts else pytest.raises(FailedBeforeStart, match="other voters"):
+        remote.service.start_with([CheckVoters(1, {"server.2": "b:2888"})], stop_s=STOP_S)
+    assert (systemd / "started-with").exists() == starts

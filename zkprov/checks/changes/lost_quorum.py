@@ -80,8 +80,8 @@ def doubts_about_data(topology: Topology) -> dict[int, str]:
             doubts[server_id] = "it runs, but its disk was not read; it may be empty"
         elif disk.wiped:
             doubts[server_id] = "its dataDir or dataLogDir was wiped, or is not mounted"
-        elif disk.history.has_damaged_log:
-            doubts[server_id] = "its newest transaction log is damaged"
+        elif disk.history.doubt:
+            doubts[server_id] = disk.history.doubt
     return doubts
 
 

@@ -12,11 +12,15 @@ import msgspec
 from zkprov.checks.changes.lost_quorum import MemberState, ids_with, lacks_quorum, member_states
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.topology import Topology, topology_of
-from zkprov.checks.gates.own_disk import why_not_start, would_lead_alone
+from zkprov.checks.gate_names import Gate
+from zkprov.checks.gates.data_settings import SettingChange
+from zkprov.checks.gates.own_disk import why_not_its_disk, why_not_start, would_lead_alone
+from zkprov.checks.verdict import GateResult, failed_gate
 from zkprov.model.cluster.members import Members
 from zkprov.model.cluster.server import Server
+from zkprov.model.host.data_settings import DataSettings
 from zkprov.model.rules import Rule
-from zkprov.model.suggestion import Suggestion, Suggestions, manual_step
+from zkprov.model.suggestion import STATUS, Suggestion, Suggestions, manual_step
 from zkprov.model.survey.facts import Survey
 from zkprov.proof.possible_configs import ObservedConfig, ServerUnderProof
 from zkprov.proof.prove import prove
@@ -41,6 +45,10 @@ class StartBlocker(NamedTuple):
     def __str__(self) -> str:
         return f"{self.what} ({self.rule})"
 
+    def as_gate(self, name: str) -> GateResult:
+        gate = Gate.ONE_QUORUM if self.rule is Rule.ONE_QUORUM else Gate.DISK
+        return failed_gate(gate, f"{name} is not started: {self.what}", rule=self.rule, remedy=self.next or STATUS)
+
 
 def start_blocker(survey: Survey, name: str, server: Server, planned: Members) -> StartBlocker | None:
     """The first rule that forbids starting the member `server` on the host `name`.
@@ -50,16 +58,38 @@ def start_blocker(survey: Survey, name: str, server: Server, planned: Members) -
     """
     if why := why_not_start(survey.disk(name), server):
         return StartBlocker(Rule.EMPTY_JOINER, why)
-    topology = topology_of(survey)
-    if not any(facts.serving for facts in topology.members):
-        # the only file that was read may be the wrong one
-        topology = topology_of(survey, planned)
-    if blocker := second_quorum_by_start(topology, name):
+    return other_members_blocker(survey, name, server, planned) or _quorum_without_data(
+        _topology_for(survey, planned), server.id
+    )
+
+
+def other_members_blocker(survey: Survey, name: str, server: Server, planned: Members) -> StartBlocker | None:
+    """The part of `start_blocker` that concerns the members in the server's files."""
+    if why := why_not_its_disk(survey.disk(name), server):
+        return StartBlocker(Rule.EMPTY_JOINER, why)
+    if blocker := second_quorum_by_start(_topology_for(survey, planned), name):
         return blocker
     if would_lead_alone(survey.disk(name), server.id, planned):
         restore = manual_step(f"restore the zoo.cfg of {name}, and stop the program that changed it")
         return StartBlocker(Rule.LIVE_CONFIG, "with its zoo.cfg, it would lead alone", (restore,))
-    return _quorum_without_data(topology, server.id)
+    return None
+
+
+def missing_setting(name: str, settings: DataSettings) -> StartBlocker | None:
+    """A setting without which the server would delete znodes. A start that only fails does no harm."""
+    for loss in SettingChange(settings, running=None, starting=None).losses(server_ids=()):
+        if not loss.stops_start:
+            add = manual_step(f"add that setting to the zoo.cfg of {name}")
+            return StartBlocker(Rule.EMPTY_JOINER, loss.text, (add,))
+    return None
+
+
+def _topology_for(survey: Survey, planned: Members) -> Topology:
+    topology = topology_of(survey)
+    if any(facts.serving for facts in topology.members):
+        return topology
+    # the only file that was read may be the wrong one
+    return topology_of(survey, planned)
 
 
 def second_quorum_by_start(topology: Topology, name: str) -> StartBlocker | None:
@@ -122,8 +152,9 @@ def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | N
     wiped |= ids_with(member_states(topology), MemberState.EMPTY)
     if server_id in wiped:
         return StartBlocker(Rule.EMPTY_JOINER, "its data was wiped, or is not mounted", DO_WITHOUT)
-    if server_id in disks and disks[server_id].history.has_damaged_log:
-        return StartBlocker(Rule.EMPTY_JOINER, "its newest transaction log is damaged", DO_WITHOUT)
+    doubts = {number: disk.history.doubt for number, disk in disks.items() if disk.history.doubt}
+    if server_id in doubts:
+        return StartBlocker(Rule.EMPTY_JOINER, doubts[server_id], DO_WITHOUT)
 
     running = {topology.member_id(facts) for facts in topology.members if facts.up}
     running |= {number for number, disk in disks.items() if disk.active}
@@ -133,4 +164,8 @@ def _quorum_without_data(topology: Topology, server_id: int) -> StartBlocker | N
         names = topology.names_of(running & wiped)
         stop = manual_step(f"stop the server on {names}")
         return StartBlocker(Rule.EMPTY_JOINER, f"the quorum would need {names}, whose data was wiped", (stop,))
+    if is_quorum(running) and not is_quorum(running - wiped - doubts.keys()):
+        first = min(running & doubts.keys())
+        what = f"the quorum would need {topology.name_of(first)}, but {doubts[first]}"
+        return StartBlocker(Rule.EMPTY_JOINER, what, (manual_step(f"stop the server on {topology.name_of(first)}"),))
     return None

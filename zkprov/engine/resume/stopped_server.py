@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 
 from zkprov.checks.changes.missing_leader import suggest_for_quorum
-from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.checks.gates.own_disk import why_not_start
 from zkprov.engine.journal.event_kinds import Fixing
@@ -18,6 +17,7 @@ from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.logged_causes import logged_causes
 from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
+from zkprov.engine.steps.member_start import blocker_of_former_files, prepare_start
 from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
 from zkprov.hosts.host import Host
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZkprovError
@@ -150,8 +150,10 @@ class _Starter:
 
     def _start(self, member: Restarted, host: Host) -> None:
         run = self._run
+        blocker = blocker_of_former_files(run, member.host) if self._step.files else None
         survey = run.ensemble.survey(clients=False)  # its files may have been put back since the last one
-        if blocker := start_blocker(survey, member.host, member.server, self._step.before):
+        blocker = blocker or prepare_start(run.ensemble, host, member.server, self._step.before, survey)
+        if blocker:
             self.notes.append(f"{member.host} is not started: {blocker}")
             if member.server.id == self._step.server:
                 self.corrections = blocker.next

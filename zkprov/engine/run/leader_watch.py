@@ -14,13 +14,13 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
 
 from zkprov.checks.changes.missing_leader import Rescue, Stall, change_of_leader_s, choose_rescue
-from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.cluster.server_reports import leads
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.verdict import Evidence, GateResult, failed_gate
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.steps.member_start import prepare_start, start_with_members
 from zkprov.ensemble.surveys.readiness import judge_starts
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import InterruptedRun, ZkprovError
@@ -190,7 +190,7 @@ class LeaderWatch:
         line = topology.member_on(host.host)
         if line is None or topology.live is None:
             return []
-        if blocker := start_blocker(topology.survey, name, line, topology.live):
+        if blocker := prepare_start(self._run.ensemble, host, line, topology.live, topology.survey):
             note = f"{name} stays down: {blocker}"
             self._run.events.try_emit(Fixing(what=note))
             return [note]
@@ -272,9 +272,10 @@ class LeaderWatch:
         for number in sorted(rescue.stop):
             with _noting_errors(names[number], watched.notes):
                 hosts[number].service.stop(STOP_S)
-        for number in sorted(rescue.start):
-            with _noting_errors(names[number], watched.notes):
-                hosts[number].service.start()
+        live = topology.live or run.whole_plan.base
+        for server in (server for server in live.servers if server.id in rescue.start):
+            with _noting_errors(names[server.id], watched.notes):
+                start_with_members(run.ensemble, hosts[server.id], server, live)
 
     def _lasted(self, watched: _Watched) -> str:
         return short_duration(round(self._run.clock.monotonic() - watched.served_at))
@@ -322,5 +323,7 @@ def _noting_errors(name: str, notes: list[str]) -> Iterator[None]:
         yield
     except InterruptedRun:
         raise
+    except GateFailed as failure:
+        notes.append(failure.gate.summary)
     except ZkprovError as error:
         notes.append(f"{name}: {error.problem}")

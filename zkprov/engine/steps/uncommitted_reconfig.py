@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Set
 from typing import NamedTuple
 
-from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.cluster.electorate import servers_of
 from zkprov.checks.cluster.server_reports import epoch_of, leads
 from zkprov.checks.cluster.topology import topology_of
@@ -18,6 +17,7 @@ from zkprov.checks.incidents.uncommitted_reconfig import PendingReconfig, pendin
 from zkprov.engine.journal.event_kinds import Fixing
 from zkprov.engine.run.active_run import SURVEY_EVERY_S, PlanRun
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.member_start import prepare_start, start_with_members
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.suggestion import RESUME, STATUS, NarrowSuggestion, Suggestion
@@ -96,12 +96,12 @@ def start_joiner(run: PlanRun, step: Step, survey: Survey) -> Survey:
     host = run.ensemble.host(step.host)
     if host.fence.held_by() != run.plan.id or host.service.is_active():
         return survey
-    if start_blocker(survey, step.host, run.plan.server(step.server), step.before):
-        return survey
 
     run.ensure_alone()
     run.events.step = step.number
     host.fence.take(run.holder)
+    if prepare_start(run.ensemble, host, run.plan.server(step.server), step.before, survey):
+        return survey
     run.events.emit(Fixing(what=f"this run stopped {step.host}: start it"))
     host.service.start()
     return _await_commits(run)
@@ -127,7 +127,7 @@ def _restart_joiner(run: PlanRun, step: Step, survey: Survey, pending: PendingRe
     what = f"{pending}: restart {step.host}, so that the members elect a leader again and commit it"
     run.events.emit(Fixing(what=what))
     host.service.stop(STOP_S)
-    host.service.start()
+    start_with_members(run.ensemble, host, run.plan.server(step.server), step.before)
     return True
 
 

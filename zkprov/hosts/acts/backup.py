@@ -135,6 +135,10 @@ class DataAct(BackupAct[Result], frozen=True):
 class ReadExtent(DataAct[DataExtent], tag="reached", frozen=True): ...
 
 
+class ReadTtlProperties(DataAct[dict[str, str]], tag="ttl_properties", frozen=True):
+    """The system properties that the TTL znodes in the data need."""
+
+
 class ReadHistory(DataAct[DataHistory], tag="history", frozen=True): ...
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from zkprov.hosts.transport import Act, FenceHolder, Result
+from zkprov.model.cluster.members import Members
 from zkprov.model.host.standalone import QuorumPorts
 
 
@@ -71,6 +72,19 @@ class CheckDynamicFile(HostAct[None], tag="check_dynamic_file", frozen=True):
     """Raises `ZooCfgChanged` unless zoo.cfg names the same dynamic file as `text`, which shall replace it."""
 
     text: str
+
+
+class CheckVoters(HostAct[None], tag="check_voters", frozen=True):
+    """Raises `ZooCfgChanged` unless the files plainly have these voters beside `server`. Only a survey can then tell more."""
+
+    server: int
+    others: dict[str, str]
+
+    @classmethod
+    def of(cls, members: Members, server_id: int) -> CheckVoters:
+        voters = [server for server in members.servers if server.votes and server.id != server_id]
+        others = {f"server.{voter.id}": str(voter.address).rpartition(":")[0] for voter in voters}
+        return cls(server_id, others)
 
 
 class HasReplaced(HostAct[bool], tag="has_former", frozen=True):

@@ -73,6 +73,9 @@ class LocalService(Service):
         with Exchange(self._host.name, "stop the server", Shown.TWICE):
             self._server.stop(timeout_s)
 
+    def involves_operator(self) -> bool:
+        return bool(self._host.stop_command or self._host.start_command)
+
     def restart(self, timeout_s: float) -> None:
         self.stop(timeout_s)
         self.start()

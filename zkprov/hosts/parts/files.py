@@ -15,6 +15,7 @@ from zkprov.model.cluster.members import Members
 from zkprov.model.config.secrets import holds_secret
 from zkprov.model.config.zoo_cfg import scan_zoo_cfg
 from zkprov.model.disclosure import names_password
+from zkprov.model.errors import ZooCfgChanged
 
 ZOO_CFG = "zoo.cfg"
 
@@ -94,6 +95,14 @@ class MemberFiles:
         return changes
 
     # -- the dynamic configuration
+
+    def may_have_other_voters(self, members: Members, server_id: int) -> bool:
+        """A quick look at the files of the member `server_id`, whose own role does not count."""
+        try:
+            self._transport.perform(acts.CheckVoters.of(members, server_id))
+        except ZooCfgChanged:
+            return True
+        return False
 
     def newest_dynamic_file(self) -> DynamicFileOnDisk | None:
         """The newest dynamic configuration on the disk, even if zoo.cfg does not name it."""

@@ -73,6 +73,17 @@ class Service(Protocol):
         """`start`, for a rollback: without anything that a start takes from the present inventory. Most hosts take nothing."""
         self.start()
 
+    def run_hook_before_start(self) -> bool:
+        """Run the operator's hook before a start. Returns whether there is one.
+
+        The hook may change the server's files, so read them again before `start`. `start` runs it if it has not run yet.
+        """
+        return False
+
+    def involves_operator(self) -> bool:
+        """Whether the operator's hooks, playbooks or commands take part in a stop or a start."""
+        return False
+
     def run_hook_before_stop(self) -> bool:
         """Run the operator's hook before the stop of a running server. Returns whether it ran now.
 

@@ -31,6 +31,7 @@ class SshService(Service):
         self._plays = transport.plays
         self._host = transport.host
         self._has_run_stop_hook = False
+        self._has_run_start_hook = False
 
     def is_active(self) -> bool:
         return self._transport.perform(acts.IsActive())
@@ -49,9 +50,18 @@ class SshService(Service):
         self._transport.perform(acts.EnableAfterRepair(self._transport.holder))
 
     def start(self, *, recreates: bool = False) -> None:
-        self._plays.run_hooks("before", "start")
+        if not self._has_run_start_hook:
+            self.run_hook_before_start()
+        self._has_run_start_hook = False
         self._start_server(recreates)
         self._plays.run_hooks("after", "start")
+
+    def run_hook_before_start(self) -> bool:
+        self._has_run_start_hook = self._plays.run_hooks("before", "start")
+        return self._has_run_start_hook
+
+    def involves_operator(self) -> bool:
+        return self._has_own("stop") or self._has_own("start")
 
     def run_hook_before_stop(self) -> bool:
         if self._has_run_stop_hook or not self._plays.has_hook("before-stop") or not self._needs_stop():
@@ -78,7 +88,7 @@ class SshService(Service):
         return self._transport.perform(act, limit_s=timeout_s + watch.wait_s + self.stop_more_s, ready=ready)
 
     def restart(self, timeout_s: float, *, recreates: bool = False) -> None:
-        if self._has_own("stop") or self._has_own("start"):
+        if self.involves_operator():
             self.stop(timeout_s)
             self.start(recreates=recreates)
             return
@@ -119,7 +129,7 @@ class SystemdService(SshService):
             raise NotHealthyError("a server is running here", place=self._host.name, remedy="stop it first")
 
     def can_start_with_changes(self) -> bool:
-        return not (self._has_own("stop") or self._has_own("start") or self._host.is_active_command)
+        return not (self.involves_operator() or self._host.is_active_command)
 
     def start_with(self, changes: Sequence[Act[None]], *, stop_s: float | None) -> None:
         transport = self._transport

@@ -68,7 +68,7 @@ class History(msgspec.Struct, frozen=True):
     `started_empty`: whether a server has started here without data and without a vote, and has not joined since
     `was_read`: whether the folders were listed, even if nothing was found in them
     `began_in_process`: whether the server that runs now found no data here at its start
-    `has_damaged_log`: whether a start would not load all of the newest log; read like `last`
+    `doubt`: why a start may not load all of the data, in words; read like `last`
     """
 
     accepted: int | None = None
@@ -83,7 +83,7 @@ class History(msgspec.Struct, frozen=True):
     was_read: bool = False
     began_in_process: bool = False
     log_bytes: int | None = 0
-    has_damaged_log: bool = False
+    doubt: str = ""
 
     @property
     def end(self) -> int | None:

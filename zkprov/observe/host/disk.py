@@ -412,7 +412,7 @@ class _DiskReading:
             snapshot_bytes=facts.snapshot_bytes,
             log_bytes=facts.log_bytes,
             started_empty=facts.started_empty,
-            has_damaged_log=facts.has_damaged_log,
+            doubt="its newest transaction log is damaged" if facts.has_damaged_log else "",
             was_read=True,
         )
         why = "is damaged: it must have the epoch as a number, as on the other members"

@@ -33,6 +33,7 @@ from zkprov.engine.runner import Runner
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.former_release import report_other_release
 from zkprov.engine.steps.intent import take_fence
+from zkprov.engine.steps.member_start import start_with_members
 from zkprov.engine.steps.reconfiguration import check_one_quorum
 from zkprov.engine.steps.server_start import StartWatch, log_advice
 from zkprov.ensemble.server_files import render_member
@@ -417,7 +418,7 @@ class HealSteps(QuorumlessRun):
             report_other_release(self, name, self.plan.releases.get(server.id, ""))
             if stop_first:
                 host.service.stop(STOP_S)
-            host.service.start()
+            start_with_members(self.ensemble, host, server, self.members)
 
 
 MEMBER_LINE = re.compile(r"\s*(server|group|weight)\.")

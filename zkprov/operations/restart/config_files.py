@@ -69,8 +69,7 @@ class RenderedFiles:
         files = checked_files(run, health, step, unit)
         # the new zoo.cfg keeps the members of the present one, which may have changed since the stop
         if blocker := second_quorum_by_start(health.topology, step.host):
-            summary = f"{step.host} is not started: {blocker.what}"
-            raise GateFailed(failed_gate(Gate.ONE_QUORUM, summary, rule=blocker.rule, remedy=blocker.next))
+            raise GateFailed(blocker.as_gate(step.host))
         host.files.replace(files, run.holder)
 
     def acts_to_write(self, run: ActiveRun, health: Health, host: Host, step: Step, unit: str) -> list[Act[None]]:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Sequence
 
-from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gate_names import Gate
 from zkprov.checks.health import Health
@@ -17,6 +16,7 @@ from zkprov.checks.verdict import failed_gate
 from zkprov.engine.journal.event_kinds import Acting, Answered, HookDone, HostRebooted, HostRebooting
 from zkprov.engine.run.active_run import ActiveRun
 from zkprov.engine.run.gates import GateFailed
+from zkprov.engine.steps.member_start import prepare_start
 from zkprov.engine.steps.server_start import start_server
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.hosts.host import Host
@@ -186,7 +186,7 @@ def await_server(run: ActiveRun, host: Host, step: Step) -> None:
     if not host.service.is_active():
         # a configuration manager often runs at the boot
         survey = run.ensemble.survey(clients=False)
-        if blocker := start_blocker(survey, step.host, run.plan.server(step.server), step.before):
+        if blocker := prepare_start(run.ensemble, host, run.plan.server(step.server), step.before, survey):
             summary = f"{step.host} is not started: {blocker.what}"
             raise GateFailed(failed_gate(Gate.REBOOT, summary, rule=blocker.rule, remedy=blocker.next or STATUS))
         run.events.emit(Acting(what=f"{step.host}: start, because it did not start with its host"))

@@ -9,14 +9,13 @@ from zkprov.checks.cluster.topology import Topology, topology_of
 from zkprov.checks.gates.own_disk import is_blank
 from zkprov.checks.health import Health
 from zkprov.ensemble.ensemble import Ensemble
+from zkprov.ensemble.surveys.checked_data import with_checked_data
 from zkprov.ensemble.surveys.observation import Observation, observe
-from zkprov.model.errors import ZkprovError
 from zkprov.model.survey.facts import Survey
 from zkprov.operations.restart.start_plan import StartRequest, plan_start
 from zkprov.operations.restart.start_rule import Extent
 from zkprov.plan.plan import Options, Plan, Refusal
 from zkprov.plan.provenance import Provenance
-from zkprov.system.tasks import at_once
 
 
 def observe_for_restart(
@@ -42,11 +41,11 @@ def request_start(  # noqa: PLR0913 - the observation, and the fields of the req
 
     `every`: the operator named no member; that is refused
     """
-    health = observation.status()
+    health = observation._replace(survey=with_checked_data(ensemble, observation.survey)).status()
     live = health.topology.live
     if live is None or not lacks_quorum(health.topology):
         return None
-    reached = read_extents(ensemble, health.topology)
+    reached = extents_in(health.topology)
     request = StartRequest(provenance, options, names=tuple(names), reached=reached, every=every)
     return plan_start(health, live, ensemble.inventory, request)
 
@@ -56,21 +55,7 @@ def _can_elect(topology: Topology) -> bool:
     return topology.live is not None and topology.live.quorums.contains_quorum(running)
 
 
-def read_extents(ensemble: Ensemble, topology: Topology) -> dict[int, Extent]:
-    """Id → the epoch and the last zxid on its disk. Members without data, or with an unreadable one, are left out."""
-
-    def read(name: str) -> Extent | None:
-        disk = topology.survey.disk(name)
-        if disk is None or is_blank(disk) or ensemble.inventory.host(name) is None:
-            return None
-        try:
-            # a survey does not read the transaction log of a running server
-            logged = ensemble.host(name).data.logged_transaction() if disk.history.last is None else None
-        except ZkprovError:
-            return None
-        logged_zxid = logged.zxid if logged else 0
-        return Extent(epoch=disk.history.current or 0, zxid=max(disk.history.end or 0, logged_zxid))
-
-    extents = at_once(ensemble.tasks, read, [facts.name for facts in topology.members])
-    by_member = zip(topology.members, extents, strict=True)
-    return {topology.member_id(facts): extent for facts, extent in by_member if extent is not None}
+def extents_in(topology: Topology) -> dict[int, Extent]:
+    """Id → the epoch and the last zxid on its disk, after `with_checked_data`. Members without known data are left out."""
+    disks = {topology.member_id(facts): facts.disk.value for facts in topology.members}
+    return {server_id: Extent.of(disk.history) for server_id, disk in disks.items() if disk and not is_blank(disk)}

@@ -20,6 +20,7 @@ from zkprov.checks.changes.lost_quorum import (
 )
 from zkprov.checks.cluster.topology import Topology
 from zkprov.model.cluster.members import Members
+from zkprov.model.host.disk_facts import History
 from zkprov.model.rules import Rule
 from zkprov.model.suggestion import Suggestion, manual_step
 from zkprov.plan.plan import Refusal
@@ -32,6 +33,10 @@ class Extent(NamedTuple):
 
     epoch: int = 0
     zxid: int = 0
+
+    @classmethod
+    def of(cls, history: History) -> Extent:
+        return cls(epoch=history.current or 0, zxid=history.end or 0)
 
 
 class Start:

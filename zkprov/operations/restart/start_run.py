@@ -28,7 +28,9 @@ from zkprov.engine.run.ending import End, Ending, Stop, aborted, fences_left, re
 from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.suggestions import RunError, suggestions_for
 from zkprov.engine.run.time_limit import time_limit
+from zkprov.engine.steps.member_start import start_with_members
 from zkprov.engine.steps.server_start import StartWatch
+from zkprov.ensemble.surveys.checked_data import with_checked_data
 from zkprov.hosts.host import Host
 from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import InterruptedRun, StaleError
@@ -37,7 +39,7 @@ from zkprov.model.rules import Rule
 from zkprov.model.suggestion import STATUS, Suggestion
 from zkprov.model.survey.facts import ServerFacts
 from zkprov.operations.restart.start_plan import gate_against_start
-from zkprov.operations.restart.start_request import observe_for_restart, read_extents, request_start
+from zkprov.operations.restart.start_request import extents_in, observe_for_restart, request_start
 from zkprov.operations.restart.start_rule import Start, refuse_data_loss_in_step
 from zkprov.plan.plan import Plan
 from zkprov.plan.provenance import Provenance
@@ -77,7 +79,7 @@ class StartRun(QuorumlessRun):
         since = self.clock.monotonic()
         if not host.service.is_active():
             self.events.emit(Acting(what=f"{step.host}: start"))
-            host.service.start()
+            start_with_members(self.ensemble, host, self.plan.server(step.server), self.plan.base)
         self._await(host, lambda facts: facts.up, since)
 
         running = ids_with(member_states(topology), MemberState.WAITS) | {step.server}
@@ -111,7 +113,7 @@ class StartRun(QuorumlessRun):
 
     def _check_safe(self, step: Step) -> Topology:
         """A fresh survey. Raises `GateFailed` if it forbids starting the step's server."""
-        health = check_health(self.ensemble.survey(clients=False))
+        health = check_health(with_checked_data(self.ensemble, self.ensemble.survey(clients=False)))
         if gate := gate_against_start(health, self.plan.options.accepted):
             raise GateFailed(gate)
         if why := why_not_start(health.topology.survey.disk(step.host), self.plan.server(step.server)):
@@ -129,7 +131,7 @@ class StartRun(QuorumlessRun):
         still_to_start = (later & startable) | {step.server}
 
         live = topology.live or plan.base
-        extents = read_extents(self.ensemble, topology)
+        extents = extents_in(topology)
         remaining_start = Start(topology, live, wanted=still_to_start, reached=extents)
         if refusal := refuse_data_loss_in_step(remaining_start, step.server, earlier, plan.options.accepted):
             evidence = tuple(Evidence("", line) for line in refusal.evidence)

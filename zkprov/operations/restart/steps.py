@@ -26,11 +26,13 @@ from zkprov.engine.run.time_limit import time_limit
 from zkprov.engine.steps.effects import prove_on
 from zkprov.engine.steps.intent import record_intent_and_confirm_survey, take_fence
 from zkprov.engine.steps.member_records import confirm_on_disks, record_newcomer
+from zkprov.engine.steps.member_start import start_with_members
 from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
 from zkprov.engine.steps.readiness import ReadinessGate
 from zkprov.engine.steps.reconfiguration import await_reconfig, check_one_quorum, live_of
 from zkprov.engine.steps.server_start import ExitWatch, await_serving, start_server
 from zkprov.engine.steps.undo import planned_server_in_config
+from zkprov.hosts.acts.files import CheckVoters
 from zkprov.hosts.acts.server import SwitchRelease, TakeLayout
 from zkprov.hosts.parts.layout import act_to_leave
 from zkprov.hosts.parts.service import STOP_S, FailedBeforeStart, StopPostponed
@@ -175,7 +177,7 @@ class _Restart:
 
         if hands_over:
             hand_over_and_stop(run, host, step, health)
-        elif not changes_host:
+        elif not changes_host and not host.service.involves_operator():
             run.events.emit(Acting(what=f"{step.host}: stop and start"))
             run.server_state = f"{step.host} was stopped"
             start_server(run, step, partial(host.service.restart, STOP_S))
@@ -194,7 +196,8 @@ class _Restart:
                 reboot_steps.reboot(run, host, step, others_are_quorum=others_are_quorum)
                 return outage
             run.events.emit(Acting(what=f"{step.host}: start"))
-            self._started_at = start_server(run, step, host.service.start)
+            start = partial(start_with_members, run.ensemble, host, run.plan.server(step.server), step.after)
+            self._started_at = start_server(run, step, start)
 
         if others_are_quorum and (step.files or step.settings):
             # `resume` must know that it runs with its new files, also if zkprov is killed while it loads its data
@@ -294,10 +297,13 @@ class _Restart:
                 changes.append(act_to_leave(run.plan.base, run.holder))
             else:
                 changes.append(SwitchRelease(run.holder, step.release))
-        return changes + self._files.acts_to_write(run, health, host, step, self._unit)
+        changes += self._files.acts_to_write(run, health, host, step, self._unit)
+        if not changes and not hands_over:
+            return []
+        return [CheckVoters.of(live_of(health), step.server), *changes]
 
     def _start_with_changes(self, *, is_stopped: bool) -> bool:
-        """Returns False if the server was stopped and not started, because its new zoo.cfg was outdated by then."""
+        """Returns False if the server was stopped and not started, because its zoo.cfg may have changed by then."""
         run = self._run
         step = self._step
         state_when_stopped = run.server_state if is_stopped else f"{step.host} was stopped"

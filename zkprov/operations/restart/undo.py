@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 from typing import NamedTuple
 
-from zkprov.checks.changes.start_again import start_blocker
 from zkprov.checks.cluster.server_reports import reported_release
 from zkprov.checks.cluster.topology import topology_of
 from zkprov.engine.handler import UndoCause
@@ -15,6 +14,7 @@ from zkprov.engine.run.gates import GateFailed
 from zkprov.engine.run.leader_watch import Outage
 from zkprov.engine.run.texts import NOTHING_CHANGED
 from zkprov.engine.steps.former_release import next_start_differs, report_other_release, restore_former_start
+from zkprov.engine.steps.member_start import blocker_of_former_files, prepare_start
 from zkprov.engine.steps.outdated_epoch import repair_interrupted_sync
 from zkprov.engine.steps.server_start import await_serving, start_server
 from zkprov.engine.steps.stop_in_undo import prepare_stop
@@ -212,13 +212,18 @@ def _stop_and_restore(run: ActiveRun, step: Step, changes: _HostChanges, survey:
 
 def _try_start(run: ActiveRun, host: Host, step: Step, survey: Survey, *, on_abort: bool) -> bool:
     """Returns whether the server was started. A failed start must not keep an operator from ending the run."""
-    if blocker := start_blocker(survey, step.host, run.plan.server(step.server), step.before):
-        run.report_not_undone(f"{step.host} stays down: {blocker}")
-        run.server_state = f"{step.host} is down"
-        return False
-    repair_interrupted_sync(run, host, survey)
-    report_other_release(run, step.host, releases_before(run.plan, step.number).get(step.server, ""))
     try:
+        blocker = None
+        if step.files:
+            blocker = blocker_of_former_files(run, step.host)
+            survey = run.ensemble.survey(clients=False)  # the search of its data has taken time
+        blocker = blocker or prepare_start(run.ensemble, host, run.plan.server(step.server), step.before, survey)
+        if blocker:
+            run.report_not_undone(f"{step.host} stays down: {blocker}")
+            run.server_state = f"{step.host} is down"
+            return False
+        repair_interrupted_sync(run, host, survey)
+        report_other_release(run, step.host, releases_before(run.plan, step.number).get(step.server, ""))
         start_server(run, step, host.service.start_as_before)
     except NotHealthyError as error:
         if not on_abort:

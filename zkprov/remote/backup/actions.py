@@ -15,6 +15,7 @@ import os
 from typing import Any, BinaryIO, Dict, List, Optional
 
 from ..files.data_format import CHUNK
+from ..files.data_needs import data_needs
 from ..files.file_changes import (
     create_file,
     discard,
@@ -424,6 +425,18 @@ def identify_history(request: Dict[str, Any]) -> Dict[str, Any]:
         raise Problem("unhealthy", text, "see zkprov check; if the disk is damaged, start its server first") from None
 
 
+def ttl_properties(request: Dict[str, Any]) -> Dict[str, str]:
+    snapshots = os.path.join(request["data_dir"], "version-2")
+    logs = os.path.join(request["data_log_dir"] or request["data_dir"], "version-2")
+    examples = data_needs(snapshots, logs, with_acls=False)["examples"]
+    properties = {}
+    if "ttl" in examples or "old-ttl" in examples:
+        properties["zookeeper.extendedTypesEnabled"] = "true"
+    if "old-ttl" in examples:
+        properties["zookeeper.emulate353TTLNodes"] = "true"
+    return properties
+
+
 ACTS = {
     "copy": copy,
     "data_size": data_size,
@@ -436,6 +449,7 @@ ACTS = {
     "reached": read_progress,
     "restore": restore,
     "history": identify_history,
+    "ttl_properties": ttl_properties,
     "receive": receive,
     "drop_received": drop_received,
 }  # type: Dict[str, Any]

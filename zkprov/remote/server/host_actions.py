@@ -26,6 +26,7 @@ from .repair_files import logged_transaction, newest_dynamic_file, write_dynamic
 from .server_files import (
     check_files,
     check_same_dynamic_file,
+    check_same_voters,
     drop_former,
     edit_zoo_cfg,
     kept_files,
@@ -160,6 +161,7 @@ def result_of_act(arguments: "Dict[str, Any]") -> "Any":
         # the files
         "check_files": lambda: check_files(arguments["files"]),
         "check_dynamic_file": lambda: check_same_dynamic_file(zoo_cfg, arguments["text"]),
+        "check_voters": lambda: check_same_voters(zoo_cfg, arguments["server"], arguments["others"]),
         "lay_files": lambda: replace_files(kept, arguments["files"], unit),
         "read_zoo_cfg": lambda: read_zoo_cfg(zoo_cfg),
         "edit_zoo_cfg": lambda: edit_zoo_cfg(kept, zoo_cfg, arguments["text"], arguments["was"]),

@@ -22,7 +22,7 @@ from ..files.start_paths import (
     plain_folder,
     start_folder,
 )
-from ..files.zoo_cfg import properties
+from ..files.zoo_cfg import properties, settings_in
 from ..problem import Problem
 from ..process.systemd import systemctl
 from .data_folders import COPY, holds_data
@@ -123,6 +123,27 @@ def check_same_dynamic_file(zoo_cfg: str, new_text: str) -> None:
     new = properties(new_text.encode().decode("latin-1"))
     if present.get("dynamicConfigFile") != new.get("dynamicConfigFile"):
         raise Problem("outdated", f"{zoo_cfg} names another dynamic file now")
+
+
+def check_same_voters(
+    zoo_cfg: str, own_id: int, others: "Dict[str, str]", read: "Callable[[str], Dict[str, str]]" = settings_in
+) -> None:
+    """Raises `Problem` unless the files plainly name this server, and these other voters (`server.N` → `host:port`)."""
+    try:
+        lines = read(zoo_cfg)
+        if "dynamicConfigFile" in lines:
+            lines.update(read(lines["dynamicConfigFile"].strip()))
+    except (OSError, ValueError):
+        lines = {}
+    is_member = lines.pop(f"server.{own_id}", None) is not None
+    voters = {
+        key: value
+        for key, value in lines.items()
+        if key.startswith(("server.", "group", "weight")) and ":observer" not in value.lower()
+    }
+    has_same_ids = is_member and voters.keys() == others.keys()
+    if not has_same_ids or not all(voters[key].startswith(place + ":") for key, place in others.items()):
+        raise Problem("outdated", f"{zoo_cfg} may have other voters now")
 
 
 def replace_files(kept: str, files: "Dict[str, str]", unit: str, charset: str = "utf-8") -> None:

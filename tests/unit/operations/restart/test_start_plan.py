@@ -163,6 +163,8 @@ def test_a_start_has_a_format_that_older_releases_refuse() -> None:
 
 
 def test_a_quorum_that_needs_a_damaged_log_must_be_accepted() -> None:
-    made = stopped(ONE_WAITS, 2, history=History(7, 7, (1,), (2,), has_damaged_log=True)).down(3)
+    made = stopped(ONE_WAITS, 2, history=History(7, 7, (1,), (2,), doubt="its newest transaction log is damaged")).down(
+        3
+    )
     assert "zk2: its newest transaction log is damaged" in refused(made, "zk2").evidence
     assert isinstance(planned(made, "zk2", accepted=(OLDER_DATA,)), Plan)

@@ -14,6 +14,7 @@ from zkprov.checks.health import check_health
 from zkprov.ensemble import acls
 from zkprov.ensemble.ensemble import Ensemble
 from zkprov.ensemble.lock import request_errors
+from zkprov.ensemble.surveys.checked_data import checked_server
 from zkprov.ensemble.write.reconfig import Rejection, find_acl_blocker
 from zkprov.inventory.super_user import USER, acting_credential, algorithm_of, hashed, super_settings
 from zkprov.model.cluster.members import Members
@@ -75,7 +76,9 @@ def stranded_writes(ensemble: Ensemble, topology: Topology, names: Sequence[str]
     if not names:
         return {}
     members = _with_disks(ensemble, topology)
-    keepers = [facts.name for facts in members if facts.serving] or [newest_history(ensemble, members)]
+    keepers = [facts.name for facts in members if facts.serving]
+    if not keepers:
+        keepers = [newest_history([checked_server(ensemble, facts) for facts in members])]
     stranded = {}
     for name in names:
         last = ensemble.host(name).data.logged_transaction()
@@ -87,18 +90,16 @@ def stranded_writes(ensemble: Ensemble, topology: Topology, names: Sequence[str]
     return stranded
 
 
-def newest_history(ensemble: Ensemble, servers: Sequence[ServerFacts]) -> str:
-    """The name of the server that wins an election among these, none of which may serve."""
+def newest_history(servers: Sequence[ServerFacts]) -> str:
+    """The name of the server that should win an election among these, which `checked_server` has read. None may serve."""
 
-    def extent_of(facts: ServerFacts) -> Extent:
+    def rank(facts: ServerFacts) -> tuple[Extent, bool]:
         if facts.disk.value is None:
             raise NotHealthyError(f"its disk cannot be read: {facts.disk}", place=facts.name, remedy=STATUS)
         history = facts.disk.value.history
-        last = ensemble.host(facts.name).data.logged_transaction() if history.last is None else None
-        logged_zxid = last.zxid if last else 0
-        return Extent(epoch=history.current or 0, zxid=max(history.end or 0, logged_zxid))
+        return Extent.of(history), not history.doubt
 
-    return max(servers, key=extent_of).name
+    return max(servers, key=rank).name
 
 
 def _with_disks(ensemble: Ensemble, topology: Topology) -> list[ServerFacts]:

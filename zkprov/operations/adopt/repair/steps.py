@@ -6,7 +6,7 @@ They rely only on the journal and the fences on the hosts: the ensemble may have
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 
 from zkprov.checks.changes.effects import why_not_restarted, why_not_stopped
 from zkprov.checks.changes.lost_quorum import not_serving
@@ -30,6 +30,7 @@ from zkprov.engine.steps.former_release import report_other_release
 from zkprov.engine.steps.intent import take_fence
 from zkprov.engine.steps.reconfiguration import agreement_text
 from zkprov.engine.steps.server_start import ASSUMED_START_AGE_S, StartWatch
+from zkprov.ensemble.surveys.checked_data import checked_server
 from zkprov.hosts.host import Host
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.model.cluster.members import Members
@@ -207,14 +208,16 @@ class RepairSteps(QuorumlessRun):
         """The stopped voters that start first. Raises `NotHealthyError` if a disk cannot be read."""
         names = [name for name in step.hosts if self._id_of(name) in self.plan.base.voters]
         stopped = [facts for facts in survey.servers if facts.name in names]
-        newest = newest_history(self.ensemble, stopped)
-        voters = {
-            self._id_of(facts.name): facts.name
-            for facts in stopped
-            if facts.disk.value is not None and facts.disk.value.has_data
-        }
-        quorum = smallest_quorum(self.plan.base, self._id_of(newest), voters.keys())
-        return [voters[server_id] for server_id in sorted(quorum)]
+        stopped = list(at_once(self.ensemble.tasks, partial(checked_server, self.ensemble), stopped))
+        newest = self._id_of(newest_history(stopped))
+        disks = {self._id_of(facts.name): facts.disk.value for facts in stopped}
+        voters = {server_id for server_id, disk in disks.items() if disk and disk.has_data}
+        # a damaged disk would win a tie by its id
+        doubtful = {server_id for server_id, disk in disks.items() if disk and disk.history.doubt} - {newest}
+        if self.plan.base.quorums.contains_quorum(voters - doubtful):
+            voters -= doubtful
+        quorum = smallest_quorum(self.plan.base, newest, voters)
+        return sorted((name for name in names if self._id_of(name) in quorum), key=self._id_of)
 
     def _verify(self, step: Step) -> str:
         """Wait until the members agree on a dynamic configuration, in memory and on disk."""

@@ -1,0 +1,48 @@
+"""Reads all data of the members before an election decides by it. A survey reads only a small log of a stopped server."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from msgspec.structs import replace
+
+from zkprov.checks.changes.lost_quorum import lacks_quorum
+from zkprov.checks.cluster.topology import topology_of
+from zkprov.checks.gates.own_disk import is_blank
+from zkprov.ensemble.ensemble import Ensemble
+from zkprov.hosts.backups import read_data_extent
+from zkprov.hosts.host import Host
+from zkprov.model.errors import NotHealthyError
+from zkprov.model.host.disk_facts import History
+from zkprov.model.survey.facts import ServerFacts, Survey
+from zkprov.system.tasks import at_once
+
+
+def with_checked_data(ensemble: Ensemble, survey: Survey) -> Survey:
+    """The survey with `History.last` and `History.doubt` of each disk. It is unchanged if a leader has the data."""
+    if not lacks_quorum(topology_of(survey)):
+        return survey
+    return replace(survey, servers=tuple(at_once(ensemble.tasks, partial(checked_server, ensemble), survey.servers)))
+
+
+def checked_server(ensemble: Ensemble, facts: ServerFacts) -> ServerFacts:
+    disk = facts.disk.value
+    listed = ensemble.inventory.host(facts.name)
+    if disk is None or is_blank(disk) or listed is None or listed.is_pod:
+        return facts
+    try:
+        history = _read_history(ensemble.host(facts.name), disk.history)
+    except NotHealthyError as error:
+        history = replace(disk.history, doubt=f"its data cannot be checked: {error.problem}")
+    return replace(facts, disk=replace(facts.disk, value=replace(disk, history=history)))
+
+
+def _read_history(host: Host, surveyed: History) -> History:
+    extent = read_data_extent(host)
+    if extent.sound_part:
+        return replace(surveyed, last=extent.zxid, doubt=f"its data is damaged: {extent.damaged}")
+    if not extent.damaged:
+        return replace(surveyed, last=extent.zxid)
+    # it has no snapshot, as after an upgrade from 3.4; the check of its next start judges that
+    logged = host.data.logged_transaction()
+    return replace(surveyed, last=logged.zxid if logged else None)

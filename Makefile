@@ -3,7 +3,7 @@ VENV := .venv
 PY := $(VENV)/bin/python
 STAMP := $(VENV)/.installed
 
-.PHONY: setup demo check test test-newest test-all test-containers test-kubernetes explore mutants soak series outcomes screens pictures pages trial lint docs wheel dist bench lock clean
+.PHONY: setup demo check test test-rest test-newest test-all test-containers test-kubernetes explore mutants soak series outcomes screens pictures pages trial lint docs wheel dist bench lock clean
 setup: $(STAMP)
 	@echo "zkprov is installed; next: . $(VENV)/bin/activate"
 
@@ -14,17 +14,22 @@ $(STAMP): requirements.lock requirements-uv.lock pyproject.toml .ci/setup
 demo: $(STAMP)
 	@$(VENV)/bin/zkprov lab demo
 
-# The text cases, the simulation and the fast unit tests: about a minute.
+# Between two edits: the text cases, a sample of the simulation, and the unit tests of the core.
 check: $(STAMP)
 	@.ci/check
 
-# The tests without servers, and each kind of change once on real servers. For another sample: ZKPROV_SEED=7 make test.
+# The quick tests, and the main kinds of change on real servers. It needs no root. For another sample: ZKPROV_SEED=7 make test.
 test: $(STAMP)
-	@.ci/test
+	@.ci/test --part quick
 
-# The tests without servers, and add-node on real ones, with the Python of the Containerfile.
+# What `make test` leaves out of the sample: the tests that start programs or test machines, and the rest of the simulation.
+test-rest: $(STAMP)
+	@.ci/test --part rest
+
+# The same with the newest Python and the newest libraries, as CI runs it.
 test-newest: $(STAMP)
-	@.ci/newest
+	@.ci/unlocked newest
+	@.venv-newest/bin/python -m tests.suites --part rest
 
 # Runs every test that has no valid pass on this machine. All of them take hours.
 test-all: $(STAMP)
@@ -113,4 +118,4 @@ lock: $(STAMP)
 	  --no-annotate --no-header --no-emit-index-url --no-emit-find-links -c requirements.lock - -o requirements-kerberos.lock
 
 clean:
-	rm -rf $(VENV) .venv-newest
+	rm -rf $(VENV) .venv-*

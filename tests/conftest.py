@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import random
 import signal
+import sys
 from collections import defaultdict
 from collections.abc import Generator, Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.drawing import SEED, Matrix, left_out, needs_servers
+from tests.drawing import SEED, Matrix, left_out, needs_servers, not_quick
 from tests.pace import VARIABLE, patient, set_pace
 from tests.server_logs import keep_logs
 
@@ -23,13 +25,18 @@ MARKERS = (
     "matrix(keep, of): of the parameters of this test, or of all tests with the same `of`, draw `keep` unless --whole",
     "always: this test is in the sample, although it needs servers",
     "changes(*kinds): this test runs plans of these kinds to their end",
-    "slow: `make check` leaves this test out",
+    "main_changes: `make test` runs this test on real servers",
+    "programs: this test starts programs, such as Ansible, ssh or git; `make check` and `make test` leave it out",
+    "slow: `make check` and `make test` leave this test out",
 )
+LEFT_OUT = pytest.StashKey[dict[str, str]]()
+"""Test → why `--part quick` has left it out."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("zkprov")
     group.addoption("--whole", action="store_true", help="whole matrices and many examples, instead of a sample")
+    group.addoption("--part", choices=("quick", "rest"), help="only this part of the sample")
     group.addoption("--seed", type=int, help=f"draws the sample (default: $ZKPROV_SEED, else {SEED})")
     group.addoption("--tally", metavar="FILE", help="append what becomes of each test to FILE, as JSON lines")
     group.addoption("--only", metavar="FILE", help="run only the tests in FILE, which has one on each line")
@@ -53,6 +60,9 @@ def pytest_configure(config: pytest.Config) -> None:
     set_pace()
     if not _is_worker(config):
         config.pluginmanager.register(_OutcomeRecorder(config), "zkprov-outcomes")
+    # only CI's own sample, because other seeds and other machines must not fail for a missing marker
+    if CI and config.option.part == "quick" and config.option.seed == SEED:
+        config.pluginmanager.register(_ProgramWatch(), "zkprov-programs")
 
 
 def _set_up_hypothesis(config: pytest.Config) -> None:
@@ -75,6 +85,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     elif not config.option.whole:
         _deselect(config, items, _not_drawn_from_matrices(items, config.option.seed))
         _deselect(config, items, _only_for_whole_runs(items, config))
+        _deselect(config, items, _in_other_part(items, config))
     for item in items:
         mark = item.get_closest_marker("timeout")
         item.add_marker(pytest.mark.timeout(patient(mark.args[0] if mark else LIMIT_S)), append=False)
@@ -95,6 +106,21 @@ def _only_for_whole_runs(items: list[pytest.Item], config: pytest.Config) -> set
     named = {(config.invocation_params.dir / argument.partition("::")[0]).resolve() for argument in config.args}
     optional = [item for item in items if item.path.resolve() not in named and not item.get_closest_marker("always")]
     return {item.nodeid for item in optional if needs_servers(item.nodeid)}
+
+
+def _in_other_part(items: list[pytest.Item], config: pytest.Config) -> set[str]:
+    if config.option.part is None:
+        return set()
+    markers = {item.nodeid: {mark.name for mark in item.iter_markers()} for item in items}
+    rest = not_quick(markers, config.option.seed)
+    if config.option.part == "rest":
+        return markers.keys() - rest.keys()
+    config.stash[LEFT_OUT] = rest
+    return set(rest)
+
+
+def pytest_collection_finish() -> None:
+    gc.freeze()  # otherwise each full collection of garbage visits all modules and all tests
 
 
 def _deselect(config: pytest.Config, items: list[pytest.Item], dropped: set[str]) -> None:
@@ -144,6 +170,27 @@ def _is_worker(config: pytest.Config) -> bool:
     return hasattr(config, "workerinput")
 
 
+class _ProgramWatch:
+    """A plugin that keeps the quick part quick: a test without servers fails if it starts a program."""
+
+    def __init__(self) -> None:
+        self._started: list[str] = []
+        sys.addaudithook(self._note)
+
+    def _note(self, event: str, arguments: tuple[object, ...]) -> None:
+        if event == "subprocess.Popen":
+            self._started.append(str(arguments[0]))
+
+    def pytest_runtest_logstart(self) -> None:
+        self._started.clear()
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None]:
+        yield
+        if self._started and not needs_servers(item.nodeid):
+            pytest.fail(f"it starts {self._started[0]}, so it needs the marker `programs`", pytrace=False)
+
+
 class _OutcomeRecorder:
     """A plugin for pytest's main process. It records each outcome, and in CI it reports a skip as a failure."""
 
@@ -160,6 +207,8 @@ class _OutcomeRecorder:
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         for item in session.items:
             self._record(item.nodeid, "collected")
+        for test, why in self.config.stash.get(LEFT_OUT, {}).items():
+            self._record(test, "left out", why)
 
     def pytest_runtest_logstart(self, nodeid: str) -> None:
         self._record(nodeid, "started")

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import random
-from collections import defaultdict
-from collections.abc import Mapping
+from collections import Counter, defaultdict
+from collections.abc import Mapping, Set
 from typing import NamedTuple
 
 SEED = 1
 """Of `make test` and `make test-all`, in CI too. Other seeds are for manual runs."""
 WITHOUT_SERVERS = ("unit", "cases", "simulation")
 """Of all other suites, a sample has only the tests that are marked `always`."""
+SIMULATION_STRIDE = 5
+"""The quick part has one of so many tests of each file of the simulation."""
 
 
 class Matrix(NamedTuple):
@@ -37,3 +39,24 @@ def needs_servers(test: str) -> bool:
     """`test`: a node id."""
     top, _, rest = test.partition("/")
     return top == "tests" and rest.partition("/")[0] not in WITHOUT_SERVERS
+
+
+def not_quick(markers: Mapping[str, Set[str]], seed: int) -> dict[str, str]:
+    """Test → why the quick part of the sample lacks it. `markers`: test → its markers, in the order of collection.
+
+    Positions decide, and not names, so that another release of pytest divides the sample in the same way.
+    """
+    positions = Counter[str]()
+    reasons = {}
+    for test, marks in markers.items():
+        file = test.partition("::")[0]
+        positions[file] += 1
+        if needs_servers(test) and "main_changes" not in marks:
+            reasons[test] = "on real servers or test machines"
+        elif "programs" in marks:
+            reasons[test] = "that start programs, such as Ansible or ssh"
+        elif "slow" in marks:
+            reasons[test] = "that are slow"
+        elif file.startswith("tests/simulation/") and (positions[file] - seed) % SIMULATION_STRIDE:
+            reasons[test] = "of the simulation"
+    return reasons

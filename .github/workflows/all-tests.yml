@@ -22,6 +22,9 @@ jobs:
           - .ci/test --whole dependents soak
           - .ci/test --whole containers
           - make explore SEED="$GITHUB_RUN_NUMBER"
+          - .ci/unlocked lowest && .venv-lowest/bin/python -m tests.suites
+          # If this passes with an ansible-core above the bound in pyproject.toml, that bound can be raised.
+          - .ci/unlocked beyond && .venv-beyond/bin/python -m tests.suites --part rest
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     # As in ci.yml: keep this job on GitHub's own runners, which are discarded after it.
@@ -36,7 +39,7 @@ jobs:
         env:
           DEBIAN_FRONTEND: noninteractive
       - uses: mamba-org/setup-micromamba@v2
-        if: contains(matrix.command, 'containers')
+        if: contains(matrix.command, 'containers') || contains(matrix.command, 'beyond')
         with:
           init-shell: none
       - uses: actions/checkout@v4

@@ -1,4 +1,4 @@
-"""The tests that may catch a mutant. All of them are part of `make check`."""
+"""The tests that may catch a mutant."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The size of the busy ensembles in `make test`, and what every change on them must achieve."""
+"""The size of the busy ensembles in CI, and what every change on them must achieve."""
 
 from __future__ import annotations
 

@@ -51,7 +51,7 @@ SCENARIOS: list[Scenario] = []
 
 
 def scenario(commands: str, *, sampled: bool = False) -> Callable[[Callable[[Planted], None]], None]:
-    """Register a scenario that runs these commands. If it is `sampled`, `make test` runs it."""
+    """Register a scenario that runs these commands. If it is `sampled`, CI runs it."""
     return lambda run: SCENARIOS.append(Scenario(run, tuple(commands.split(", ")), sampled))
 
 

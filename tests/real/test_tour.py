@@ -14,7 +14,7 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.lab.lab import Lab
 from zkprov.model.inventory.hosts import InventoryHost
 
-pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.real, pytest.mark.always, pytest.mark.timeout(300), pytest.mark.main_changes]
 
 
 class LabSite:

@@ -16,7 +16,7 @@ import pytest
 
 from tests.simulation.explore.checked_play import play_checked
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.programs]
 
 SAMPLE = (
     "healthy 3|spare zk4|replace zk1 zk4|at after reconfig: kill; crash zk2|follow all|status|zkprov history",

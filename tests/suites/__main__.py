@@ -10,6 +10,7 @@ import signal
 import sys
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from pathlib import Path
@@ -17,7 +18,7 @@ from pathlib import Path
 from tests.drawing import SEED
 from tests.hosts.place import clear_abandoned
 from tests.pace import set_pace
-from tests.suites.catalog import IN_SAMPLE, SUITES, Job, file_of, jobs_for
+from tests.suites.catalog import IN_SAMPLE, SUITES, Job, file_of, jobs_for, jobs_for_sample
 from tests.suites.job_queue import run_jobs
 from tests.suites.leftovers import end_leftovers
 from tests.suites.passes import Pass, Passes, read_checkout, read_commit
@@ -39,7 +40,9 @@ def _parse_arguments() -> argparse.Namespace:
     seed = int(os.environ.get("ZKPROV_SEED") or SEED)
     parser = argparse.ArgumentParser(prog=".ci/test", description=__doc__)
     parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"of {', '.join(names)}")
-    parser.add_argument("--whole", action="store_true", help="every test without a valid pass, instead of a sample")
+    size = parser.add_mutually_exclusive_group()
+    size.add_argument("--part", choices=("quick", "rest"), help="of the sample; `make test` runs the quick part")
+    size.add_argument("--whole", action="store_true", help="every test without a valid pass, instead of a sample")
     parser.add_argument("--keep-passes", action="store_true", help="with --whole: count passes on older code too")
     parser.add_argument("--seed", type=int, default=seed, help=f"default: $ZKPROV_SEED, else {SEED}")
     arguments = parser.parse_args()
@@ -65,6 +68,15 @@ def _print_outcome(job: Job, outcome: Outcome, results: Results) -> None:
         print(outcome.output)
     verdict = "FAILED" if has_failed else "ok"
     print(f"{verdict:6} {job.name:42} {outcome.seconds:4.0f} s   {results.progress}", flush=True)
+
+
+def _print_left_out(reasons: Mapping[str, str]) -> None:
+    if not reasons:
+        return
+    print("left out; `make test-rest` runs these, some of them only as root:")
+    for why, count in Counter(reasons.values()).most_common():
+        print(f"  {count:5,} tests {why}")
+    print("`make test-all` also runs the long suites, in some hours")
 
 
 def _begin_results(conditions: Mapping[str, str], known: Mapping[str, Pass], *, keeps_outdated: bool) -> Results:
@@ -98,7 +110,10 @@ def _run(settings: Settings, arguments: argparse.Namespace, passes: Passes) -> i
         results.add(job.name, outcome, passed)
         _print_outcome(job, outcome, results)
 
-    jobs = jobs_for(results.not_run(), {test: found.seconds for test, found in known.items()})
+    if settings.whole:
+        jobs = jobs_for(results.not_run(), {test: found.seconds for test, found in known.items()})
+    else:
+        jobs = jobs_for_sample(results.not_run())
     cores = min(len(os.sched_getaffinity(0)), MOST_CORES)
     end = float("inf") if settings.whole else began + 60 * LIMIT_MINUTES
     print(f"{commit}: {results.progress}; {len(jobs)} jobs to run", flush=True)
@@ -110,6 +125,7 @@ def _run(settings: Settings, arguments: argparse.Namespace, passes: Passes) -> i
 
     allows_skips = not os.environ.get("CI")
     print("", *results.table(), sep="\n")
+    _print_left_out(listing.tally.left_out)
     print(f"this run took {(time.monotonic() - began) / 60:.1f} minutes on {cores} cores, with seed {settings.seed}")
     print(*results.closing_lines(allows_skips=allows_skips), sep="\n", flush=True)
     if is_interrupted:
@@ -127,6 +143,7 @@ def main() -> int:
         base=Path(tempfile.mkdtemp(prefix="zkprov-tests-")),
         seed=arguments.seed,
         whole=arguments.whole,
+        part=arguments.part,
         hang_s=60 * HANG_MINUTES * slowness * (3 if arguments.whole else 1),
     )
     what = "all tests" if arguments.whole else "a sample of the tests"

@@ -35,6 +35,23 @@ SUITES = (
     Suite("soak", 700, 1.2),
 )
 IN_SAMPLE = ("unit", "cases", "simulation", "real", "hosts")
+LONG_IN_SAMPLE_S = {
+    "hosts/test_busy.py": 420,
+    "real/test_tour.py": 200,
+    "unit/project": 250,
+    "unit/inventory": 230,
+    "unit/ensemble": 230,
+    "unit/hosts": 200,
+    "hosts/test_tour.py": 150,
+    "real/test_add_node.py": 150,
+    "unit/operations": 130,
+    "real/test_sync.py": 90,
+    "real/test_quick_start.py": 90,
+    "real/test_secrets.py": 70,
+    "real/test_standalone.py": 45,
+    "real/test_alert_rules.py": 45,
+}
+"""Job → about the seconds that a run prints for it. They only order the queue, where the number of tests would mislead."""
 
 
 class Job(NamedTuple):
@@ -68,6 +85,17 @@ def jobs_for(tests: Iterable[str], measured_s: Mapping[str, float]) -> list[Job]
     for (name, suite), members in groups.items():
         seconds = sum(measured_s.get(test, suite.usual_s) for test in members)
         jobs.append(Job(name, suite, tuple(members), seconds))
+    return sorted(jobs, key=lambda job: job.seconds, reverse=True)
+
+
+def jobs_for_sample(tests: Iterable[str]) -> list[Job]:
+    """Like `jobs_for`. The simulation is two jobs, because each start of pytest takes longer than most of its files."""
+    jobs = [job._replace(seconds=LONG_IN_SAMPLE_S.get(job.name, job.seconds)) for job in jobs_for(tests, {})]
+    small = [job for job in jobs if job.suite.name == "simulation"][1:]
+    if small:
+        together = tuple(test for job in small for test in job.tests)
+        jobs = [job for job in jobs if job not in small]
+        jobs.append(Job("simulation", small[0].suite, together, sum(job.seconds for job in small)))
     return sorted(jobs, key=lambda job: job.seconds, reverse=True)
 
 

@@ -29,6 +29,7 @@ class Settings(NamedTuple):
     seed: int
     whole: bool
     hang_s: float
+    part: str | None = None
 
 
 class Outcome(NamedTuple):
@@ -56,6 +57,8 @@ class PytestRun:
         command += [f"--basetemp={self._folder / 'tmp'}", f"--tally={self._tally}", f"--seed={settings.seed}"]
         if settings.whole:
             command.append("--whole")
+        if settings.part:
+            command.append(f"--part={settings.part}")
         environment = {**os.environ, MARK: f"{self._folder}/"}
         environment.pop("PYTHONDONTWRITEBYTECODE", None)  # each job and each command would compile its modules again
         with (self._folder / "output").open("wb") as output:

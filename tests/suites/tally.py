@@ -15,13 +15,14 @@ RANKS = ("passed", "skipped", "failed")
 
 
 class Tally(NamedTuple):
-    """`passed`: test → seconds. `failed`, `skipped`: test → reason. `running`: tests that have begun and not ended."""
+    """`passed`: test → seconds. `failed`, `skipped`, `left_out`: test → reason. `running`: tests that have begun and not ended."""
 
     collected: list[str]
     passed: dict[str, float]
     failed: dict[str, str]
     skipped: dict[str, str]
     running: list[str]
+    left_out: dict[str, str]
 
 
 def _records_in(path: Path) -> Iterator[dict[str, Any]]:
@@ -35,6 +36,7 @@ def read_tally(path: Path) -> Tally:
     """A test has failed when any part of it has. It has passed only when its clean-up has ended too."""
     collected = []
     started = []
+    left_out = {}
     seconds: dict[str, float] = {}
     worst: dict[str, str] = {}
     why: dict[str, str] = {}
@@ -43,6 +45,8 @@ def read_tally(path: Path) -> Tally:
         outcome = record["outcome"]
         if outcome == "collected":
             collected.append(test)
+        elif outcome == "left out":
+            left_out[test] = record["why"]
         elif outcome == "started":
             started.append(test)
         elif outcome == "ended":
@@ -56,4 +60,5 @@ def read_tally(path: Path) -> Tally:
         failed={test: why[test] for test, outcome in worst.items() if outcome == "failed"},
         skipped={test: why[test] for test, outcome in worst.items() if outcome == "skipped"},
         running=[test for test in started if test not in seconds],
+        left_out=left_out,
     )

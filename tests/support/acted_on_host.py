@@ -59,7 +59,10 @@ def remote(host: InventoryHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 
 
 @pytest.fixture(
-    params=[pytest.param("over SSH", marks=pytest.mark.matrix(keep=12, of="files through Ansible")), "local"]
+    params=[
+        pytest.param("over SSH", marks=[pytest.mark.programs, pytest.mark.matrix(keep=12, of="files through Ansible")]),
+        "local",
+    ]
 )
 def either(request: pytest.FixtureRequest, remote: AnsibleHost, host: InventoryHost) -> Host:
     return remote if request.param == "over SSH" else LocalHost(host)

@@ -165,12 +165,14 @@ def test_requests_of_a_kazoo_client_are_logged_without_their_data(log: Log) -> N
     ]
 
 
+@pytest.mark.programs
 def test_a_local_program_is_logged_without_arguments_input_or_output(log: Log) -> None:
     ended = run(["sh", "-c", f"cat; exit 3 # {SECRET}"], stop=threading.Event(), given=SECRET)
     assert ended.output == SECRET
     assert log() == "this machine  run sh ...\nthis machine  run sh -> exit code 3\n"
 
 
+@pytest.mark.programs
 def test_a_program_on_a_host_is_logged_without_its_arguments(
     log: Log, keys: Keys, sshds: Make, connections: Connections
 ) -> None:
@@ -230,6 +232,7 @@ HOOK = """\
 """
 
 
+@pytest.mark.programs
 def test_rendered_names_of_an_operators_tasks_are_hidden(log: Log, tmp_path: Path) -> None:
     (tmp_path / "own").mkdir()
     (tmp_path / "own/stop.yml").write_text(HOOK)
@@ -250,6 +253,7 @@ def test_our_own_tasks_are_logged_by_name(log: Log) -> None:
     assert log() == "zk1  task `Stop it` ...\n"
 
 
+@pytest.mark.programs
 def test_the_commands_of_the_demo_log_too(capfd: pytest.CaptureFixture[str]) -> None:
     debug_log.turn_on(1)
     lab_demo._run(["version"], None)
@@ -268,6 +272,7 @@ def test_a_wait_says_what_it_waits_for_once(log: Log) -> None:
     ]
 
 
+@pytest.mark.programs
 def test_the_log_of_a_runbooks_child_is_not_in_its_messages(log: Log, tmp_path: Path) -> None:
     words = this_zkprov(["status", "-i", str(tmp_path / "missing")])
     ended = run(words, stop=threading.Event(), show=False, zkprov_command="status")
@@ -275,6 +280,7 @@ def test_the_log_of_a_runbooks_child_is_not_in_its_messages(log: Log, tmp_path: 
     assert ended.messages.startswith("error: ")
 
 
+@pytest.mark.programs
 def test_the_log_of_a_fleets_child_has_its_ensemble(log: Log, tmp_path: Path) -> None:
     child = ChildZkprov(["status", "-i", str(tmp_path / "missing")], tmp_path / "child", "east")
     wait_for(lambda: child.code is not None and "[east] zkprov  version" in log())
@@ -302,6 +308,7 @@ def test_stdout_has_only_the_json_document(stubs: Stubs, words: list[str], varia
     assert ("srvr -> " in done.stderr) == is_on
 
 
+@pytest.mark.programs
 def test_help_does_not_import_the_log() -> None:
     code = "import sys; from zkprov.cli import zkprov; zkprov(['-h'], standalone_mode=False); print(*sys.modules)"
     modules = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()

@@ -30,12 +30,14 @@ def test_a_larger_file_is_refused(tmp_path: Path, size: int, text: str) -> None:
     assert refused.value.exit_code == 2
 
 
+@pytest.mark.programs
 def test_a_pipe_is_read_to_its_end() -> None:
     with subprocess.Popen(["echo", "one"], stdout=subprocess.PIPE) as writer:
         assert writer.stdout
         assert read_bytes(f"/dev/fd/{writer.stdout.fileno()}", SMALL, pipe=True) == b"one\n"
 
 
+@pytest.mark.programs
 def test_an_endless_pipe_is_refused_at_the_limit() -> None:
     with subprocess.Popen(["yes"], stdout=subprocess.PIPE) as writer:
         assert writer.stdout

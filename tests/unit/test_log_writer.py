@@ -14,6 +14,8 @@ from zkprov import log_writer
 from zkprov.debug_log import PIPE
 from zkprov.log_writer import LogWriter
 
+pytestmark = pytest.mark.programs
+
 HANG_S = 120
 START = """
 import contextlib, os, time

@@ -13,6 +13,8 @@ from zkprov.inventory.sasl_users import kerberos_of, kerberos_of_option
 from zkprov.model.errors import BadInput
 from zkprov.model.security.sasl import name_of_principal
 
+pytestmark = pytest.mark.programs
+
 REMOVE_HOST = {"kerberos.removeHostFromPrincipal": "true"}
 REMOVE_REALM = {"kerberos.removeRealmFromPrincipal": "TRUE"}
 

@@ -173,6 +173,7 @@ SENDERS = {
 """Calls that send credentials or choose where they go, and the modules that may make them."""
 
 
+@pytest.mark.slow
 def test_no_other_module_sends_credentials():
     """The clients of a lab are exempt: they have only the lab's own passwords, for servers on this machine."""
     package = Path(zkprov.__file__).parent

@@ -217,6 +217,7 @@ def written(folder: Path, **variables: str) -> str:
     return str(path)
 
 
+@pytest.mark.programs
 def test_passwords_from_an_inventory_are_kept_nowhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     users = f'{{kafka: "{CANARY}-k", flink: "{CANARY}-f"}}'
@@ -236,6 +237,7 @@ def test_passwords_from_an_inventory_are_kept_nowhere(tmp_path: Path, monkeypatc
         assert CANARY not in file.read_text()
 
 
+@pytest.mark.programs
 def test_passwords_are_read_from_their_sources(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The environment before a file; a file that others read, or nothing at all, is refused without a word of the secret."""
     file = tmp_path / "password"
@@ -303,6 +305,7 @@ def test_rendered_files_that_lack_sasl_settings_are_reported() -> None:
     assert len(fips) == 1 and "fips-mode must be false, not unset: because of zkprov_quorum_sasl" in fips[0]
 
 
+@pytest.mark.programs
 def test_a_password_file_comes_before_the_inventory(tmp_path):
     file = tmp_path / "password"
     file.write_text("from-the-file\n")

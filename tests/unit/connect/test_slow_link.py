@@ -16,6 +16,8 @@ from zkprov.model.cluster.server import HostPort
 from zkprov.model.inventory.hosts import Inventory, InventoryHost
 from zkprov.model.survey.facts import FactOutcome, ServerFacts
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["keys", "sshds", "stubs"]
 
 HERE = "127.0.0.1"

@@ -28,6 +28,8 @@ from zkprov.observe.sessions import Sessions
 from zkprov.observe.survey import take_survey
 from zkprov.observe.target import Target
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["connections", "keys", "sshds", "stubs"]
 
 HERE = "127.0.0.1"

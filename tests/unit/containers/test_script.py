@@ -103,6 +103,7 @@ def printed(script: str, folder: str = "/tmp") -> str:
     return known("".join(shell.output))
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize("script", UNDERSTOOD)
 def test_prints_what_bash_prints(script, tmp_path) -> None:
     environment = VARIABLES | {"DIR": str(tmp_path), "PATH": os.environ["PATH"]}

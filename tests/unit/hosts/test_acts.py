@@ -96,6 +96,7 @@ IN_CONTAINERS = [
 PROGRAMS_WITH_TABLE = {"host_actions", "container_actions", "backup", "disk_files", "layout"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "in_container"), ON_HOSTS + IN_CONTAINERS)
 def test_an_act_fits_the_function_that_serves_it(kind: type[Act[Any]], in_container: bool) -> None:
     act = example_of(kind)

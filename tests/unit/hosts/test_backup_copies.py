@@ -15,6 +15,8 @@ from zkprov.hosts.local.host import LocalHost
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import InventoryHost
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["either", "host", "server"]
 
 

@@ -18,6 +18,8 @@ from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.backup import files as backup_files
 from zkprov.remote.backup import load as backup_load
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["either", "host", "server"]
 
 ANSIBLE_COPY = "zoo.cfg.4711.2026-12-01@10:15:00~"

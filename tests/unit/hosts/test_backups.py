@@ -29,6 +29,8 @@ from zkprov.remote.backup import files
 from zkprov.remote.backup import folder as backup_folder
 from zkprov.remote.backup import load as backup_load
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["either", "host", "server"]
 
 

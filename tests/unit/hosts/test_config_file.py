@@ -15,6 +15,8 @@ from zkprov.observe.host.disk import read_host
 from zkprov.remote.backup.files import config_files
 from zkprov.remote.server.data_folders import set_aside
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["either", "remote"]
 NAME = "zookeeper.properties"
 MEMBERS = "server.1=127.0.0.1:2888:3888;2181\n"

@@ -17,6 +17,8 @@ from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyE
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.server import private_files
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["either", "host", "remote"]
 
 OWN = b"# ours, f\xfcr alle\r\ntickTime=2000\r\nreconfigEnabled=false\r\nserver.1=127.0.0.1:2888:3888"

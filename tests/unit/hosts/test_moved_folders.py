@@ -18,6 +18,8 @@ from zkprov.model.host.disk_mark import COPY
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.files import file_changes
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["either", "host", "remote"]
 
 

@@ -14,6 +14,8 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["either", "host", "remote", "server"]
 HOLDER = FenceHolder("r1")
 

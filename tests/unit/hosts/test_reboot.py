@@ -31,6 +31,8 @@ from zkprov.plan.options import check_options
 from zkprov.plan.plan import Options
 from zkprov.remote.server import boot as program
 
+pytestmark = pytest.mark.programs
+
 RUN = "4f1c"
 
 

@@ -21,6 +21,8 @@ from zkprov.connect.ssh.config import SshTarget, target_from_options, target_of_
 from zkprov.inventory.read import read_inventory
 from zkprov.inventory.ssh_access import OPTIONS, access_of, effective
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["own_cache", "write"]
 
 DOCUMENTED: dict[str, dict[str, Any]] = yaml.safe_load(ssh.DOCUMENTATION)["options"]

@@ -17,6 +17,8 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import InterruptedRun, NotHealthyError, ZooCfgChanged
 from zkprov.remote.process.fence import fence, fence_in_use
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["host", "remote"]
 
 HOLDER = FenceHolder("r1", 1)

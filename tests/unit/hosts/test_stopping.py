@@ -11,6 +11,8 @@ from tests.support.acted_on_host import host, remote
 from zkprov.hosts.parts.service import STOP_S
 from zkprov.hosts.ssh.host import AnsibleHost
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["host", "remote"]
 
 SYSTEMCTL = """#!/bin/sh

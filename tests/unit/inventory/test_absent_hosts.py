@@ -9,6 +9,8 @@ from zkprov.inventory.host_variables import host_of
 from zkprov.inventory.read import read_inventory
 from zkprov.model.errors import BadInput
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["own_cache", "write"]
 
 

@@ -13,7 +13,7 @@ from zkprov.model.errors import BadInput
 
 __all__ = ["own_cache", "write"]
 
-pytestmark = pytest.mark.matrix(keep=110, of="inventory")
+pytestmark = [pytest.mark.matrix(keep=110, of="inventory"), pytest.mark.programs]
 
 
 class TestAuthFile:

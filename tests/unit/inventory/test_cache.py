@@ -13,7 +13,7 @@ from zkprov.inventory import cache
 from zkprov.inventory.ansible import Listing
 from zkprov.inventory.read import read_inventory
 
-pytestmark = pytest.mark.matrix(keep=7, of="inventory kept")
+pytestmark = [pytest.mark.matrix(keep=7, of="inventory kept"), pytest.mark.programs]
 
 __all__ = ["calls", "own_cache", "write"]
 

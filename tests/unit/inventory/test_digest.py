@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from zkprov.inventory.read import read_inventory
+
+pytestmark = pytest.mark.programs
 
 
 def test_the_digest_stays_as_saved_plans_and_unfinished_runs_have_it(tmp_path: Path) -> None:

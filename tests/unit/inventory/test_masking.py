@@ -22,6 +22,8 @@ from zkprov.model.errors import BadInput
 from zkprov.model.inventory.sources import joined_sources
 from zkprov.model.security.ansible_mask import MASK
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["calls", "own_cache", "vault_password", "write"]
 ROOT = Path(__file__).parents[3]
 VAULT = """

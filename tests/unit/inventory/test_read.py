@@ -21,7 +21,7 @@ from zkprov.inventory.validators import is_host_name
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory.hosts import Access, InventoryHost, ReleaseSource
 
-pytestmark = pytest.mark.matrix(keep=110, of="inventory")
+pytestmark = [pytest.mark.matrix(keep=110, of="inventory"), pytest.mark.programs]
 
 __all__ = ["calls", "own_cache", "write"]
 

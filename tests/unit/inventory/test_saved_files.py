@@ -30,6 +30,8 @@ from zkprov.model.limits import (
 )
 from zkprov.runbooks import yaml_reader
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["calls", "own_cache", "write"]
 
 INI = "[zk]\nzk1 zkprov_id=1\n"

@@ -38,12 +38,14 @@ def options_of(command: click.Command) -> Iterator[click.Parameter]:
             yield from options_of(below) if below else ()
 
 
+@pytest.mark.programs
 def test_the_later_source_counts(sources: str) -> None:
     one, two = read_inventory(sources).hosts
     assert (one.name, one.connection, one.heap, one.unit) == ("zk1", "local", "2g", "second")
     assert (two.name, two.release) == ("zk2", "3.9.5")
 
 
+@pytest.mark.programs
 def test_a_playbook_gets_all_sources(sources: str, write, tmp_path: Path) -> None:
     playbook = """
         - hosts: all
@@ -56,6 +58,7 @@ def test_a_playbook_gets_all_sources(sources: str, write, tmp_path: Path) -> Non
     assert plays.play("look", "zk1").facts == {"seen": "3.9.5 second"}
 
 
+@pytest.mark.programs
 def test_a_source_that_ansible_skips_is_an_error(sources: str, write) -> None:
     write("zk:\n  hosts: [\n", "b/more.yml")
     assert str(refused("a/hosts.ini,b")).startswith("b/more.yml:2: not YAML")

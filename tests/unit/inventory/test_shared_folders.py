@@ -44,6 +44,7 @@ def skipping(name: str) -> str:
     return f"[WARNING]: Unable to parse {Path(name).absolute()} as an inventory source\n"
 
 
+@pytest.mark.programs
 def test_stray_files_cause_one_warning(write, calls, capsys: pytest.CaptureFixture[str]) -> None:
     write(INI, "shared/hosts.ini")
     write("The zk group is ours. Set zkprov_heap=1g in it.\n", "shared/README")
@@ -192,6 +193,7 @@ def test_a_process_remembers_a_vaulted_inventory_until_it_changes(write, monkeyp
     assert listing(path) is listing(path, as_last_read=True) and len(asked) == 3
 
 
+@pytest.mark.programs
 def test_a_connection_plugin_of_the_team_is_accepted(write) -> None:
     write("from ansible.plugins.connection.local import Connection\n", "connection_plugins/teleport.py")
     found = Listing({"zk": ("zk1",)}, {"zk1": {"ansible_connection": "teleport"}})

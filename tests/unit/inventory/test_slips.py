@@ -231,6 +231,7 @@ def test_no_message_has_a_value(write) -> None:
     assert found and "hunter2" not in str(found)
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize(
     "command", ["render zk1 --offline", "restart --yes", "plan configure", "plan add zk3", "heal", "bootstrap"]
 )
@@ -241,6 +242,7 @@ def test_no_change_is_planned(write, command: str) -> None:
     assert str(error) == "hosts.yml:13: zkprov_settings is also in line 10, and Ansible keeps only one"
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize("command", ["status", "check", "pause --reason now", "abort", "resume", "backup create"])
 def test_other_commands_continue_with_a_warning(write, monkeypatch: pytest.MonkeyPatch, command: str) -> None:
     def stop(*_: object) -> None:
@@ -253,6 +255,7 @@ def test_other_commands_continue_with_a_warning(write, monkeypatch: pytest.Monke
     assert ended.output.count("warning: hosts.yml:13: zkprov_settings is also in line 10") == 1
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
@@ -267,6 +270,7 @@ def test_a_reading_that_is_plainly_wrong_stops_every_command(write, text: str, e
     assert str(refused("hosts.yml", "zk")) == expected
 
 
+@pytest.mark.programs
 def test_a_fleet_warns_of_an_ensemble_that_is_lost(write, capsys: pytest.CaptureFixture[str]) -> None:
     write(YAML + at(2, "solr:\n  hosts:\n    solr1: {zkprov_id: 1}\n"), "hosts.yml")
     assert [ensemble.name for ensemble in read_fleet("hosts.yml").ensembles] == ["zk"]

@@ -21,7 +21,7 @@ from zkprov.model.cluster.server import Role
 from zkprov.model.errors import BadInput, BadInputs
 from zkprov.model.inventory.hosts import Access
 
-pytestmark = pytest.mark.matrix(keep=28, of="access")
+pytestmark = [pytest.mark.matrix(keep=28, of="access"), pytest.mark.programs]
 
 
 def of(**variables: Any) -> Access:

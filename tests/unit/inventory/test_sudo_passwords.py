@@ -17,6 +17,8 @@ from zkprov.inventory.sudo_passwords import SudoPasswords
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import BECOME_PASSWORD
 
+pytestmark = pytest.mark.programs
+
 
 @pytest.fixture(autouse=True)
 def own_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -71,6 +71,7 @@ def test_an_invalid_password_is_refused_without_showing_it(monkeypatch: pytest.M
     assert SECRET not in str(refused.value)
 
 
+@pytest.mark.programs
 def test_ansible_and_hooks_do_not_inherit_the_password(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(SUPER_PASSWORD, SECRET)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
@@ -91,6 +92,7 @@ def test_ansible_and_hooks_do_not_inherit_the_password(tmp_path: Path, monkeypat
     assert password(str(source), "zk1") is None
 
 
+@pytest.mark.programs
 def test_a_null_password_counts_as_unset(tmp_path: Path) -> None:
     """As with every other variable: a host or group takes one out by `null`."""
     (tmp_path / "i.yml").write_text("zk:\n  hosts: {zk1: {ansible_connection: local, zkprov_super_password: null}}\n")

@@ -21,7 +21,7 @@ from zkprov.inventory.templated_values import holds_template
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import SUPER_PASSWORD
 
-pytestmark = pytest.mark.matrix(keep=8, of="templated values")
+pytestmark = [pytest.mark.matrix(keep=8, of="templated values"), pytest.mark.programs]
 
 __all__ = ["calls", "own_cache", "write"]
 CANARY = "c4nary-in-a-template"

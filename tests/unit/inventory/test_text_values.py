@@ -110,6 +110,7 @@ def test_other_values_are_refused_as_booleans(value: object) -> None:
         truth_of(value)
 
 
+@pytest.mark.programs
 def test_values_of_an_ini_file_are_converted(write) -> None:
     path = write("""
         [zk]
@@ -133,6 +134,7 @@ def test_an_empty_value_is_named(variable: str) -> None:
     assert str(wrong.value) == f"i.ini: zk1: zkprov_{variable}: is empty"
 
 
+@pytest.mark.programs
 def test_an_invalid_flag_of_the_group_is_named(write) -> None:
     assert flag_of({}, "zkprov_lab", "i.ini: zk1") is False
     problem = refused(write("[zk]\nzk1 zkprov_lab=perhaps\n"))

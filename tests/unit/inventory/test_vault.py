@@ -18,6 +18,8 @@ from zkprov.inventory.read import read_inventory
 from zkprov.inventory.sasl_users import jaas_of
 from zkprov.inventory.source_files import source_files
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["calls", "own_cache", "write"]
 
 

@@ -103,6 +103,7 @@ def test_clients_with_tls_use_the_known_ports_of_the_members() -> None:
     assert endpoints_in(CONFIG, access) == {server: KNOWN[server] for server in (1, 2, 3)}
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize(
     ("options", "message"),
     [

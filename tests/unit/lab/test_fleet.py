@@ -21,7 +21,7 @@ from zkprov.lab.spec import host_from
 from zkprov.model.errors import BadInput
 from zkprov.model.inventory.hosts import STOPPED, InventoryHost
 
-pytestmark = pytest.mark.matrix(keep=8, of="fleets of labs")
+pytestmark = [pytest.mark.matrix(keep=8, of="fleets of labs"), pytest.mark.programs]
 
 
 def write_lab(name: str, port: int) -> Lab:

@@ -170,6 +170,7 @@ def test_a_record_is_read_up_to_its_last_whole_line(tmp_path: Path) -> None:
     }
 
 
+@pytest.mark.programs
 def test_writers_are_found_by_their_lab_and_ended(tmp_path: Path) -> None:
     """One that never reaches a server; another lab's is left alone."""
     (tmp_path / "a" / FOLDER).mkdir(parents=True)

@@ -9,7 +9,11 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
 from tests.pace import patient
+
+pytestmark = pytest.mark.programs
 
 PROGRAM = '''
 import sys, threading, types

@@ -9,6 +9,8 @@ import pytest
 
 from bench.__main__ import names, run, verdict_of
 
+pytestmark = pytest.mark.programs
+
 ROOT = Path(__file__).resolve().parents[3]
 
 

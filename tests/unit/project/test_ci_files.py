@@ -16,6 +16,8 @@ import yaml
 from tests.pace import patient
 from tests.support.pipelines import github, gitlab
 
+pytestmark = pytest.mark.programs
+
 ROOT = Path(__file__).resolve().parents[3]
 EXAMPLES = ROOT / "examples"
 WORKFLOWS = sorted((ROOT / ".github/workflows").iterdir())

@@ -14,6 +14,8 @@ from click.testing import CliRunner
 from tests.unit.project.repository import run_python
 from zkprov.cli import COMMANDS, zkprov
 
+pytestmark = pytest.mark.programs
+
 
 def run_and_list_modules(*words: str, **environment: str) -> tuple[str, set[str]]:
     """The output of the command, and the modules that it has imported."""

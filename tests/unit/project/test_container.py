@@ -6,6 +6,7 @@ import re
 import shlex
 from pathlib import Path
 
+import pytest
 from click.testing import CliRunner
 
 from tests.unit.project.repository import committed_files, locked_packages
@@ -33,6 +34,7 @@ def test_the_image_has_the_extras_for_notifications_and_kubernetes() -> None:
     assert {"apprise", "kubernetes"} <= set(locked_packages("requirements.lock"))
 
 
+@pytest.mark.programs
 def test_copied_files_exist() -> None:
     known = {str(path.relative_to(ROOT)) for path in committed_files()} | {"."}
     for line in of("COPY"):

@@ -53,6 +53,7 @@ def site(tmp_path: Path) -> Path:
     return tmp_path / "site"
 
 
+@pytest.mark.programs
 def test_the_built_documentation_is_complete(site: Path) -> None:
     """One test, since building takes seconds."""
     no_page_needs_another_host(site)

@@ -121,6 +121,7 @@ def test_a_read_without_a_limit_is_found(code: str) -> None:
     assert list(unlimited_reads(ast.parse(code)))
 
 
+@pytest.mark.slow
 def test_no_code_reads_a_file_without_a_limit() -> None:
     found: dict[tuple[str, str], int] = {}
     package = list(ROOT.glob("zkprov/**/*.py"))

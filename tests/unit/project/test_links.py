@@ -15,6 +15,8 @@ from markdown_it import MarkdownIt
 
 from tests.unit.project.repository import ROOT, committed_files
 
+pytestmark = pytest.mark.programs
+
 MARKDOWN = MarkdownIt("commonmark").enable("table")
 HEADINGS = {f"h{level}" for level in range(1, 7)}
 MKDOCS_ONLY = re.compile(r"^\s*(--8<--|!!! |\?\?\? |:   )|\{:? ?[#.][a-z][\w-]* ?\}$", re.MULTILINE)

@@ -32,6 +32,8 @@ from zkprov.operations.salvage.dead_letter_file import DeadLetterFile
 from zkprov.runbooks import yaml_reader
 from zkprov.runbooks.document import runbook
 
+pytestmark = pytest.mark.programs
+
 SAMPLE = 60
 WHOLE = 3000
 MOST_BYTES = 80 << 20

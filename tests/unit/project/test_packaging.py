@@ -11,10 +11,14 @@ import tarfile
 import zipfile
 from pathlib import Path
 
+import pytest
+
 from manual.__main__ import PAGE
 from tests.unit.project.repository import committed_files
 from zkprov import __version__
 from zkprov.cli.man_page import commands, man_page
+
+pytestmark = pytest.mark.programs
 
 ROOT = Path(__file__).resolve().parents[3]
 

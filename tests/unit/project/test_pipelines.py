@@ -13,6 +13,8 @@ from tests.support.pipelines.gitlab_api import serving_api
 from tests.support.pipelines.repository import Repository, git
 from tests.support.pipelines.service import Pipeline, Service, Team
 
+pytestmark = pytest.mark.programs
+
 ZKPROV = """#!/bin/sh
 wanted=$(cat inventory/hosts)
 echo "zkprov $1 for $wanted;" >&2

@@ -14,6 +14,8 @@ from tests import pace
 from tests.drawing import Matrix, left_out
 from tests.unit.project.repository import run_python
 
+pytestmark = pytest.mark.programs
+
 # Hypothesis takes a second to import, and none of these tests has a property.
 PLAIN = ["-p", "no:cacheprovider", "-p", "no:hypothesispytest"]
 CASES = """

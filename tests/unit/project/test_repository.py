@@ -6,11 +6,14 @@ import re
 import zipfile
 from pathlib import Path
 
+import pytest
 from click.testing import CliRunner
 
 from tests.unit.project.repository import PROJECT, ROOT, committed_files, run_python
 from zkprov import __version__
 from zkprov.cli import zkprov
+
+pytestmark = pytest.mark.programs
 
 
 def test_the_version_is_written_once() -> None:

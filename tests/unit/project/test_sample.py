@@ -1,4 +1,4 @@
-"""What the sample of `make test` contains, whatever its seed."""
+"""What the sample of CI contains, whatever its seed."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ import pytest
 
 from tests.drawing import SEED
 from zkprov.operations.registry import HANDLERS
+
+pytestmark = pytest.mark.programs
 
 ROOT = Path(__file__).resolve().parents[3]
 LISTS_CHANGES = """

@@ -21,12 +21,14 @@ def words_in_shell(command: str) -> list[str]:
     return subprocess.run(["sh", "-c", command], capture_output=True, text=True, check=True).stdout.splitlines()
 
 
+@pytest.mark.programs
 def test_shell_reads_each_value_as_one_word() -> None:
     command = shell_command("printf '%s\\n' {}", AWKWARD)
     assert words_in_shell(command) == AWKWARD
     assert words_in_shell(commented(f"{command}  prints them")) == AWKWARD, "also as a message shows it"
 
 
+@pytest.mark.programs
 def test_command_within_a_command_is_quoted_twice() -> None:
     """As for `ssh HOST COMMAND`, where a second shell reads it."""
     assert words_in_shell(shell_command("sh -c {}", shell_command("printf '%s\\n' {}", AWKWARD))) == AWKWARD
@@ -38,6 +40,7 @@ def test_refuses_options_and_control_characters(value: str | list[str]) -> None:
     assert shell_command("rm -r {}", value) == WITHHELD
 
 
+@pytest.mark.programs
 def test_withheld_command_does_nothing() -> None:
     assert words_in_shell(f"{WITHHELD} && echo more") == []
 

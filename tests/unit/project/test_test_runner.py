@@ -19,6 +19,8 @@ from tests.suites.passes import read_checkout
 from tests.support.runner import SmallCheckout
 from tests.unit.project.repository import ROOT
 
+pytestmark = pytest.mark.programs
+
 FAULTY = {
     "tests/unit/test_counted.py": """
 import pytest
@@ -69,6 +71,27 @@ def test_a_skip_is_named_and_no_failure_outside_ci(tmp_path: Path) -> None:
 def test_a_suite_that_cannot_be_listed_fails(tmp_path: Path, text: str) -> None:
     code, output = SmallCheckout(tmp_path, {"tests/unit/test_it.py": text}).run("unit")
     assert (code, output.splitlines()[-1]) == (1, "0 passed, 1 failed")
+
+
+IN_PARTS = {
+    "tests/unit/test_a.py": "import pytest\ndef test_pure(): pass\n@pytest.mark.programs\ndef test_other(): pass\n",
+    "tests/simulation/test_b.py": "import pytest\n@pytest.mark.parametrize('n', range(10))\ndef test_n(n): pass\n",
+}
+
+
+def test_the_rest_has_what_the_quick_part_leaves_out(tmp_path: Path) -> None:
+    checkout = SmallCheckout(tmp_path, IN_PARTS)
+    _, quick = checkout.run("--part", "quick", "unit", "simulation")
+    assert "8 tests of the simulation" in quick and "1 tests that start programs" in quick
+    assert "make test-rest" in quick
+    assert quick.endswith("\n3 passed, 0 failed\n")
+    assert checkout.run("--part", "rest", "unit", "simulation")[1].endswith("\n9 passed, 0 failed\n")
+
+
+def test_ci_demands_the_marker_of_a_test_that_starts_a_program(tmp_path: Path) -> None:
+    files = {"tests/unit/test_it.py": "import subprocess\ndef test_it(): subprocess.run(['true'])\n"}
+    code, output = SmallCheckout(tmp_path, files).run("--part", "quick", "unit", CI="true")
+    assert code == 1 and "it starts true, so it needs the marker `programs`" in output
 
 
 INTERRUPTED = """

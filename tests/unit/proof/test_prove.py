@@ -144,6 +144,7 @@ def test_an_oracle_ignores_groups() -> None:
     assert prove(servers).verdict is Verdict.UNSAFE
 
 
+@pytest.mark.slow
 @few(200)
 @given(worlds())
 def test_agrees_with_the_brute_force(servers: list[oracle.Physical]) -> None:

@@ -75,6 +75,7 @@ def test_each_module_that_reads_arguments_is_a_program() -> None:
     assert reading - {"importer"} == set(PROGRAMS.values())
 
 
+@pytest.mark.programs
 def test_modules_of_a_program_keep_their_own_names_and_only_the_program_gets_arguments() -> None:
     sources = {
         "sent": "",

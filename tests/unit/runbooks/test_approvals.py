@@ -175,6 +175,7 @@ class TestRequest:
 
 
 class TestChangedPlan:
+    @pytest.mark.programs
     @pytest.mark.parametrize(
         "change", [[RESTART], ["{name: p, plan: {kind: restart}}", "{name: roll, apply: {plan: p}}"]]
     )
@@ -187,6 +188,7 @@ class TestChangedPlan:
         assert [step.name for step in second.steps] == ["roll"] and "2000 → 4000" in "".join(second.steps[0].lines)
         assert ended.state is State.DONE and office.applied == ["ab4000"] and ended.steps[0].approved_by == "bob"
 
+    @pytest.mark.programs
     def test_a_second_refusal_fails_at_the_approval_and_retry_asks_again(self, office):
         text = steps(GO, PASS, RESTART)
         office.at_each_request(office.approve_and_change, lambda: office.answer("bob", yes=False), office.answer)
@@ -277,6 +279,7 @@ class TestConditions:
     SECOND = "{name: second, approve: {within: 10m}, when: {step: look, outcome: failed}}"
     FIX = "{name: fix, restart: {}, when: {step: look, outcome: failed}}"
 
+    @pytest.mark.programs
     @pytest.mark.parametrize("skipped", [SECOND, FIX])
     def test_the_request_shows_the_plan_behind_a_step_that_may_be_skipped(self, office, skipped):
         office.at_each_request(office.answer)
@@ -284,6 +287,7 @@ class TestConditions:
         roll = office.asked[0].steps[-1]
         assert roll.name == "roll" and "2000 → 3000" in "".join(roll.lines) and "not covered" not in office.text
 
+    @pytest.mark.programs
     @pytest.mark.parametrize("skipped", [SECOND, FIX])
     def test_a_skipped_step_lets_no_other_plan_run(self, office, skipped):
         office.at_each_request(office.approve_and_change, lambda: office.answer("bob"))
@@ -292,18 +296,21 @@ class TestConditions:
         assert "2000 → 4000" in "".join(roll.lines) and not roll.after
         assert office.applied == ["ab4000"] and ended.steps[0].approved_by == "bob"
 
+    @pytest.mark.programs
     def test_a_conditional_approval_that_runs_decides(self, office):
         office.at_each_request(office.approve_and_change, lambda: office.answer("bob"))
         ended = office.go(steps(GO, self.FAILING_PROBE, self.SECOND, RESTART))
         assert [request.step for request in office.asked] == ["go", "second"]
         assert ended.state is State.DONE and office.applied == ["ab4000"]
 
+    @pytest.mark.programs
     def test_a_change_behind_one_that_has_run_needs_no_second_approval(self, office):
         office.plan_after_change = setting("4000")
         office.at_each_request(office.answer)
         assert office.go(steps(GO, self.FAILING_PROBE, self.FIX, RESTART)).state is State.DONE
         assert office.applied == ["ab3000", "ab4000"] and "If fix runs, you approve" in office.text
 
+    @pytest.mark.programs
     def test_a_runbook_whose_only_approval_is_skipped_runs(self, office):
         assert office.go(steps(self.PROBE, self.SECOND, RESTART)).state is State.DONE
         assert office.applied == ["ab3000"]
@@ -428,6 +435,7 @@ class TestLedger:
         assert office.go(steps(GO)).state is State.DONE
         assert office.text.index("cannot be approved from another machine") < office.text.index("on any machine")
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("data", [b"", b"{", b"[" * 100_000, b'{"request": 1}'], ids=lambda data: str(len(data)))
     def test_a_damaged_request_is_published_again(self, office, data):
         office.at_each_request(lambda: office.operator.set_async(office.znodes[0], data).get())

@@ -30,6 +30,7 @@ class TestChanged:
         assert first is not None and first.state is State.RESTING
         stand.clock.at = opens(1)
 
+    @pytest.mark.programs
     @pytest.mark.parametrize(
         "change",
         [

@@ -17,6 +17,8 @@ from zkprov.plan.run_state import State as RunState
 from zkprov.runbooks.record import Outcome, State
 from zkprov.runbooks.select_run import UnfinishedChange, digest_of
 
+pytestmark = pytest.mark.programs
+
 TEXT = steps("{name: roll, restart: {playbooks: .}}", PASS, top=WINDOW)
 
 

@@ -51,6 +51,7 @@ def test_the_examples_are_valid_and_named_like_their_files(path: Path) -> None:
     assert path.read_text().startswith("# yaml-language-server: $schema=../docs/schema/runbook.json\n")
 
 
+@pytest.mark.programs
 def test_the_example_that_reboots_hosts_also_patches_them() -> None:
     book = made((EXAMPLES[0].parent / "os-patching.yml").read_text())
     restart = next(step for step in book.steps if step.verb == "restart")
@@ -291,6 +292,7 @@ def test_the_scheduled_command_is_quoted_for_systemd_and_cron(tmp_path: Path) ->
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", EXAMPLES, ids=lambda p: p.stem)
 def test_the_examples_are_valid_by_the_schema(path: Path) -> None:
     """By a validator that shares nothing with ours; what editors use is one as well."""

@@ -99,6 +99,7 @@ class TestOncePerWindow:
         third = stand.go(self.TEXT, scheduled=True)
         assert third is not None and third.id != second.id
 
+    @pytest.mark.programs
     def test_after_a_failure_in_the_second_window_no_new_run_begins_in_it(self, stand: Stand) -> None:
         text = steps("{name: a, wait: {for: 50m}}", FAIL.replace("fails, ", "fails, takes: 20m, "), top=WINDOW)
         assert stand.go(text, scheduled=True).state is State.RESTING  # type: ignore[union-attr]
@@ -106,6 +107,7 @@ class TestOncePerWindow:
         assert stand.go(text, scheduled=True).state is State.FAILED  # type: ignore[union-attr]
         assert stand.go(text, scheduled=True) is None
 
+    @pytest.mark.programs
     def test_a_run_that_waited_for_its_window_is_not_repeated_in_it(self, stand: Stand) -> None:
         stand.clock.at = START
         runner = stand.runner(steps(PASS, top=WINDOW), waits=True)
@@ -215,6 +217,7 @@ class TestKilled:
 
 
 class TestUnfinishedChange:
+    @pytest.mark.programs
     def test_an_unfinished_change_ends_the_run_despite_on_failure_continue(self, stand: Stand) -> None:
         stand.clock.at = opens(0)
         text = steps("{name: roll, restart: {}, on_failure: continue}", PASS, top=WINDOW)
@@ -243,6 +246,7 @@ class TestRetry:
 
     ASKED = steps("{name: go, approve: {within: 10m}}", PASS)
 
+    @pytest.mark.programs
     def test_retry_asks_again_for_a_refused_approval(self, stand: Stand) -> None:
         stand.clock.at_each_wait.append(lambda _: stand.records.approve(said(stand, yes=False)))
         refused = stand.go(self.ASKED)
@@ -262,6 +266,7 @@ class TestRetry:
         ended = stand.go(self.ASKED)
         assert ended is not None and ended.exit_code == 4 and "not approved within 10 min" in ended.why
 
+    @pytest.mark.programs
     def test_retry_is_refused_if_the_file_has_fewer_steps(self, stand: Stand) -> None:
         assert stand.go(steps(PASS, FAIL)).state is State.FAILED  # type: ignore[union-attr]
         with pytest.raises(StaleError, match="has changed since this run began"):
@@ -273,6 +278,7 @@ def said(stand: Stand, *, yes: bool) -> Approval:
 
 
 class TestWindows:
+    @pytest.mark.programs
     def test_the_reason_for_running_outside_the_window_is_recorded(self, stand: Stand) -> None:
         text = steps(PASS, "{name: fails, probe: {command: ['false']}}", top=WINDOW)
         for why in ("a fire", "another fire"):

@@ -32,6 +32,8 @@ from zkprov.runbooks.runner import RunbookRunner
 from zkprov.runbooks.yaml_reader import parse
 from zkprov.system.subprocesses import run
 
+pytestmark = pytest.mark.programs
+
 START = datetime(2026, 12, 1, tzinfo=UTC).timestamp()
 WINDOW = "window: {time_zone: UTC, start: 2026-12-01T01:00, length: 1h, recurrence: FREQ=DAILY;COUNT=3}\n"
 

@@ -37,6 +37,7 @@ class TestStatus:
         text, [row] = self.shown(stand)
         assert row["state"] == "stopped" and "killed; its timer continues it" in text
 
+    @pytest.mark.programs
     def test_a_run_that_failed_is_shown_at_the_step_that_failed(self, stand):
         ended = stand.go(steps(PASS, FAIL, "wait: {for: 1s}"))
         assert ended is not None and "2 of 3" in self.shown(stand)[0]

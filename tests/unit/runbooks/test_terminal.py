@@ -15,6 +15,8 @@ import pytest
 
 from tests.pace import in_time, patient
 
+pytestmark = pytest.mark.programs
+
 INVENTORY = """
 all:
   children:

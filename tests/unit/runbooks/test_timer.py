@@ -6,6 +6,7 @@ import re
 import subprocess
 import sys
 
+import pytest
 from click.testing import CliRunner
 
 from tests.unit.runbooks.test_runs import PASS, WINDOW, steps
@@ -30,6 +31,7 @@ class TestTimer:
         read = [re.sub(r"\\(.)", r"\1", line[1:-1]).replace("%%", "%") for line in lines]
         assert dict(one.split("=", 1) for one in read) == {k: v for k, v in given.items() if k != "EDITOR"}
 
+    @pytest.mark.programs
     def test_the_cron_line_keeps_the_environment(self, tmp_path):
         show = [sys.executable, "-c", "import os; print(os.environ['ANSIBLE_CONFIG'], end='')"]
         line = cron(show, str(tmp_path), "me", "r", timer_environment({"ANSIBLE_CONFIG": self.VALUE}))

@@ -46,6 +46,7 @@ def stand(tmp_path, monkeypatch):
     made.records.journal.close()
 
 
+@pytest.mark.programs
 def test_a_failed_night_is_notified_once_the_receiver_is_back(stand, hook):
     hook.status = 500
     ended = stand.go(steps(FAIL, top=f"notify: {{webhook: '{hook.url}'}}\n" + WINDOW), scheduled=True)
@@ -62,6 +63,7 @@ def test_a_failed_night_is_notified_once_the_receiver_is_back(stand, hook):
     assert told["why"] == "ended" and told["runbook"]["state"] == "failed" and "fails: exit code 3" in told["headline"]
 
 
+@pytest.mark.programs
 def test_a_receiver_that_is_corrected_gets_what_the_wrong_one_did_not_take(stand, hook):
     def text(url):
         return steps(PASS, top=f"notify: {{webhook: '{url}'}}\n" + WINDOW)
@@ -124,6 +126,7 @@ def test_what_an_earlier_release_stored_is_still_used(stand, hook):
     assert not unsent(journal) and b"secret" not in journal.documents("scheduled")[0]
 
 
+@pytest.mark.programs
 def test_after_the_key_is_lost_the_runbook_names_the_receiver_again(stand, hook):
     hook.status, text = 503, steps(PASS, top=f"notify: {{webhook: '{hook.url}'}}\n")
     stand.go(text)
@@ -184,6 +187,7 @@ def test_a_no_break_space_in_a_quoted_name_is_named(stand):
         stand.book(steps("{name: 'a\u00a0b', check: {}}"))
 
 
+@pytest.mark.programs
 def test_a_notification_that_cannot_be_stored_is_sent(stand, hook, monkeypatch):
     keep = stand.records.journal.keep
 
@@ -197,6 +201,7 @@ def test_a_notification_that_cannot_be_stored_is_sent(stand, hook, monkeypatch):
     assert len(hook.heard) == 1 and "  the disk is full" in stand.said
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize(
     "waits", ["approve: {within: 1m}", "wait: {for: 1m}", "{probe: {command: ['true']}, takes: 59m}"]
 )
@@ -217,6 +222,7 @@ def test_a_failed_notification_is_sent_again_in_each_wait(stand, hook, waits):
     assert hook.requests[0].status == 503 and len(hook.heard) == 1
 
 
+@pytest.mark.programs
 def test_the_request_for_approval_is_sent_again_and_its_command_works_from_any_folder(stand, hook, tmp_path):
     """Neither the runbook nor the inventory is a file here: they may need parameters, or the password of a vault."""
 

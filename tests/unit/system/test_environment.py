@@ -22,6 +22,8 @@ from zkprov.system.notify.attempt import deliver
 from zkprov.system.notify.receiver import receiver_of
 from zkprov.system.subprocesses import run
 
+pytestmark = pytest.mark.programs
+
 CANARY = "c4nary-in-the-environment"
 
 

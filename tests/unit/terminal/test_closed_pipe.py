@@ -13,6 +13,8 @@ import pytest
 
 from tests.pace import patient
 
+pytestmark = pytest.mark.programs
+
 CHANGE = """
 import sys, click
 from zkprov.cli import main, LazyGroup

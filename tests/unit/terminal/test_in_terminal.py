@@ -16,6 +16,8 @@ import pytest
 from tests.terminal import Terminal
 from zkprov.resources import PACKAGE
 
+pytestmark = pytest.mark.programs
+
 ZKPROV = (sys.executable, "-m", "zkprov")
 PRELUDE = """
 import os, sys, threading, time

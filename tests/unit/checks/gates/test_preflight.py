@@ -119,6 +119,7 @@ class TestTheProgram:
         found: dict[str, Any] = json.loads(done.stdout)
         return found
 
+    @pytest.mark.programs
     def test_open_refused_and_lost(self) -> None:
         with ExitStack() as held:
             server = held.enter_context(socket.create_server(("127.0.0.1", 0)))

@@ -31,6 +31,8 @@ from zkprov.observe.host.key_stores import stores_of
 from zkprov.operations.configure.diff import stores_drift
 from zkprov.remote.process.server_processes import MAIN_CLASS
 
+pytestmark = pytest.mark.programs
+
 KEYS = "ssl.quorum.keyStore"
 PEM = key_pem(key("server")) + CA.certificate_of("10.0.0.2")
 needs_keytool = pytest.mark.skipif(not shutil.which("keytool"), reason="needs keytool")

@@ -13,6 +13,8 @@ import pytest
 from tests.pace import patient
 from tests.signals import hears
 
+pytestmark = pytest.mark.programs
+
 BOTH = pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM], ids=["int", "term"])
 STOPPED = (7, "", "stopped; nothing was changed\n")
 

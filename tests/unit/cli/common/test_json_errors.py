@@ -18,6 +18,8 @@ from zkprov.engine.journal.store import Journal
 from zkprov.model import errors
 from zkprov.reports.terminal import guarded
 
+pytestmark = pytest.mark.programs
+
 SCHEMAS = Path(__file__).parents[4] / "docs" / "schema"
 
 

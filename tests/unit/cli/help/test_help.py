@@ -166,6 +166,7 @@ def test_the_manual_has_the_same_headings_and_examples() -> None:
             assert f"# {purpose}\n{line}\n" in in_markdown
 
 
+@pytest.mark.programs
 def test_a_command_that_runs_does_not_load_the_help() -> None:
     code = "import sys; from zkprov.cli import main\ntry: main()\nfinally: print(*sys.modules)"
     done = subprocess.run(

@@ -18,6 +18,8 @@ from zkprov.cli import run_command_line
 from zkprov.cli.common.surroundings import Surroundings
 from zkprov.reports.manifest import ManifestDocument
 
+pytestmark = pytest.mark.programs
+
 SELECTION = ("--statefulset", "ns/zk", "--timeout", "120s")
 
 

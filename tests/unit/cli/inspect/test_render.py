@@ -14,6 +14,8 @@ from click.testing import CliRunner, Result
 from zkprov.cli import zkprov
 from zkprov.model.errors import NotHealthyError
 
+pytestmark = pytest.mark.programs
+
 SECRET = "MARK0123456789"
 
 

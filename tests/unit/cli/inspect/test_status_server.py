@@ -255,6 +255,7 @@ def test_port_in_use_is_named(port: int, closed_port: int) -> None:
     assert f"cannot listen on 127.0.0.1:{port}" in str(error) and "another port" in error.remedy
 
 
+@pytest.mark.programs
 def test_service_logs_only_changes_and_ends_on_sigterm(tmp_path: Path, closed_port: int) -> None:
     port = free_port()
     words = ["status", "--connect", f"127.0.0.1:{closed_port}", "--watch", "--interval", "0.2", "--listen", str(port)]

@@ -94,6 +94,7 @@ def test_each_shell_gets_a_script(shell: str) -> None:
     assert CliRunner().invoke(zkprov, ["completion", "tcsh"]).exit_code == 2
 
 
+@pytest.mark.programs
 def test_the_script_works_in_bash() -> None:
     script = CliRunner().invoke(zkprov, ["completion", "bash"]).output
     run = f"""

@@ -222,6 +222,7 @@ def test_a_named_file_must_exist(monkeypatch: pytest.MonkeyPatch) -> None:
         values("status")
 
 
+@pytest.mark.programs
 def test_a_broken_file_is_unknown_for_nagios() -> None:
     write("setle = 1")
     done = subprocess.run(

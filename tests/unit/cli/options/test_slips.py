@@ -39,6 +39,7 @@ def every_command() -> Iterator[tuple[tuple[str, ...], click.Command]]:
     yield ("lab", "break", "outage"), zkprov.get_command(root(), "lab").commands["break"].get_command(root(), "outage")
 
 
+@pytest.mark.slow
 def test_no_option_of_any_command_takes_another_option_as_its_value() -> None:
     tried = 0
     for path, command in every_command():

@@ -17,6 +17,8 @@ from zkprov.connect.kubernetes.errors import ApiError
 from zkprov.connect.kubernetes.login import log_in
 from zkprov.model.errors import BadInput
 
+pytestmark = pytest.mark.programs
+
 PLUGIN_API = "client.authentication.k8s.io/v1"
 
 

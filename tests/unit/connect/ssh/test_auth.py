@@ -20,7 +20,7 @@ from tests.support.ssh_peer import ECHO, Keys, Make, Sshd, connections, keys, re
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.survey.facts import FactOutcome
 
-pytestmark = pytest.mark.matrix(keep=16, of="ssh keys")
+pytestmark = [pytest.mark.matrix(keep=16, of="ssh keys"), pytest.mark.programs]
 
 __all__ = ["connections", "keys", "sshds"]
 

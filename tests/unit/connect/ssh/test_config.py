@@ -15,6 +15,8 @@ from zkprov.connect.ssh.config import ConfigRefused, SshTarget, expanded, target
 from zkprov.connect.ssh.known_hosts import fingerprint, known_host, short
 from zkprov.model.inventory.hosts import Access
 
+pytestmark = pytest.mark.programs
+
 ME = pwd.getpwuid(os.getuid())
 Write = Callable[[str], str]
 

@@ -22,7 +22,7 @@ from tests.support.ssh_peer import ECHO, Keys, Make, connections, keys, refusal,
 from zkprov.connect.ssh.connections import Connections
 from zkprov.model.survey.facts import FactOutcome
 
-pytestmark = pytest.mark.matrix(keep=24, of="ssh")
+pytestmark = [pytest.mark.matrix(keep=24, of="ssh"), pytest.mark.programs]
 
 __all__ = ["connections", "keys", "sshds"]
 

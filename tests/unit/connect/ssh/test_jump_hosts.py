@@ -19,6 +19,8 @@ from zkprov.connect.ssh.connections import Connections
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.model.survey.facts import FactOutcome
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["connections", "keys", "sshds"]
 
 

@@ -17,6 +17,8 @@ from zkprov.model.inventory.hosts import InventoryHost, SudoPassword
 from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.host.server_setup import Wanted
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["keys", "sshds"]
 
 RIGHT = "c4nary 'für' $sudo"

@@ -20,6 +20,8 @@ from zkprov.model.survey.facts import FactOutcome
 from zkprov.resources import program
 from zkprov.system.waiting import Deadline, wait_until
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["keys", "sshds"]
 
 WAIT_FOR_FILE = """

@@ -11,6 +11,8 @@ import pytest
 from zkprov.engine.journal.process_lock import ProcessLock
 from zkprov.model.errors import BusyError
 
+pytestmark = pytest.mark.programs
+
 
 def test_lock_lasts_exactly_as_long_as_its_process(tmp_path: Path) -> None:
     journal = tmp_path / "journal.db"

@@ -72,6 +72,7 @@ class TestRecords:
         journal.finish("c", State.STOPPED, 1.0)
         assert [r.id for r in journal.unfinished("kafka")] == ["d", "c", "a"]
 
+    @pytest.mark.programs
     def test_what_is_recorded_survives_the_process(self, path: Path) -> None:
         code = (
             "import os, sys; sys.path.insert(0, '.')\n"
@@ -208,6 +209,7 @@ class TestDamage:
 
 
 class TestFullDisk:
+    @pytest.mark.programs
     def test_full_disk_is_reported_before_a_run_begins(self, path: Path) -> None:
         """The limit on the size of files stands for a disk that is full: SQLite is refused the write in the same way."""
         code = (

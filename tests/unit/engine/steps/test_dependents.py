@@ -13,6 +13,8 @@ from zkprov.engine.steps.dependents import _ask_command
 from zkprov.model.errors import InterruptedRun
 from zkprov.model.inventory.dependents import PRESETS, Dependent
 
+pytestmark = pytest.mark.programs
+
 
 def asked(command: str) -> None:
     _ask_command(BaseRun(Parts().runner), Dependent("billing", PRESETS["kafka"], command=command))

@@ -16,6 +16,8 @@ from tests.unit.ensemble.kubernetes.test_statefulset import NAME, SELECTION, Com
 from zkprov.ensemble.kubernetes.pods import pods_of
 from zkprov.model.host.disk_facts import Recreation, StartEvidence
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["zk", "zkprov"]
 
 PLAN = ("restart", "--dry-run", "--step-timeout", "0.2", *SELECTION)

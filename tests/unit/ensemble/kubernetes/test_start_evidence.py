@@ -12,6 +12,8 @@ from tests.support.peers import stubs  # noqa: F401
 from tests.unit.ensemble.kubernetes.test_statefulset import SELECTION, Commands, disk_of, zk, zkprov
 from zkprov.model.host.disk_facts import StartEvidence
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["zk", "zkprov"]
 
 LATER = [{"time": "2026-01-01T12:00:01Z", "fieldsV1": {"f:data": {}}}]

@@ -26,6 +26,8 @@ from zkprov.model.inventory.hosts import Inventory
 from zkprov.model.inventory.statefulset_commands import possible_with_statefulset
 from zkprov.model.inventory.statefulset_source import StatefulSetName
 
+pytestmark = pytest.mark.programs
+
 NAME = StatefulSetName("ns", "zk")
 SELECTION = ("--statefulset", "ns/zk", "--timeout", "120s")
 UNSCHEDULABLE = {

@@ -31,6 +31,7 @@ def test_a_host_with_another_connection_type_is_not_asked() -> None:
     assert (reader.jvm().value, reader.capacity().value, reader.first_failure(60)) == (None, None, None)
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize(("connection", "is_imported"), [("ssh", True), ("local", False)])
 def test_what_ssh_needs_is_imported_before_a_survey_begins(connection: str, is_imported: bool) -> None:
     code = f"""

@@ -23,6 +23,8 @@ from zkprov.hosts.transport import FenceHolder
 from zkprov.model.errors import BadInput, BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["host", "local"]
 
 

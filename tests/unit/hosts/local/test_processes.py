@@ -10,6 +10,8 @@ import pytest
 from tests.pace import patient
 from zkprov.hosts.local.processes import MAIN_CLASS, ServerProcess, await_end, end, server_process
 
+pytestmark = pytest.mark.programs
+
 # Taken for a server by its command line. At the first line it hears, its first thread ends, as those of a JVM do one after the other
 # when it is killed; at the second the rest. (The call is `exit` of one thread, which Python has no name for.)
 _SERVER = """

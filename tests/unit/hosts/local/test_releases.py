@@ -63,6 +63,7 @@ class TestReleases:
         two.releases.switch("3.9.5", FenceHolder("r1"))
         assert two.releases.current() == LocalHost(two.host).releases.current() == "3.9.5"
 
+    @pytest.mark.programs
     @pytest.mark.parametrize(("major", "enough"), [(11, False), (17, True)])
     def test_an_old_java_is_refused_before_the_server_is_stopped(
         self, host: InventoryHost, tmp_path: Path, major: int, enough: bool
@@ -90,6 +91,7 @@ class TestReleases:
         cached.releases.switch("3.9.5", FenceHolder("r1"))
         assert flags_for(cached.host, cached._server.software(), flags) == ("-Xmx80m",)
 
+    @pytest.mark.programs
     def test_the_current_release_is_started(self, two: LocalHost, tmp_path: Path) -> None:
         configure(two, FILES, "r1")
         (tmp_path / "nine.jar").touch()
@@ -108,6 +110,7 @@ class TestReleases:
             forgetful.service.start()
         assert "zkprov_releases" in caught.value.remedy and not forgetful.service.is_active()
 
+    @pytest.mark.programs
     def test_the_started_release_stays_current_if_the_inventory_changes(self, two: LocalHost) -> None:
         configure(two, FILES, "r1")
         assert not Path(f"{two.host.config_dir}.zkprov", "release").exists()

@@ -2,7 +2,11 @@
 
 import sys
 
+import pytest
+
 from zkprov.hosts.ssh.playbooks import Plays
+
+pytestmark = pytest.mark.programs
 
 PLAYBOOK = """
 - hosts: all

@@ -13,7 +13,7 @@ from zkprov.hosts.ssh.events import PlaySummary, message_of, read_event
 from zkprov.hosts.ssh.playbooks import find_hooks
 from zkprov.resources import resource_folder
 
-pytestmark = pytest.mark.matrix(keep=16, of="plays")
+pytestmark = [pytest.mark.matrix(keep=16, of="plays"), pytest.mark.programs]
 
 
 def test_the_record_of_an_event_has_no_values() -> None:

@@ -22,7 +22,7 @@ from zkprov.hosts.ssh.playbooks import PlayFailed, Plays
 from zkprov.model.errors import BadInput, InterruptedRun, NotHealthyError
 from zkprov.model.limits import OWN_FOLDER, TooLarge
 
-pytestmark = pytest.mark.matrix(keep=8, of="plays")
+pytestmark = [pytest.mark.matrix(keep=8, of="plays"), pytest.mark.programs]
 
 CANARY = "c4n4ry-7f3a"
 HOST = "zk1"

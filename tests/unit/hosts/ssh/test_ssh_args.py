@@ -49,6 +49,7 @@ def test_an_ansible_cfg_that_ansible_ignores_is_ignored(tmp_path: Path) -> None:
     assert ssh_extra_args() == ALIVE
 
 
+@pytest.mark.programs
 def test_ssh_uses_the_first_value_of_an_option() -> None:
     """As this reads them, and as ssh does."""
     told = ["ssh", "-G", "-F", "none", "-o", "ServerAliveInterval=7", *ALIVE.split(), "zk1"]

@@ -102,6 +102,7 @@ def test_a_terminal_keeps_its_colours_and_gets_no_command() -> None:
     assert stream.getvalue() == "\\u001b\x1b[1m\\u0023#[error]x" and coloured(stream).isatty()
 
 
+@pytest.mark.programs
 def test_the_output_of_a_probe_is_made_harmless(capfd: pytest.CaptureFixture[str]) -> None:
     run(["printf", "50%%\\r100%%\\n##[error]x\\033[2J"], stop=threading.Event())
     run(["sh", "-c", "printf '50%%\\r100%%\\n##[error]x\\033[2J' >&2"], stop=threading.Event())

@@ -231,6 +231,7 @@ def read_by_one_who_is_bound(folder: Path) -> str:
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout.strip()
 
 
+@pytest.mark.programs
 def test_a_file_without_read_permission_is_reported(tmp_path: Path) -> None:
     (lay(tmp_path, {"zoo.cfg": STATIC, "myid": "1"}) / "zoo.cfg").chmod(0)
     assert read_by_one_who_is_bound(tmp_path) == "ok|zk1/zoo.cfg: cannot be read (Permission denied)"

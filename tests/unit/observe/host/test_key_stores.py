@@ -175,6 +175,7 @@ print(keys.problem, keys.missing)
 """
 
 
+@pytest.mark.programs
 def test_a_file_without_read_permission_is_reported(tmp_path: Path) -> None:
     lay(tmp_path, "keys.pem", CERT).chmod(0)
     command = [*BOUND, sys.executable, "-c", CLOSED, str(tmp_path)]
@@ -200,6 +201,7 @@ def test_the_stores_in_the_zoo_cfg_of_the_host_are_read(tmp_path: Path, location
     assert disk.stores.client_trust is None
 
 
+@pytest.mark.programs
 def test_a_bare_host_is_absent_and_its_stores_are_read(tmp_path: Path) -> None:
     path = lay(tmp_path, "keys.pem", key_pem(key("server")), CERT)
     look = run_there(tmp_path, posture=TlsMode.QUORUM, key_store=str(path), trust_store="/nonexistent.pem")
@@ -225,6 +227,7 @@ def secret_parts(pem: str) -> list[bytes]:
     return [*pieces, *(base64.b64encode(der[i : i + 12]) for i in range(len(der) - 12))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pem", SECRETS)
 def test_no_byte_of_a_private_key_leaves_the_host(tmp_path: Path, pem: str) -> None:
     """Whatever was done to the file: cut, mislabelled, glued to a certificate, named as a trust store."""
@@ -293,6 +296,7 @@ def test_lines_in_any_order_let_no_key_out(lines: list[str]) -> None:
     assert certificates_text(content).replace(CERT, "") == ""
 
 
+@pytest.mark.programs
 def test_ssl_is_imported_only_for_a_key_store(tmp_path: Path) -> None:
     """Importing it takes longer than the whole look of a plain ensemble."""
 

@@ -18,6 +18,8 @@ from zkprov.model.host.server_failure import FailureKind
 from zkprov.observe.host.files import MAX_BYTES
 from zkprov.observe.host.pod.reading import Expected, PodReading, read_container
 
+pytestmark = pytest.mark.programs
+
 
 class Pod(Container):
     """It stands for the API too. `outputs`: that of each `exec`."""

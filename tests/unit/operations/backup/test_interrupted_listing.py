@@ -27,6 +27,8 @@ from zkprov.model.errors import InterruptedRun, NotHealthyError
 from zkprov.operations.backup.manage import find
 from zkprov.operations.backup.on_all_hosts import on_all
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["room"]
 SOON_S = 5.0
 

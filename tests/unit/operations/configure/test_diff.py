@@ -67,6 +67,7 @@ def sealed(files: dict[str, str]) -> dict[str, str]:
     return {name: SEAL.text(name, text) for name, text in files.items()}
 
 
+@pytest.mark.programs
 @settings(max_examples=settings().max_examples // 5)
 @given(SETTINGS, FLAGS)
 def test_what_was_rendered_and_is_read_back_is_no_drift(given_settings: dict[str, str], flags: list[str]) -> None:
@@ -148,6 +149,7 @@ def test_the_flags_of_a_server_that_has_no_such_file(tmp_path: Path, monkeypatch
         assert found and not found.flags_of_process and "jvm_flags" not in found.files
 
 
+@pytest.mark.programs
 def test_an_unreadable_file_is_reported_and_is_no_difference(tmp_path: Path) -> None:
     host, files = rendered(tmp_path, {}, ["-Xmx1g"])
     conf = tmp_path / "conf"
@@ -166,6 +168,7 @@ def test_an_unreadable_file_is_reported_and_is_no_difference(tmp_path: Path) -> 
         assert drift_of(WantedFiles(sealed(files)), fact.value) == ()
 
 
+@pytest.mark.programs
 def test_the_software_of_a_host(tmp_path: Path) -> None:
     host, _ = rendered(tmp_path, {}, [])
     for release in ("3.9.4", "3.9.5"):

@@ -116,6 +116,7 @@ def test_the_archives_are_those_that_adopt_needs(running: list[str], needed: lis
     assert list(map(str, needed_releases(running))) == needed
 
 
+@pytest.mark.programs
 def test_a_release_counts_once_its_checksum_is_there(tmp_path: Path) -> None:
     path = tmp_path / "hosts.yml"
     text = inventory_text(drafted(three()), "hosts.yml")

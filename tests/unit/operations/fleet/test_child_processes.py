@@ -31,6 +31,8 @@ from zkprov.plan.run_state import State
 from zkprov.reports.fleet_change import FleetChangeDocument, rows_of, show_planned
 from zkprov.system import this_zkprov
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["own_cache", "write"]
 NAMES = ("alpha", "beta", "test")
 

@@ -27,7 +27,7 @@ from zkprov.operations.fleet.plan import FleetOptions, exit_code, is_over, may_b
 from zkprov.operations.fleet.status import waves
 from zkprov.reports.fleet_change import FleetChangeDocument
 
-pytestmark = [pytest.mark.matrix(keep=46, of="fleet"), pytest.mark.slow]
+pytestmark = [pytest.mark.matrix(keep=46, of="fleet"), pytest.mark.slow, pytest.mark.programs]
 
 __all__ = ["own_cache", "write"]
 

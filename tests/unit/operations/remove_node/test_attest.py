@@ -21,7 +21,7 @@ from zkprov.model.survey.facts import Survey
 from zkprov.model.survey.ledger_entries import LEFT_BEHIND, SET_ASIDE, Retired
 from zkprov.operations.remove_node.attest import _look_for_data
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.programs]
 
 __all__ = ["either", "host", "remote"]
 AGAIN = "zkprov retired attest 1 --wiped --reason 'it is'"

@@ -137,6 +137,7 @@ def test_a_file_that_another_process_applies_is_busy(tmp_path: Path) -> None:
     DeadLetterFile(file, to_apply=True).close()
 
 
+@pytest.mark.programs
 def test_a_recorded_outcome_is_on_disk_at_once(tmp_path: Path) -> None:
     file = made(tmp_path / "f", LETTERS)
     with DeadLetterFile(file, to_apply=True) as found:
@@ -284,6 +285,7 @@ def test_damaged_outcomes_are_reported(tmp_path: Path, damage: str) -> None:
     assert refused.value.remedy
 
 
+@pytest.mark.programs
 def test_a_path_without_writes_is_an_error(tmp_path: Path) -> None:
     file = made(tmp_path / "stranded", LETTERS)
     inventory = tmp_path / "hosts.yml"

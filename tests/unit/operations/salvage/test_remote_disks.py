@@ -27,7 +27,7 @@ from zkprov.model.inventory.hosts import Access, InventoryHost
 from zkprov.observe.host.data_dir import find
 from zkprov.operations.salvage.salvage import HostDisk, copies_beside, fetch_disks, find_disks, on_host
 
-pytestmark = [pytest.mark.matrix(keep=3, of="remote disks"), pytest.mark.slow]
+pytestmark = [pytest.mark.matrix(keep=3, of="remote disks"), pytest.mark.slow, pytest.mark.programs]
 
 
 @pytest.fixture

@@ -79,6 +79,7 @@ def damage_randomly(rng: random.Random, content: bytes, *, is_newest: bool) -> b
     return rng.choice(results)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_random_damage_is_found_and_its_cuts_leave_sound_data(host: InventoryHost, server: Server, seed: int) -> None:
     rng = random.Random(f"{os.environ.get('ZKPROV_SEED', '')}/{seed}")
@@ -164,6 +165,7 @@ def test_a_run_can_repeat_its_backup_after_damage(copied: LocalHost, server: Ser
     assert made(copied).zxid == Z + 9
 
 
+@pytest.mark.programs
 def test_verify_and_restore_find_damage_that_the_manifest_does_not_name(copied: LocalHost) -> None:
     backups.seal(copied, NAME, ABOUT)
     file = place(copied.host) / "manifest.json"

@@ -18,6 +18,8 @@ from zkprov.model.errors import BadInput, BusyError, NotHealthyError
 from zkprov.model.inventory.hosts import InventoryHost
 from zkprov.remote.backup import actions as program
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["either", "host", "server"]
 
 

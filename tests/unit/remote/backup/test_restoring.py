@@ -16,6 +16,8 @@ from zkprov.model.errors import NotHealthyError
 from zkprov.model.repair.backup import DataExtent
 from zkprov.remote.files.data_format import TIME_MS
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["either", "host", "server"]
 
 

@@ -98,6 +98,7 @@ def plant(path: Path, target: Path) -> None:
     path.symlink_to(target)
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize("place", [*FILES, *FOLDERS])
 def test_a_link_leads_to_no_other_file(
     host: InventoryHost, server: Server, outside: Outside, another: AnotherUser, tmp_path: Path, place: str
@@ -111,6 +112,7 @@ def test_a_link_leads_to_no_other_file(
         outside.check(base, tmp_path / "control")
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize("places", [("config/zoo.cfg",), [place for place in FILES if place != "config/zoo.cfg"]])
 def test_a_pipe_is_not_waited_for(host: InventoryHost, server: Server, tmp_path: Path, places: Sequence[str]) -> None:
     for place in places:
@@ -283,6 +285,7 @@ def test_a_backup_is_restored_into_no_other_folder(
     outside.check()
 
 
+@pytest.mark.programs
 def test_zoo_cfg_names_no_file_that_its_owner_may_not_read(
     host: InventoryHost, server: Server, outside: Outside, another: AnotherUser, tmp_path: Path
 ) -> None:

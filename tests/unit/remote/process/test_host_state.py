@@ -28,6 +28,8 @@ from zkprov.model.survey.facts import FactOutcome
 from zkprov.observe.host.host_facts import HostFacts
 from zkprov.remote.process.server_owner import may_write
 
+pytestmark = pytest.mark.programs
+
 
 class Only(Here):
     """With this process as the one server on the machine."""

@@ -10,8 +10,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
+
 from zkprov.remote.process.java_options import started_options
 from zkprov.remote.process.server_processes import MAIN_CLASS, ServerCommand, read_server_command
+
+pytestmark = pytest.mark.programs
 
 PROGRAM = ["-c", "print(flush=True); input()"]
 

@@ -77,6 +77,7 @@ def seen(host: InventoryHost) -> tuple[Any, ...]:
     )
 
 
+@pytest.mark.programs
 def test_only_a_process_of_its_own_user_is_the_server(
     host: InventoryHost, server: Server, claims: int, another: int
 ) -> None:
@@ -87,6 +88,7 @@ def test_only_a_process_of_its_own_user_is_the_server(
     assert seen(with_data(host, server.data)) == (True,) * 5
 
 
+@pytest.mark.programs
 def test_a_backup_is_loaded_by_the_inventory_s_java(
     host: InventoryHost, server: Server, claims: int, another: int
 ) -> None:

@@ -10,6 +10,8 @@ import pytest
 
 from zkprov.remote.process.server_processes import java_started_at, process_state, started_at
 
+pytestmark = pytest.mark.programs
+
 THREAD_FOR_EACH_LINE = """
 import sys, threading, time
 for _ in sys.stdin:

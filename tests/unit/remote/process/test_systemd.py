@@ -7,6 +7,8 @@ import pytest
 from zkprov.remote.problem import Problem
 from zkprov.remote.process import systemd
 
+pytestmark = pytest.mark.programs
+
 
 def test_a_failed_question_is_an_error_only_where_systemd_runs(tmp_path, monkeypatch):
     systemctl = tmp_path / "systemctl"

@@ -10,12 +10,14 @@ import time
 from pathlib import Path
 
 import msgspec
+import pytest
 
 from zkprov.model.host.capacity import HostCapacity
 from zkprov.remote.read.capacity import edited_since, flags_in_unit
 from zkprov.resources import program
 
 
+@pytest.mark.programs
 def test_the_program_runs_alone_and_prints_only_flags_of_the_heap(tmp_path: Path) -> None:
     (tmp_path / "jvm_flags").write_text("-Dzookeeper.ssl.keyStore.password=c4nary\n-Xmx2g\n")
     folder = str(tmp_path)

@@ -168,6 +168,7 @@ except AssertionError as error:
 """
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize("closed", ["conf/zoo.cfg", "conf", "data", "data/myid", "data/version-2"])
 def test_reports_files_that_may_not_be_read(tmp_path: Path, closed: str) -> None:
     lay(tmp_path, {"conf/zoo.cfg": STATIC, "data/myid": "1", "data/version-2/log.1": "x"})
@@ -187,6 +188,7 @@ LINE = st.tuples(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=50, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(lines=st.lists(LINE, max_size=5))
 def test_the_program_and_a_local_read_agree_on_any_syntax_of_zoo_cfg(

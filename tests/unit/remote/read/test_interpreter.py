@@ -54,6 +54,7 @@ def test_another_ansible_needs_another_python(tmp_path: Path) -> None:
     assert pythons_of(tmp_path) == ((3, 10), (3, 15))
 
 
+@pytest.mark.programs
 def test_the_newest_that_runs_is_taken_where_python3_is_too_old(tmp_path: Path) -> None:
     assert found((3, 8), tmp_path, (3, 8)) == {"python": sys.executable, "own": "3.8"}
     assert found((3, 8), tmp_path, (3, 6)) == {"python": None, "own": "3.6"}

@@ -20,6 +20,8 @@ from zkprov.observe.host.server_setup import Wanted
 from zkprov.remote.read import server_setup
 from zkprov.remote.software.server_software import former_place, is_foreign_release
 
+pytestmark = pytest.mark.programs
+
 NO_PORT = frozenset[int]()
 
 

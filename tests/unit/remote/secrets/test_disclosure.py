@@ -149,6 +149,7 @@ def test_quoted_text_keeps_its_cause(text: str) -> None:
     assert public_text(text) == text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("piece", ["a", "a.", " ", "a ", "\\", "a:", "a=", "<a ", '"', "<!--", "a://", "-", "KAFKA_"])
 def test_long_values_do_not_hang(piece: str) -> None:
     """With a quadratic pattern, each of these takes minutes, and the test's time limit ends it."""

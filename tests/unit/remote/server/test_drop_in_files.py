@@ -13,6 +13,8 @@ from zkprov.remote.server.drop_in_files import drop_in, link_script, shell_file
 from zkprov.remote.server.drop_in_setup import check_install_dir, command_with_file, describe_start
 from zkprov.remote.start.mounted_jars import linked_jars
 
+pytestmark = pytest.mark.programs
+
 NEW = ("zookeeper-3.9.5.jar", "netty-common-4.1.130.Final.jar", "slf4j-api-2.0.13.jar", "logback-classic-1.3.15.jar")
 OLD = ("zookeeper-3.8.4.jar", "netty-common-4.1.105.Final.jar", "netty-all-4.1.29.Final.jar")
 LOG4J = ("slf4j-api-1.7.36.jar", "slf4j-reload4j-1.7.36.jar", "reload4j-1.2.19.jar")

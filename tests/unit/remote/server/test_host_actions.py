@@ -27,7 +27,7 @@ from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.host.disk_mark import COPY, DISK, NOTE
 from zkprov.model.inventory.hosts import InventoryHost
 
-pytestmark = pytest.mark.matrix(keep=20, of="actions on hosts")
+pytestmark = [pytest.mark.matrix(keep=20, of="actions on hosts"), pytest.mark.programs]
 
 __all__ = ["either", "host", "remote"]
 

@@ -19,6 +19,8 @@ from zkprov.remote.process.supervisor import is_safe_to_run
 from zkprov.remote.server import operator_commands
 from zkprov.remote.server.operator_commands import OperatorCommands
 
+pytestmark = pytest.mark.programs
+
 USER = "nobody"
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can run a command as another user")
 

@@ -45,6 +45,7 @@ def test_a_classpath_without_zookeeper_has_no_places(tmp_path):
     assert jar_places(make(tmp_path, ["zookeeper-plugin.jar", "netty.jar"])) == {}
 
 
+@pytest.mark.programs
 @pytest.mark.parametrize("in_environment", [False, True])
 def test_the_classpath_of_a_process_may_have_a_newline(tmp_path, in_environment):
     make(tmp_path / "lib", ())

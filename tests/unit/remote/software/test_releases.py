@@ -22,7 +22,7 @@ from zkprov.operations.upgrade.steps import installed_releases
 from zkprov.remote.problem import Problem
 from zkprov.remote.software import releases
 
-pytestmark = pytest.mark.matrix(keep=10, of="releases on hosts")
+pytestmark = [pytest.mark.matrix(keep=10, of="releases on hosts"), pytest.mark.programs]
 
 SUM = "ab" * 64
 

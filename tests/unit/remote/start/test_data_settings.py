@@ -88,6 +88,7 @@ def test_says_what_it_has_not_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert "snappy" in needs_in(tmp_path).why_incomplete
 
 
+@pytest.mark.programs
 def test_searches_only_if_the_next_start_may_differ(host: Host, server_port: int) -> None:
     shutil.rmtree(host.root / "data/version-2")
     zk.disk(host.root / "data", [], nodes=[LEASE])

@@ -26,6 +26,8 @@ from zkprov.remote.start import command as start_command
 from zkprov.remote.start import next_start
 from zkprov.remote.start.access import MAY_READ, why_closed
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["host"]
 
 BY_SCRIPT = "ExecStart=ROOT/zk/bin/zkServer.sh start-foreground"

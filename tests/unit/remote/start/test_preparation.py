@@ -10,6 +10,8 @@ import pytest
 from tests.unit.remote.start.test_next_start import files, host, obstacles, read, server_port, with_options
 from zkprov.remote.start import next_start
 
+pytestmark = pytest.mark.programs
+
 __all__ = ["files", "host", "server_port"]
 
 SLEEP = "ExecStartPre=/bin/sleep 1"

@@ -65,6 +65,7 @@ def test_without_rotation_java_writes_into_the_former_log():
     assert log_places([f"-Xlog:gc:{__file__}::filecount=0"], "/") == [__file__]
 
 
+@pytest.mark.programs
 def test_a_trial_inherits_only_a_file_for_reading_and_a_pipe_for_writing():
     trial = Trial(JavaStart(), (os.geteuid(), []), {}, [])
     done = trial.run(["sh", "-c", "find /proc/$$/fd/ -type l -printf '%f %m %Y,'; true"], b"")

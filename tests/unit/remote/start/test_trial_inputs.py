@@ -12,7 +12,7 @@ from zkprov.remote.start import next_start, trial_inputs
 
 __all__ = ["files", "host", "server_port"]
 
-pytestmark = pytest.mark.usefixtures("server_port")
+pytestmark = [pytest.mark.usefixtures("server_port"), pytest.mark.programs]
 OPTIONS = "-Xlog:gc:file=ROOT/logs/gc-1.log -Dkeys=ROOT/tls/keys.pem -Djava.io.tmpdir=ROOT/var/tmp"
 CHANGES = {
     "a variable": lambda host, _: host.write("env", "MORE=-Da=b\nLD_LIBRARY_PATH=/lib"),

@@ -259,6 +259,7 @@ class TestOutputs:
         refused(ran(journal, "report", "last", "--html", str(tmp_path / place)), "cannot write the page", "--html")
         assert sorted(tmp_path.rglob("*")) == before
 
+    @pytest.mark.programs
     def test_a_full_disk_leaves_the_page_that_was_there(self, journal: Path, tmp_path: Path) -> None:
         """The limit on the size of files stands for it: the write is refused in the same way. SQLite itself needs 32 kB of it."""
         written = Journal(journal)

@@ -64,6 +64,7 @@ def test_the_runs_of_a_removed_lab_have_ended(tmp_path: Path, monkeypatch: pytes
         assert [run.id for run in journal.unfinished(made.ensemble)] == ["bbb"]
 
 
+@pytest.mark.programs
 def test_a_killed_run_is_not_shown_as_running(tmp_path: Path) -> None:
     """By the lock of its process. One whose process is not known here stays as it is recorded."""
     path = tmp_path / "journal.db"

@@ -30,6 +30,7 @@ def test_a_receiver_can_be_tested(hook):
     assert "ZKPROV_NOTIFY is not set" in str(invoke("notify", "test").exception)
 
 
+@pytest.mark.programs
 def test_each_receiver_of_a_runbook_is_tested(hook, tmp_path):
     book = tmp_path / "r.yml"
     book.write_text("runbook: r\nnotify: {command: ['false']}\nsteps: [notify: {env: ZKPROV_NOTIFY}]")
@@ -38,6 +39,7 @@ def test_each_receiver_of_a_runbook_is_tested(hook, tmp_path):
     assert done.exception.exit_code == 4
 
 
+@pytest.mark.programs
 def test_a_watch_sends_in_order_also_just_before_its_exit(tmp_path, monkeypatch):
     monkeypatch.setattr("zkprov.cli.running.monitoring_options.AT_EXIT_S", 60.0)
     with pytest.raises(KeyboardInterrupt), notifying(Receiver(("tee", "-a", str(tmp_path / "told")))) as tell:
@@ -58,6 +60,7 @@ def test_a_watch_repeats_a_failed_notification(hook, monkeypatch, capsys):
     assert "the notification failed; again in 0 s\n  HTTP 503 Service Unavailable\n" in capsys.readouterr().err
 
 
+@pytest.mark.programs
 def test_a_watch_does_not_wait_for_its_receiver_and_names_what_is_lost(monkeypatch, capsys):
     monkeypatch.setattr("zkprov.cli.running.monitoring_options.AT_EXIT_S", 0.1)
     with notifying(Receiver(("sleep", "600"))) as tell:

@@ -54,6 +54,7 @@ def watched(*surveys):
     return found
 
 
+@pytest.mark.programs
 def test_slack_gets_title_text_and_colour_from_a_process_without_netrc(hook, monkeypatch, tmp_path, capfd):
     (tmp_path / "netrc").write_text("default login other password other\n")
     monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))

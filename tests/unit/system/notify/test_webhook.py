@@ -127,6 +127,7 @@ def test_https_is_verified_with_the_authorities_of_the_machine(hook, monkeypatch
     assert named_bundle({"SSL_CERT_FILE": "a", "REQUESTS_CA_BUNDLE": "b"}) == "b"
 
 
+@pytest.mark.programs
 def test_the_file_and_all_folders_of_authorities_are_trusted_together(hook, monkeypatch, tmp_path):
     hook.be_proxy(monkeypatch, tmp_path)
     subprocess.run(["openssl", "rehash", str(tmp_path)], check=True)

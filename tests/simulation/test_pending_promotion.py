@@ -17,6 +17,7 @@ from zkprov.engine.steps.uncommitted_reconfig import unblock_if_reconfig_is_stuc
 from zkprov.model.cluster.members import Members
 from zkprov.model.errors import BusyError, InterruptedRun, NotHealthyError
 from zkprov.model.survey.facts import Survey
+from zkprov.plan.plan import Joiner
 from zkprov.plan.step import Step
 from zkprov.plan.step_kinds import StepKind
 
@@ -49,7 +50,9 @@ class Promotion(Parts):
 
     def commit_pending(self, after: Members = AFTER) -> Survey:
         step = Step(3, StepKind.PROMOTE, 4, "zk4", BEFORE, after, 1, ())
-        return unblock_if_reconfig_is_stuck(self.run(plan(steps=(step,))), step, self.servers.script[0])
+        return unblock_if_reconfig_is_stuck(
+            self.run(plan(steps=(step,), joiners=(Joiner("zk4", AFTER.get(4)),))), step, self.servers.script[0]
+        )
 
 
 def test_a_run_restarts_only_its_joiner():

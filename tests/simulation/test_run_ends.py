@@ -270,7 +270,14 @@ def test_hooks_run_around_the_steps_that_are_no_playbooks(scene: Scene) -> None:
     scene.play(ADD)
     assert events(scene, "hook") == [{"hook": hook, "host": "zk4"} for hook in ("before-admit", "after-promote")]
     acts = [line.split(", ")[-1] for line in records_and_acts(scene)]
-    assert acts[4:8] == ["hook before-admit zk4", "reconfig", "reconfig", "hook after-promote zk4"]
+    assert acts[3:9] == [
+        "hook before-start zk4",
+        "start zk4",
+        "hook before-admit zk4",
+        "reconfig",
+        "reconfig",
+        "hook after-promote zk4",
+    ]
 
 
 def test_no_hook_runs_on_a_dead_machine() -> None:
